@@ -17,7 +17,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use rotabase_queries::catalog::View;
+use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 
@@ -72,6 +72,12 @@ pub struct StoredView {
     /// grants on their tables.
     #[serde(default)]
     pub requires_grant: bool,
+    /// The comment on the view.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comment: Option<String>,
+    /// The comments by column name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub column_comments: BTreeMap<String, String>,
 }
 
 impl StoredView {
@@ -85,6 +91,8 @@ impl StoredView {
             query: view.query.clone(),
             owner: owner.to_owned(),
             requires_grant: true,
+            comment: view.comments.view.clone(),
+            column_comments: view.comments.columns.clone(),
         }
     }
 
@@ -98,6 +106,10 @@ impl StoredView {
             query: self.query.clone(),
             owner: self.owner.clone(),
             built_in: None,
+            comments: ViewComments {
+                view: self.comment.clone(),
+                columns: self.column_comments.clone(),
+            },
         }
     }
 }

@@ -56,7 +56,7 @@ impl Session {
 
     /// Logs a change to a role or a grant, which may still be uncommitted.
     pub(crate) fn log_definition(&self, utility: &Utility) {
-        if matches!(utility, Utility::DropView { .. }) {
+        if matches!(utility, Utility::AlterView { .. } | Utility::DropView { .. }) {
             return;
         }
         let text = self.entry.statement();

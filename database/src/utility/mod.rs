@@ -4,6 +4,7 @@ mod defaults;
 mod memberships;
 mod roles;
 mod settings;
+mod views;
 
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -128,8 +129,9 @@ fn define(access: &mut Access, utility: &Utility) -> Result<()> {
         }
         Utility::Grant(grant) => roles::grant(access, grant)?,
         Utility::GrantRole(grant) => memberships::grant_role(access, grant)?,
-        Utility::DropView { views, if_exists, .. } => {
-            roles::drop_views(access, views, *if_exists)?;
+        Utility::AlterView { view, change, .. } => views::alter_view(access, view, change)?,
+        Utility::DropView { views, if_exists, cascade } => {
+            views::drop_views(access, views, *if_exists, *cascade)?;
         }
         _ => return Err(SqlError::internal("utility statement is not a definition")),
     }

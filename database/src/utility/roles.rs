@@ -1,10 +1,10 @@
-//! CREATE, ALTER and DROP ROLE, GRANT and REVOKE on tables, and CREATE and DROP VIEW.
+//! CREATE, ALTER and DROP ROLE, GRANT and REVOKE on tables, and CREATE VIEW.
 
 use std::collections::BTreeSet;
 
 use rotabase_queries::catalog::{Entry, PUBLIC};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions};
+use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions, pgbench_hint};
 use rotabase_queries::types::{Datum, PgType, text};
 
 use crate::roles::{self, Attribute, Objects, Privilege, Role, StoredView};
@@ -48,27 +48,6 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
         Ok(())
     })?;
     Ok(Execution::Done("CREATE VIEW".to_owned()))
-}
-
-/// Executes DROP VIEW for views that existed when the statement was bound.
-pub(super) fn drop_views(
-    access: &mut Access,
-    views: &[(Option<String>, String)],
-    if_exists: bool,
-) -> Result<()> {
-    access.names.require_superuser("drop views")?;
-    let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
-    access.define(move |objects| {
-        for name in &names {
-            if objects.views.remove(name).is_some() {
-                objects.remove_grants(name);
-            } else if !if_exists {
-                let message = format!("view \"{name}\" does not exist");
-                return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
-            }
-        }
-        Ok(())
-    })
 }
 
 /// Returns whether the current role may create, alter and grant the role `name`. A superuser always may. A role with
@@ -294,7 +273,11 @@ fn granted_tables(access: &Access, objects: &GrantObjects) -> Result<Vec<String>
     let settings = access.settings.shared();
     let find = |(schema, name): &(Option<String>, String)| {
         catalog.find(schema.as_deref(), name, &settings.search_path).ok_or_else(|| {
-            SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
+            let message = format!("relation \"{name}\" does not exist");
+            SqlError {
+                hint: pgbench_hint(name),
+                ..SqlError::new(SqlState::UNDEFINED_TABLE, message)
+            }
         })
     };
     let entries: Vec<&Entry> = match objects {

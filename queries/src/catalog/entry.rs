@@ -29,6 +29,17 @@ pub struct View {
     pub owner: String,
     /// The definition of a built-in view, or `None` for a user's view.
     pub built_in: Option<&'static PlanningView>,
+    /// The comments that `COMMENT` has set.
+    pub comments: ViewComments,
+}
+
+/// The comments of a user-defined view.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ViewComments {
+    /// The comment on the view itself.
+    pub view: Option<String>,
+    /// The comments by column name.
+    pub columns: BTreeMap<String, String>,
 }
 
 /// The object that a name refers to.

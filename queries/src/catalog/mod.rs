@@ -35,7 +35,7 @@ mod table;
 
 pub use advisory::{AdvisoryKey, AdvisoryLock, AdvisoryRow};
 pub use built_in::with_system_relations;
-pub use entry::{Catalog, Entry, PG_CATALOG, PUBLIC, View};
+pub use entry::{Catalog, Entry, PG_CATALOG, PUBLIC, View, ViewComments};
 pub use functions::all_functions;
 pub use names::quote;
 pub use planning_views::{PlanningView, is_read_with_legs};

@@ -33,7 +33,7 @@ pub(crate) struct Attribute {
     pub(crate) default: Option<&'static str>,
     /// For a column that the database maintains, the placeholder expression that presents it as a generated column.
     pub(crate) generated: Option<String>,
-    pub(crate) comment: &'static str,
+    pub(crate) comment: String,
 }
 
 /// A relation or view.
@@ -143,10 +143,13 @@ impl Class {
     }
 
     /// Returns the relation's description, if it has one.
-    pub(crate) fn comment(&self) -> Option<&'static str> {
+    pub(crate) fn comment(&self) -> Option<&str> {
         let comment = match &self.entry {
             Entry::Relation(relation) => relation.schema().comment,
-            Entry::View(view) => view.built_in.map_or("", |built_in| built_in.comment),
+            Entry::View(view) => match view.built_in {
+                Some(built_in) => built_in.comment,
+                None => view.comments.view.as_deref()?,
+            },
         };
         Some(comment).filter(|comment| !comment.is_empty())
     }
@@ -346,7 +349,7 @@ impl Objects {
                     default: column.default.filter(|_| !column.maintained || self.is_dump),
                     generated: (column.maintained && !self.is_dump)
                         .then(|| format!("NULL::{}", column.ty)),
-                    comment: column.comment,
+                    comment: column.comment.to_owned(),
                 })
                 .collect(),
             Entry::View(view) => self.view_attributes(view).unwrap_or_default(),
@@ -362,14 +365,17 @@ impl Objects {
         };
         let bound = sql::bind(&self.catalog, &settings, statement, &[])?;
         let columns = bound.columns().unwrap_or_default();
-        let attribute = |(place, column): (usize, &crate::plan::OutputColumn)| Attribute {
-            name: view.columns.get(place).unwrap_or(&column.name).clone(),
-            ty: column.ty,
-            typmod: column.typmod,
-            not_null: false,
-            default: None,
-            generated: None,
-            comment: "",
+        let attribute = |(place, column): (usize, &crate::plan::OutputColumn)| {
+            let name = view.columns.get(place).unwrap_or(&column.name);
+            Attribute {
+                name: name.clone(),
+                ty: column.ty,
+                typmod: column.typmod,
+                not_null: false,
+                default: None,
+                generated: None,
+                comment: view.comments.columns.get(name).cloned().unwrap_or_default(),
+            }
         };
         Ok(columns.iter().enumerate().map(attribute).collect())
     }

@@ -77,6 +77,7 @@ pub(super) fn planning_views() -> impl Iterator<Item = Arc<View>> {
             query: view.query.trim_end().to_owned(),
             owner: super::BOOTSTRAP_ROLE.0.to_owned(),
             built_in: Some(view),
+            comments: super::entry::ViewComments::default(),
         })
     })
 }

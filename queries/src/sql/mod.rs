@@ -19,8 +19,10 @@ mod bound;
 mod copy_options;
 mod named_relations;
 mod parse;
+mod pgbench;
 mod statement;
 mod utility;
+mod view_references;
 
 pub use bind::privileges::{RequiredPrivileges, Requirement};
 pub use bind::query::lock_marker::LockingQueryId;
@@ -34,5 +36,7 @@ pub use parse::limits::{
     DEPTH_MAX, JOIN_CHAIN_MAX, LIST_ITEMS_MAX, NESTING_MAX, OPERATOR_CHAIN_MAX, PARSE_BYTES_MAX,
 };
 pub use parse::{parse, parse_within};
+pub use pgbench::pgbench_hint;
 pub use statement::{Arguments, Effect, Statement};
 pub use utility::*;
+pub use view_references::{reads_view, rename_view_in};

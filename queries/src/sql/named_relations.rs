@@ -1,7 +1,6 @@
 //! Finds the relations that a view definition refers to, and schema-qualifies their names for display.
 
-use std::collections::BTreeSet;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use sqlparser::ast::{ObjectName, Query, Visit, Visitor};
 
@@ -15,26 +14,61 @@ pub(crate) struct RelationReference {
     pub(crate) entry: Entry,
     /// The byte offset at which to insert a schema, if the name is unqualified.
     bare_at: Option<usize>,
+    /// The bytes of the whole name, including its qualifiers.
+    pub(super) range: Range<usize>,
 }
 
-/// An AST visitor that collects relation names and CTE names.
+/// An AST visitor that collects the relation names that do not refer to a `WITH` query.
 #[derive(Default)]
 struct Names {
     relations: Vec<ObjectName>,
-    ctes: BTreeSet<String>,
+    /// One scope for each query that encloses the visited node, outermost first.
+    scopes: Vec<WithScope>,
+}
+
+/// The `WITH` queries of one query.
+#[derive(Default)]
+struct WithScope {
+    names: Vec<String>,
+    is_recursive: bool,
+    /// The number of subqueries that have been visited completely. The `WITH` queries come first.
+    visited: usize,
+}
+
+impl WithScope {
+    /// Without `RECURSIVE`, a `WITH` query is visible only after its own definition.
+    fn defines(&self, name: &str) -> bool {
+        let visible = if self.is_recursive { self.names.len() } else { self.visited };
+        self.names.iter().take(visible).any(|defined| defined == name)
+    }
 }
 
 impl Visitor for Names {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
-        let ctes = query.with.iter().flat_map(|with| &with.cte_tables);
-        self.ctes.extend(ctes.map(|cte| cte.alias.name.value.clone()));
+        let scope = query.with.as_ref().map(|with| WithScope {
+            names: with.cte_tables.iter().map(|cte| cte.alias.name.value.clone()).collect(),
+            is_recursive: with.recursive,
+            visited: 0,
+        });
+        self.scopes.push(scope.unwrap_or_default());
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
+        self.scopes.pop();
+        if let Some(outer) = self.scopes.last_mut() {
+            outer.visited += 1;
+        }
         ControlFlow::Continue(())
     }
 
     fn pre_visit_relation(&mut self, relation: &ObjectName) -> ControlFlow<()> {
-        self.relations.push(relation.clone());
+        let unqualified = if let [part] = relation.0.as_slice() { part.as_ident() } else { None };
+        if !unqualified.is_some_and(|name| self.scopes.iter().any(|it| it.defines(&name.value))) {
+            self.relations.push(relation.clone());
+        }
         ControlFlow::Continue(())
     }
 }
@@ -54,14 +88,14 @@ pub(crate) fn named_relations(
     let found = |name: &ObjectName| {
         let parts: Vec<_> = name.0.iter().filter_map(|part| part.as_ident()).collect();
         let (schema, relation) = match parts.as_slice() {
-            [relation] if names.ctes.contains(&relation.value) => return None,
             [relation] => (None, relation),
             [.., schema, relation] => (Some(schema.value.as_str()), relation),
             [] => return None,
         };
         let entry = catalog.find(schema, &relation.value, path)?.clone();
-        let at = statement.source.positions.byte(relation.span.start);
-        Some(RelationReference { entry, bare_at: schema.is_none().then_some(at) })
+        let byte = |location| statement.source.positions.byte(location);
+        let range = byte(parts[0].span.start)..byte(relation.span.end);
+        Some(RelationReference { entry, bare_at: schema.is_none().then_some(range.start), range })
     };
     names.relations.iter().filter_map(found).collect()
 }

@@ -8,7 +8,7 @@ use sqlparser::ast;
 
 use super::copy_options::CopyOptions;
 use super::parse::position::Positions;
-use super::utility::{ExplainOptions, Utility};
+use super::utility::{ExplainOptions, Utility, ViewChange};
 use crate::error::{SqlError, SqlState};
 
 /// A parsed statement. It is immutable and can be shared.
@@ -16,6 +16,8 @@ use crate::error::{SqlError, SqlState};
 pub struct Statement {
     pub(super) node: Node,
     pub(super) source: Source,
+    /// The names in a utility statement that start with a database. Only the binder can check that database.
+    pub(super) database_qualified: Vec<Vec<ast::Ident>>,
 }
 
 /// The text that a statement was parsed from.
@@ -44,6 +46,7 @@ pub(super) enum Node {
     Prepare { name: String, types: Vec<ast::DataType>, statement: Arc<Statement> },
     Execute { name: String, arguments: Arc<Arguments> },
     CreateView(Box<ViewNode>),
+    AlterView(Box<AlterViewNode>),
     Truncate(Box<TruncateNode>),
     Call(Box<ast::Function>),
     Definition(Box<DefinitionNode>),
@@ -107,6 +110,17 @@ pub(super) struct ViewNode {
     pub(super) query: Box<ast::Query>,
     /// The query as it was written.
     pub(super) text: String,
+}
+
+/// A statement that renames a view or sets a comment.
+#[derive(Clone, Debug)]
+pub(super) struct AlterViewNode {
+    pub(super) tag: &'static str,
+    pub(super) name: ast::ObjectName,
+    pub(super) if_exists: bool,
+    pub(super) change: ViewChange,
+    /// The error for a built-in relation, if PostgreSQL also accepts the statement for a table.
+    pub(super) refusal: Option<SqlError>,
 }
 
 #[derive(Clone, Debug)]
@@ -227,6 +241,7 @@ impl Statement {
             Node::Prepare { .. } => "PREPARE",
             Node::Execute { .. } => "EXECUTE",
             Node::CreateView(_) => "CREATE VIEW",
+            Node::AlterView(alter) => alter.tag,
             Node::Truncate(_) => "TRUNCATE TABLE",
             Node::Call(_) => "CALL",
             Node::Definition(definition) => match definition.definition {
@@ -288,7 +303,7 @@ fn effect(node: &Node) -> Effect {
         Node::Copy(copy) if copy.from => Effect::Change,
         Node::Explain(options, explained) if options.analyze => effect(explained),
         Node::Prepare { statement, .. } => statement.effect(),
-        Node::CreateView(_) | Node::Definition(_) => Effect::Definition,
+        Node::CreateView(_) | Node::AlterView(_) | Node::Definition(_) => Effect::Definition,
         Node::Utility(utility) if utility.writes() => Effect::Definition,
         _ => Effect::None,
     }

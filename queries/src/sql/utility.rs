@@ -100,6 +100,15 @@ pub enum Utility {
     Grant(Grant),
     /// `GRANT` and `REVOKE` of roles.
     GrantRole(GrantRole),
+    /// `ALTER VIEW`, `ALTER TABLE` or `COMMENT` on a user-defined view.
+    AlterView {
+        /// The view's name in schema `public`.
+        view: String,
+        /// The change to the view.
+        change: ViewChange,
+        /// The command tag.
+        tag: &'static str,
+    },
     /// `DROP VIEW`.
     DropView {
         /// The optional schema and the name of each view.
@@ -112,6 +121,20 @@ pub enum Utility {
     /// A statement that is accepted as a no-op: `VACUUM`, `ANALYZE`, `CHECKPOINT` or `SET CONSTRAINTS`. Holds the
     /// command tag.
     Nothing(&'static str),
+}
+
+/// A change to an existing view.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ViewChange {
+    /// `RENAME TO`, with the new name.
+    Rename(String),
+    /// `COMMENT ON VIEW` or `COMMENT ON COLUMN`.
+    Comment {
+        /// The column, or `None` for the view itself.
+        column: Option<String>,
+        /// The comment, or `None` to remove it.
+        text: Option<String>,
+    },
 }
 
 /// The keyword that started a transaction, which determines the command tag.
@@ -386,6 +409,7 @@ impl Utility {
                 | Self::DropRole { .. }
                 | Self::Grant(_)
                 | Self::GrantRole(_)
+                | Self::AlterView { .. }
                 | Self::DropView { .. }
         )
     }
@@ -417,7 +441,7 @@ impl Utility {
             Self::Notify { .. } => "NOTIFY",
             Self::CreateRole(_) => "CREATE ROLE",
             Self::AlterRole { .. } | Self::RenameRole { .. } => "ALTER ROLE",
-            Self::AlterDefaults { tag, .. } => tag,
+            Self::AlterDefaults { tag, .. } | Self::AlterView { tag, .. } => tag,
             Self::DropRole { .. } => "DROP ROLE",
             Self::Grant(grant) if grant.grant => "GRANT",
             Self::GrantRole(grant) if grant.grant => "GRANT ROLE",

@@ -134,6 +134,7 @@ impl Database {
             query: "SELECT id, carrier FROM legs".to_owned(),
             owner: "rotabase".to_owned(),
             built_in: None,
+            comments: rotabase_queries::catalog::ViewComments::default(),
         };
         let catalog = with_system_relations(rotabase_queries::tables::relations(&projections))
             .with_views([Arc::new(view)]);

@@ -1,4 +1,5 @@
 mod airplane_rotations;
+mod altered_views;
 mod answer_key;
 mod archive_outage;
 mod atomic_visibility;

@@ -24,7 +24,7 @@ fn of_column(context: &EvalContext, oid: u32, number: i32) -> Result<Datum> {
     let objects = objects(context);
     let place = usize::try_from(number).ok().and_then(|number| number.checked_sub(1));
     let comment = objects.class(oid).zip(place).and_then(|(class, place)| {
-        let comment = objects.attributes(class).get(place)?.comment;
+        let comment = objects.attributes(class).get(place)?.comment.as_str();
         (!comment.is_empty()).then_some(comment)
     });
     text_or_null(comment)

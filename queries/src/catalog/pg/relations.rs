@@ -299,7 +299,7 @@ fn descriptions(objects: &Objects, rows: &mut TableBuilder<'_>) {
                     oid(class.oid),
                     oid(PG_CLASS),
                     int4(place + 1),
-                    text(attribute.comment),
+                    text(&attribute.comment),
                 ]);
             }
         }

@@ -10,6 +10,7 @@ use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
 use crate::error::{Result, SqlError, SqlState};
 use crate::relation::RelationKind;
 use crate::sql::bound::{Bound, Skipped};
+use crate::sql::pgbench::pgbench_hint;
 use crate::sql::statement::{Definition, DefinitionNode, DroppedFunction, ObjectClass, ObjectKind};
 use crate::sql::utility::Utility;
 use crate::types::PgType;
@@ -35,7 +36,7 @@ impl Binder<'_> {
             }
             Definition::Drop(names) => {
                 for name in names {
-                    match self.missing(kind, parts(name)?)? {
+                    match self.missing(kind, self.name_parts(name)?)? {
                         Some(reason) => skip(reason)?,
                         None => return Err(refusal.clone()),
                     }
@@ -96,7 +97,7 @@ impl Binder<'_> {
         name: &ast::ObjectName,
         table: Option<&ast::ObjectName>,
     ) -> Result<Option<SqlError>> {
-        let (schema, own) = parts(name)?;
+        let (schema, own) = self.name_parts(name)?;
         let there = |state, what: &str| {
             Some(SqlError::new(state, format!("{what} \"{own}\" already exists")))
         };
@@ -140,7 +141,7 @@ impl Binder<'_> {
     fn missing(&self, kind: &ObjectKind, (schema, own): Name<'_>) -> Result<Option<SqlError>> {
         let missing = || {
             let message = format!("{} \"{own}\" does not exist", kind.noun);
-            Some(SqlError::new(kind.missing, message))
+            Some(SqlError { hint: pgbench_hint(own), ..SqlError::new(kind.missing, message) })
         };
         if let Some(schema) = schema.filter(|schema| !self.catalog.has_schema(schema)) {
             return Ok(Some(no_schema(schema)));
@@ -177,7 +178,7 @@ impl Binder<'_> {
     }
 
     /// Returns "table", "view" or "index" for the relation with this name, or `None` if there is none.
-    fn relation_kind(&self, (schema, name): Name<'_>) -> Option<&'static str> {
+    pub(super) fn relation_kind(&self, (schema, name): Name<'_>) -> Option<&'static str> {
         let path = &self.settings.search_path;
         if let Some(entry) = self.catalog.find(schema, name, path) {
             return Some(match entry {
@@ -194,6 +195,23 @@ impl Binder<'_> {
             Entry::View(_) => false,
         };
         schemas.any(|schema| self.catalog.entries(schema).any(has_index)).then_some("index")
+    }
+
+    /// Splits a name into its optional schema and the object name. A database in front must be the current one.
+    pub(super) fn name_parts<'n>(&self, name: &'n ast::ObjectName) -> Result<Name<'n>> {
+        let parts: Vec<&str> =
+            name.0.iter().filter_map(|part| part.as_ident()).map(|it| it.value.as_str()).collect();
+        match parts.as_slice() {
+            [name] => Ok((None, name)),
+            [schema, name] => Ok((Some(schema), name)),
+            [database, schema, name] if *database == self.settings.database => {
+                Ok((Some(schema), name))
+            }
+            _ => Err(SqlError::unsupported(format!(
+                "cross-database references are not implemented: {}",
+                parts.join(".")
+            ))),
+        }
     }
 
     fn is_built_in(&self, (schema, name): Name<'_>) -> bool {
@@ -228,7 +246,7 @@ impl Binder<'_> {
         function: &DroppedFunction,
         conditional: bool,
     ) -> Result<SqlError> {
-        let (schema, name) = parts(&function.name)?;
+        let (schema, name) = self.name_parts(&function.name)?;
         if let Some(schema) = schema.filter(|schema| !self.catalog.has_schema(schema)) {
             return Ok(no_schema(schema));
         }
@@ -269,20 +287,6 @@ fn skipped(reason: SqlError, allowed: bool, notices: &mut Vec<SqlError>) -> Resu
     let state = if is_missing { SqlState::SUCCESSFUL_COMPLETION } else { reason.state };
     notices.push(SqlError::new(state, format!("{}, skipping", reason.message)));
     Ok(())
-}
-
-/// Splits a name into its optional schema and the object name.
-pub(super) fn parts(name: &ast::ObjectName) -> Result<Name<'_>> {
-    let parts: Vec<&str> =
-        name.0.iter().filter_map(|part| part.as_ident()).map(|it| it.value.as_str()).collect();
-    match parts.as_slice() {
-        [name] => Ok((None, name)),
-        [schema, name] => Ok((Some(schema), name)),
-        _ => Err(SqlError::unsupported(format!(
-            "cross-database references are not implemented: {}",
-            parts.join(".")
-        ))),
-    }
 }
 
 /// Returns the error for a missing schema (SQLSTATE 3F000).

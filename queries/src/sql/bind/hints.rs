@@ -9,6 +9,7 @@ use crate::catalog::names::qualified;
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC};
 use crate::error::{SqlError, SqlState};
 use crate::plan::Expr;
+use crate::sql::pgbench::pgbench_hint;
 use crate::types::PgType;
 
 /// Each relation with its synonyms, in the singular.
@@ -64,6 +65,9 @@ pub(super) fn relation_hint(
     name: &str,
     search_path: &[String],
 ) -> Option<String> {
+    if let Some(hint) = pgbench_hint(name) {
+        return Some(hint);
+    }
     let searched = |it: &&str| match schema {
         Some(schema) => *it == schema,
         None => search_path.iter().any(|searched| searched == it),

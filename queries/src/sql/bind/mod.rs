@@ -3,6 +3,7 @@
 //! This file has the entry points and dispatches on the kind of statement. Submodules bind expressions, queries and
 //! writes.
 
+mod alter_view;
 mod binder;
 mod copy;
 mod definition;
@@ -32,7 +33,7 @@ use super::bound::{
 use super::statement::{DeclareNode, Node, Source, Statement, SubscribeNode, ViewNode};
 use super::utility::Utility;
 use crate::budget::PlanningBudget;
-use crate::catalog::{Catalog, Entry, PUBLIC, View};
+use crate::catalog::{Catalog, Entry, PUBLIC, View, ViewComments};
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::Settings;
 use crate::plan::references::has_subquery;
@@ -74,6 +75,9 @@ pub fn bind_with_privileges(
     let text = StatementText::of(&statement.source.positions);
     let mut binder = Binder::new(catalog, settings, budget, text);
     binder.parameters = Parameters::declared(declared);
+    for name in &statement.database_qualified {
+        binder.check_database(&name[0], name)?;
+    }
     let recorder = binder.view.privileges.clone();
     let bound = bind_node(binder, &statement.node, &statement.source)?;
     let required = recorder.finish(&bound);
@@ -147,6 +151,7 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
             binder.bind_drop_view(views, *if_exists, *cascade)
         }
         Node::Utility(utility) => Ok(Bound::Utility(utility.clone())),
+        Node::AlterView(alter) => binder.bind_alter_view(alter),
         Node::Truncate(truncate) => binder.bind_truncate(truncate),
         Node::Call(function) => binder.bind_call_statement(function),
         Node::Definition(definition) => binder.bind_definition(definition),
@@ -260,18 +265,11 @@ fn bind_write_with_ctes(mut binder: Binder<'_>, query: &ast::Query) -> Result<Bo
 
 fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) -> Result<Bound> {
     binder.parameters = Parameters::forbidden();
-    let parts: Vec<&ast::Ident> = node.name.0.iter().filter_map(|part| part.as_ident()).collect();
-    let (schema, name) = match parts.as_slice() {
-        [name] => (None, *name),
-        [schema, name] => (Some(schema.value.clone()), *name),
-        _ => {
-            return Err(
-                unsupported(format!("view name {}", node.name)).at(binder.text.at_name(&node.name))
-            );
-        }
-    };
+    let (schema, name) =
+        binder.name_parts(&node.name).map_err(|error| error.at(binder.text.at_name(&node.name)))?;
     let path = binder.settings.search_path.iter();
     let schema = schema
+        .map(str::to_owned)
         .or_else(|| path.clone().find(|schema| binder.catalog.has_schema(schema)).cloned())
         .ok_or_else(|| {
             SqlError::new(SqlState::INVALID_SCHEMA_NAME, "no schema has been selected to create in")
@@ -306,11 +304,12 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
     let view = View {
         oid: 0,
         schema,
-        name: name.value.clone(),
+        name: name.to_owned(),
         columns: columns.iter().map(|column| column.name.clone()).collect(),
         query: node.text.clone(),
         owner: binder.settings.user.clone(),
         built_in: None,
+        comments: ViewComments::default(),
     };
     Ok(Bound::CreateView(CreateView { view, replace: node.replace, columns: Arc::from(columns) }))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use sqlparser::ast;
 
 use super::binder::Binder;
-use super::definition::{no_schema, parts};
+use super::definition::no_schema;
 use super::query::from::scan;
 use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
 use crate::error::{Result, SqlError, SqlState};
@@ -50,7 +50,7 @@ impl Binder<'_> {
     }
 
     fn truncated(&self, name: &ast::ObjectName) -> Result<Arc<dyn Relation>> {
-        if let (Some(schema), _) = parts(name)?
+        if let (Some(schema), _) = self.name_parts(name)?
             && !self.catalog.has_schema(schema)
         {
             return Err(no_schema(schema));

@@ -159,7 +159,11 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     let source =
         Source { text: Arc::clone(&source.text), range, positions: Arc::clone(&source.positions) };
     let node = parse_statement(inner, &source)?;
-    Ok(Node::Prepare { name, types, statement: Arc::new(Statement { node, source }) })
+    Ok(Node::Prepare {
+        name,
+        types,
+        statement: Arc::new(Statement { node, source, database_qualified: Vec::new() }),
+    })
 }
 
 /// Parses `EXECUTE name [(arguments)]`.

@@ -3,6 +3,7 @@
 //! `sqlparser` parses queries, INSERT, UPDATE, DELETE and all expressions. The other statements are short and specific
 //! to PostgreSQL, so hand-written parsers in the submodules read them from the same tokens.
 
+mod alter_view;
 mod call;
 pub(crate) mod clauses;
 mod copy;
@@ -36,6 +37,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 use super::statement::{Node, Source, Statement};
 use crate::budget::PlanningBudget;
 use crate::error::{Result, SqlError};
+use crate::sql::utility::Utility;
 use clauses::rewrite_clauses;
 use dialect::RotabaseDialect;
 use grammar::check;
@@ -74,13 +76,20 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement
         let source =
             Source { text: Arc::clone(&text), range, positions: Arc::clone(&lexed.positions) };
         budget.check_interrupt()?;
-        let node = parse_statement(TokenCursor::new(tokens, &lexed.positions, budget), &source)
+        let cursor = TokenCursor::new(tokens, &lexed.positions, budget);
+        let node = parse_statement(cursor.clone(), &source)
             .map_err(|error| unsupported::reclassify(error, tokens, &lexed.positions))?;
-        statements.push(Statement { node, source });
+        let database_qualified = match node {
+            Node::Utility(Utility::Grant(_) | Utility::DropView { .. } | Utility::Nothing(_)) => {
+                cursor.three_part_names()
+            }
+            _ => Vec::new(),
+        };
+        statements.push(Statement { node, source, database_qualified });
     }
     if statements.is_empty() {
         let source = Source { text, range: 0..0, positions: lexed.positions };
-        statements.push(Statement { node: Node::Empty, source });
+        statements.push(Statement { node: Node::Empty, source, database_qualified: Vec::new() });
     }
     Ok(statements)
 }
@@ -113,6 +122,7 @@ pub(crate) fn parse_statement(mut cursor: TokenCursor<'_>, source: &Source) -> R
         "lock" => lock::lock(&mut cursor).map(Node::Utility),
         "grant" | "revoke" => role::grant(&mut cursor).map(Node::Utility),
         "create" | "alter" | "drop" => definition(&mut cursor, source),
+        "comment" => alter_view::comment(&mut cursor),
         "truncate" => truncate::truncate(&mut cursor),
         "call" => call::call(&mut cursor),
         "checkpoint" | "vacuum" | "analyze" | "analyse" => {
@@ -136,6 +146,7 @@ fn definition(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
             None => Err(view::unsupported_statement(cursor)),
         },
         ("create", "view" | "or" | "recursive") => view::create_view(cursor, source),
+        ("alter", "view" | "table") => alter_view::alter_view(cursor),
         ("drop", "view") => view::drop_view(cursor).map(Node::Utility),
         ("create" | "drop", _) => definition::definition(cursor),
         _ => Err(view::unsupported_statement(cursor)),

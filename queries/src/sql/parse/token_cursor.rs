@@ -152,19 +152,29 @@ impl<'a> TokenCursor<'a> {
         Ok(ObjectName::from(parts))
     }
 
-    /// Parses a name with an optional schema, and returns both as strings.
+    /// Parses a name with an optional schema, and returns both as strings. A database in front of the schema is
+    /// skipped, and the binder checks it.
     pub(crate) fn qualified_name(&mut self) -> Result<(Option<String>, String)> {
-        let position = self.position();
-        let first = self.name()?;
-        if !self.take_token(&Token::Period) {
-            return Ok((None, first));
+        let (mut schema, mut name) = (None, self.name()?);
+        for _ in 0..2 {
+            if self.take_token(&Token::Period) {
+                schema = Some(std::mem::replace(&mut name, self.name()?));
+            }
         }
-        let second = self.name()?;
-        if self.peek() == Some(&Token::Period) {
-            let message = "cross-database references are not implemented";
-            return Err(SqlError::unsupported(message).at(position));
+        Ok((schema, name))
+    }
+
+    /// Returns all names of three parts among the remaining tokens.
+    pub(crate) fn three_part_names(mut self) -> Vec<Vec<Ident>> {
+        let mut names = Vec::new();
+        while !self.at_end() {
+            let is_qualified = [1, 3].iter().all(|n| self.peek_nth(*n) == Some(&Token::Period));
+            if is_qualified && let Ok(ObjectName(parts)) = self.clone().object_name() {
+                names.push(parts.iter().filter_map(|part| part.as_ident().cloned()).collect());
+            }
+            self.advance();
         }
-        Ok((Some(first), second))
+        names
     }
 
     /// Parses a non-empty, comma-separated list.

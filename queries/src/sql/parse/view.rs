@@ -5,6 +5,7 @@ use sqlparser::tokenizer::Token;
 use super::parse_query;
 use super::token_cursor::TokenCursor;
 use crate::error::{Result, SqlError};
+use crate::sql::pgbench::pgbench_hint;
 use crate::sql::statement::{Node, Source, ViewNode};
 use crate::sql::utility::Utility;
 
@@ -80,6 +81,13 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
         _ => return cursor.error(),
     };
     let error = cursor.unsupported(format!("{} is not supported", feature.to_ascii_uppercase()));
+    let mut words = cursor.rest().iter().filter_map(|token| match &token.token {
+        Token::Word(word) => Some(word.value.as_str()),
+        _ => None,
+    });
+    if let Some(hint) = words.find_map(pgbench_hint) {
+        return error.with_hint(hint);
+    }
     if noun == "table" || noun == "index" { error.with_hint(TABLES) } else { error }
 }
 
