@@ -1,5 +1,6 @@
 //! Embeds the commit hash in the executable. It comes from `ROTABASE_COMMIT`, for container or archive builds without a
 //! repository, or else from git. It is empty if neither is available.
+//! Also embeds the optimisation level, so that `--version` can mark a slow build.
 
 use std::path::Path;
 use std::process::Command;
@@ -14,6 +15,8 @@ fn main() {
     let commit = given.or_else(checked_out).unwrap_or_default();
     let commit = commit.get(..DIGITS).unwrap_or(&commit);
     println!("cargo:rustc-env=ROTABASE_COMMIT={commit}");
+    let level = std::env::var("OPT_LEVEL").unwrap_or_default();
+    println!("cargo:rustc-env=ROTABASE_OPT_LEVEL={level}");
 }
 
 /// Returns the checked-out commit. Cargo reruns the script only when `HEAD` moves, not for uncommitted edits.

@@ -1,5 +1,7 @@
--- One durable command: add a leg to a rotation. Each client adds to rotations of its own, in time order, so that
--- no two legs overlap. Prepare with: psql -v clients=64 -f prepare_add_leg.sql
+-- A script of the benchmark suite that adds one leg to one of the client's own rotations.
+-- It ignores violations, and runs once on an empty database. For a load test, use `rotabase workload init`.
+--   psql -v clients=64 -f prepare_add_leg.sql
+--   pgbench -n -c 64 -T 10 -D slot=0 -f add_leg.sql
 \set r random(0, 999)
 \set slot :slot + 1
 INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)

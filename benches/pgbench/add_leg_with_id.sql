@@ -1,4 +1,7 @@
--- As add_leg.sql, but the client chooses the leg's id, so the server has to check that it is unique.
+-- A script of the benchmark suite that adds one leg with an id from the client, which the server checks for uniqueness.
+-- It ignores violations, and runs once on an empty database. For a load test, use `rotabase workload init`.
+--   psql -v clients=64 -f prepare_add_leg.sql
+--   pgbench -n -c 64 -T 10 -D slot=0 -f add_leg_with_id.sql
 \set r random(0, 999)
 \set slot :slot + 1
 INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)

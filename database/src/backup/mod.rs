@@ -5,8 +5,10 @@
 //! - [`promotion`] converts the directory of a read replica or a surviving cluster member into a single-node database.
 //! - [`completeness`] records up to when a node's log is complete, which bounds the data loss of such a conversion.
 //! - [`archive`] moves the oldest log entries to an archive.
+//! - [`client`] runs statements over the same kind of connection, for `rotabase workload`.
 
 pub(crate) mod archive;
+mod client;
 pub(crate) mod completeness;
 mod conninfo;
 mod deprecated;
@@ -19,6 +21,7 @@ mod source;
 mod tls;
 
 pub use archive::attach as attach_archive;
+pub use client::Client;
 pub use completeness::CompletenessRecord;
 #[expect(deprecated, reason = "released programs use these names")]
 pub use deprecated::{Complete, Copy, CopyError, Saved, Until, Wanted, examine, make_database};

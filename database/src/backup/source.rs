@@ -90,6 +90,29 @@ impl Source {
     }
 }
 
+/// Returns a connection string without its password, and with the host, port, role and database that it resolves to.
+/// libpq has other defaults for those options.
+pub(super) fn without_password(
+    text: &str,
+    environment: &impl Fn(&str) -> Option<String>,
+) -> Result<String> {
+    let mut given = conninfo::parse(text, &|_| None).map_err(|reason| invalid(&reason))?;
+    let mut resolved = conninfo::parse(text, environment).map_err(|reason| invalid(&reason))?;
+    add_defaults(&mut resolved);
+    given.remove("password");
+    let address = ["host", "port", "user", "dbname"].map(|keyword| {
+        given.remove(keyword);
+        resolved.remove_entry(keyword)
+    });
+    let pair = |(keyword, value): (String, String)| {
+        if !value.contains(|it: char| it.is_whitespace() || it == '\\' || it == '\'') {
+            return format!("{keyword}={value}");
+        }
+        format!("{keyword}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
+    };
+    Ok(address.into_iter().flatten().chain(given).map(pair).collect::<Vec<_>>().join(" "))
+}
+
 fn invalid(reason: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid connection string: {reason}"))
 }

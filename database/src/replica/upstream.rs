@@ -189,6 +189,11 @@ impl Upstream {
         Self { client, connection }
     }
 
+    /// Returns the client, for statements other than those of replication.
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+
     /// Subscribes to the log entries after `positions`.
     pub(crate) async fn entries(&self, positions: &Positions) -> Result<Entries, UpstreamError> {
         let sql = format!(

@@ -1,134 +1,87 @@
-//! Checks that the violations of a generated schedule match the generator's answer key exactly.
+//! Tests of `rotabase workload generate`: its files load, and their violations match the answer key exactly.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use rotabase_tests::server::Server;
-use rotabase_tests::tool;
-use serde_json::Value;
+use rotabase_tests::server::{Server, binary};
+use rotabase_tests::tool::{self, ProgramOutput};
 
-fn text(value: &Value, key: &str) -> String {
-    match &value[key] {
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    }
+/// The violations in the columns of `violations.csv`.
+const FOUND: &str = "
+    COPY (
+      WITH named AS (
+        SELECT id, arrival_airport, concat_ws(' ', carrier || flight_number, departure_airport, day_of_origin) AS name
+        FROM legs)
+      SELECT 'continuity', r.name, l.name, n.name, v.arrival_airport, NULL::int, NULL::int, NULL::text
+      FROM continuity_violations v JOIN rotations r ON r.id = v.rotation_id
+        JOIN named l ON l.id = v.leg_id JOIN named n ON n.id = v.next_leg_id
+      UNION ALL
+      SELECT 'ground_time', r.name, l.name, n.name, v.airport, (extract(epoch FROM v.ground_time) / 60)::int,
+        (extract(epoch FROM v.required) / 60)::int, v.required_by
+      FROM ground_time_violations v JOIN rotations r ON r.id = v.rotation_id
+        JOIN named l ON l.id = v.leg_id JOIN named n ON n.id = v.next_leg_id
+      UNION ALL
+      SELECT 'designator', NULL, l.name, NULL, l.arrival_airport, NULL, NULL, NULL
+      FROM designator_violations v JOIN named l ON l.id = v.leg_id
+    ) TO STDOUT WITH (FORMAT csv)";
+
+fn generate(directory: &Path, arguments: &str) -> ProgramOutput {
+    let mut command = Command::new(binary());
+    tool::run(command.args(["workload", "generate"]).args(arguments.split(' ')).arg(directory), "")
 }
 
-/// `carrier flight_number suffix departure_airport day_of_origin` of a leg.
-fn designator(leg: &Value) -> String {
-    ["carrier", "flight_number", "suffix", "departure_airport", "day_of_origin"]
-        .map(|key| text(leg, key))
-        .join(" ")
+/// Generates a season, and loads it with the commands that the generator prints.
+fn load(directory: &Path, arguments: &str) -> Server {
+    let printed = generate(directory, arguments).expect_success();
+    let (_, commands) = printed.split_once('\n').unwrap();
+    let strict = commands.replace(".ssim'", ".ssim' with (strict)");
+    let server = Server::start();
+    server.psql(&format!("\\cd '{}'\n{strict}", directory.display())).expect_success();
+    server
 }
 
-/// Runs a query and returns its output lines.
-fn lines(server: &Server, query: &str) -> BTreeSet<String> {
-    server.psql(query).expect_success().lines().map(str::to_owned).collect()
-}
-
-const DESIGNATOR: &str = "concat_ws(' ', {}.carrier, {}.flight_number, {}.suffix, {}.departure_airport, {}.day_of_origin)";
-
-fn designator_of(alias: &str) -> String {
-    DESIGNATOR.replace("{}", alias)
-}
-
-fn expected(key: &Value, kind: &str, line: impl Fn(&Value) -> Vec<String>) -> BTreeSet<String> {
-    key["violations"][kind].as_array().unwrap().iter().flat_map(line).collect()
+fn sorted(text: &str) -> Vec<&str> {
+    let mut lines: Vec<&str> = text.lines().collect();
+    lines.sort_unstable();
+    lines
 }
 
 #[test]
 fn planted_violations_are_found_and_no_others() {
-    let generator =
-        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
-            .join("../../shared/tools/make_ssim.py");
-    if !generator.exists() {
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
-    let out = directory.path().to_str().unwrap();
-    let arguments =
-        ["--out", out, "--legs", "20000", "--airplanes", "60", "--seed", "7", "--violations", "20"];
-    tool::run(Command::new(tool::python()).arg(generator).args(arguments), "").expect_success();
-    let key: Value = serde_json::from_str(
-        &std::fs::read_to_string(directory.path().join("answer_key.json")).unwrap(),
-    )
-    .unwrap();
+    // More than 40,000 legs need a second hub.
+    let server = load(directory.path(), "--legs 41000 --seed 7 --violations 41");
+    let key = std::fs::read_to_string(directory.path().join("violations.csv")).unwrap();
+    let (_, key) = key.split_once('\n').unwrap();
+    assert!(key.contains(",airport\n") && key.contains(",airplane\n"), "{key}");
+    assert_eq!(sorted(&server.psql(FOUND).expect_success()), sorted(key));
+    let counts = "SELECT (SELECT count(*) FROM legs), (SELECT count(*) FROM schedule_violations)";
+    assert_eq!(server.psql(counts).expect_success(), "41082|164\n");
+}
 
-    let server = Server::start();
-    let csv = "with (format csv, header)";
-    let load = server.psql(&format!(
-        "\\copy ssim from '{out}/schedule.ssim'\n\\copy airports from '{out}/load_airports.csv' {csv}\n\
-         \\copy airplanes from '{out}/load_airplanes.csv' {csv}\n\\copy leg_rotations from '{out}/rotations.csv' {csv}\n\
-         \\copy airplane_rotations from '{out}/airplane_rotations.csv' {csv}\n"
-    ));
-    let counts =
-        ["dated_legs", "airports", "airplanes", "dated_legs_in_rotations", "rotations_assigned"]
-            .map(|name| format!("COPY {}\n", key["counts"][name]));
-    assert_eq!(load.expect_success(), counts.concat());
+/// The files contain the generator's UTC offsets, while `init` lets the server derive them from the time zones.
+#[test]
+fn files_hold_the_same_season_that_init_loads() {
+    let directory = tempfile::tempdir().unwrap();
+    let (from_files, from_init) = (load(directory.path(), "--legs 2500 --seed 3"), Server::start());
+    let mut init = Command::new(binary());
+    init.env_clear().args(["workload", "init", "--legs", "2500", "--seed", "3", "--scripts"]);
+    tool::run(init.arg(directory.path()).arg(from_init.conninfo()), "").expect_success();
+    let query = "SELECT registration, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
+                 local_departure, local_arrival, departure_time, aircraft_type FROM airplane_legs";
+    let [files, init] = [from_files, from_init].map(|server| server.psql(query).expect_success());
+    assert_eq!(files.lines().count(), 2500);
+    assert_eq!(sorted(&files), sorted(&init));
+}
 
-    let (leg, next) = (designator_of("l"), designator_of("n"));
-    let continuity = lines(
-        &server,
-        &format!(
-            "SELECT r.name || ': ' || {leg} || ' ' || v.arrival_airport || ' - ' || {next} || ' ' || v.next_departure_airport \
-             FROM continuity_violations v JOIN rotations r ON r.id = v.rotation_id \
-             JOIN legs l ON l.id = v.leg_id JOIN legs n ON n.id = v.next_leg_id;"
-        ),
-    );
-    let pair = |it: &Value| {
-        let (leg, next) = (&it["previous_leg"], &it["next_leg"]);
-        let (from, to) = (text(leg, "arrival_airport"), text(next, "departure_airport"));
-        vec![format!(
-            "{}: {} {from} - {} {to}",
-            text(it, "rotation_id"),
-            designator(leg),
-            designator(next)
-        )]
-    };
-    assert_eq!(continuity, expected(&key, "continuity", pair));
-
-    let ground_time = lines(
-        &server,
-        &format!(
-            "SELECT r.name || ': ' || {leg} || ' - ' || {next} || ' ' || concat_ws(' ', v.registration, v.airport, \
-             (extract(epoch FROM v.ground_time) / 60)::int, (extract(epoch FROM v.required) / 60)::int, v.required_by) \
-             FROM ground_time_violations v JOIN rotations r ON r.id = v.rotation_id \
-             JOIN legs l ON l.id = v.leg_id JOIN legs n ON n.id = v.next_leg_id;"
-        ),
-    );
-    let pair = |it: &Value| {
-        let facts =
-            ["registration", "airport", "ground_minutes", "required_minutes", "required_by"];
-        let facts = facts.map(|key| text(it, key)).join(" ");
-        let (leg, next) = (designator(&it["previous_leg"]), designator(&it["next_leg"]));
-        vec![format!("{}: {leg} - {next} {facts}", text(it, "rotation_id"))]
-    };
-    assert_eq!(ground_time, expected(&key, "ground_time", pair));
-
-    let shared = lines(
-        &server,
-        &format!(
-            "SELECT {} || ' - ' || l.arrival_airport || ' ' || to_char(l.departure_time, 'YYYY-MM-DD\"T\"HH24:MI\"Z\"') \
-             FROM designator_violations v JOIN legs l ON l.id = v.leg_id;",
-            designator_of("v")
-        ),
-    );
-    let group = |it: &Value| {
-        let legs = it["legs"].as_array().unwrap().iter();
-        legs.map(|leg| {
-            format!(
-                "{} - {} {}",
-                designator(it),
-                text(leg, "arrival_airport"),
-                text(leg, "departure_utc")
-            )
-        })
-        .collect()
-    };
-    assert_eq!(shared, expected(&key, "duplicate_designator", group));
-    assert_eq!(
-        lines(&server, "SELECT count(*) FROM schedule_violations;"),
-        BTreeSet::from(["80".to_owned()])
-    );
+#[test]
+fn the_seed_determines_the_season() {
+    let directory = tempfile::tempdir().unwrap();
+    let [first, same, other] = [1, 1, 2].map(|seed| {
+        generate(directory.path(), &format!("--legs 1000 --seed {seed}")).expect_success();
+        std::fs::read(directory.path().join("schedule.ssim")).unwrap()
+    });
+    assert!(first == same && first != other);
+    let refused = generate(directory.path(), "--legs 1000 --violations 51");
+    assert!(!refused.success && refused.err.contains("at most 50"), "{refused:?}");
 }

@@ -88,3 +88,4 @@ mod unique_leg_ids;
 mod unresponsive_node;
 mod verdicts;
 mod weekly;
+mod workload;

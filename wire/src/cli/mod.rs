@@ -9,6 +9,7 @@ mod demo_schedule;
 mod directory;
 mod error;
 mod exposure;
+mod generator;
 mod logging;
 mod maintain;
 mod manual;
@@ -19,6 +20,7 @@ mod reload;
 mod runtime;
 mod serve;
 mod start;
+mod workload;
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -56,6 +58,8 @@ enum Command {
     Start(StartArguments),
     /// Start a temporary server with a sample schedule. Its data is deleted on exit.
     Demo(demo::DemoArguments),
+    /// Generate a season for load tests with pgbench.
+    Workload(workload::WorkloadArguments),
     /// Rebuild the index, snapshots and projections from the log.
     ///
     /// The server must not be running. The log is not modified.
@@ -228,7 +232,13 @@ fn long_version() -> &'static str {
         "" => String::new(),
         commit => format!("\ncommit {commit}"),
     };
-    format!("{} (RocksDB {ROCKSDB_VERSION}){commit}", env!("CARGO_PKG_VERSION")).leak()
+    // The benchmarks look for this line.
+    let build = match (env!("ROTABASE_OPT_LEVEL"), cfg!(debug_assertions)) {
+        ("0" | "1", _) => "\ndevelopment build without optimisation",
+        (_, true) => "\ndevelopment build with debug assertions",
+        _ => "",
+    };
+    format!("{} (RocksDB {ROCKSDB_VERSION}){commit}{build}", env!("CARGO_PKG_VERSION")).leak()
 }
 
 /// Runs the subcommand that the arguments select.
@@ -238,6 +248,7 @@ pub fn run(arguments: Arguments) -> Result<(), CliError> {
         Command::Init(arguments) => init(&arguments),
         Command::Start(arguments) => start::run(&arguments),
         Command::Demo(arguments) => demo::run(&arguments),
+        Command::Workload(arguments) => workload::run(&arguments),
         Command::Rebuild(arguments) => maintain::rebuild(&arguments.data),
         Command::Backup(arguments) => backup::backup(&arguments),
         Command::Restore(arguments) => backup::restore(&arguments),

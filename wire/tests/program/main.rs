@@ -261,7 +261,9 @@ fn the_version_is_printed() {
     );
     let printed = text(&run(&["--version"]).stdout);
     let (long, commit) = printed.split_once('\n').expect("a line");
+    let (commit, build) = commit.split_once("development build").unwrap_or((commit, ""));
     assert!(commit.is_empty() || commit.starts_with("commit "), "{printed}");
+    assert_eq!(!build.is_empty(), cfg!(debug_assertions), "{printed}");
     let storage_engine =
         long.strip_prefix(concat!("rotabase ", env!("CARGO_PKG_VERSION"), " (RocksDB "));
     let storage_engine = storage_engine.expect("both versions");

@@ -30,5 +30,6 @@ fn a_point_in_time_restore_omits_later_changes() {
 #[test]
 fn pgbench_runs_the_shipped_scripts() {
     let output = run("docs/guide/load-testing.md", "Run pgbench");
-    assert_eq!(output.matches("number of failed transactions: 0 ").count(), 4, "{output}");
+    assert_eq!(output.matches("\nnumber of failed transactions: 0 ").count(), 2, "{output}");
+    assert!(output.contains("violations \n------------\n          0\n"), "{output}");
 }

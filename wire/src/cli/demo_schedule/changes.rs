@@ -1,8 +1,8 @@
 //! The edits that the demo's two planners make, each with a note. Some deliberately cause violations.
 
-use super::network::airport_ground;
-use super::plan::Schedule;
-use super::{CARRIER, DemoStep, date, leg_id, rotation_id, run};
+use super::{CARRIER, DemoStep, run};
+use crate::cli::generator::airports::airport;
+use crate::cli::generator::schedule::{Ids, Schedule, date};
 
 /// The SQL that creates the demo's roles: two planners and a read-only guest.
 pub(super) const ROLES: &str = "\
@@ -30,7 +30,7 @@ pub(super) fn steps(schedule: &Schedule) -> Vec<DemoStep> {
     change("anna", "later slots at JFK", moved(&legs(schedule, "JFK", 2..5, "359"), 10));
     // These edits violate the airport's minimum ground time at LHR, and the airplane's at NAP.
     let slots = legs(schedule, "LHR", 2..5, "320");
-    let by = shift_for_ground_time(schedule, &slots, airport_ground("LHR") - 15);
+    let by = shift_for_ground_time(schedule, &slots, airport("LHR").ground - 15);
     change("ben", "earlier slots at LHR", moved(&slots, by));
     let connections = legs(schedule, "NAP", 1..3, "321");
     let by = shift_for_ground_time(schedule, &connections, 40);
@@ -43,7 +43,8 @@ pub(super) fn steps(schedule: &Schedule) -> Vec<DemoStep> {
     change("anna", "runway works at HAM", works);
     let charters = schedule.rotations.iter().enumerate().filter(|(_, it)| it.airplane.is_none());
     let rows = charters.skip(7).take(2).zip(["D-RBBC", "D-RBBF"]);
-    let row = |((place, _), airplane)| format!("('{airplane}', '{}')", rotation_id(place));
+    let row =
+        |((place, _), airplane)| format!("('{airplane}', '{}')", schedule.ids.rotation(place));
     let rows: Vec<String> = rows.map(row).collect();
     let insert = "INSERT INTO airplane_rotations (registration, rotation_id) VALUES";
     change("ben", "airplanes for the islands", format!("{insert} {}", rows.join(", ")));
@@ -75,6 +76,7 @@ fn moved(legs: &[usize], minutes: i64) -> String {
 }
 
 fn ids(legs: &[usize]) -> String {
-    let ids: Vec<String> = legs.iter().map(|leg| format!("'{}'", leg_id(*leg))).collect();
+    let ids: Vec<String> =
+        legs.iter().map(|leg| format!("'{}'", Ids::default().leg(*leg))).collect();
     ids.join(", ")
 }

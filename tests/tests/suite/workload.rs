@@ -1,0 +1,132 @@
+//! Tests of `rotabase workload init` and its pgbench scripts.
+
+use std::path::Path;
+use std::process::Command;
+
+use rotabase_tests::server::{Server, binary};
+use rotabase_tests::tool::{self, ProgramOutput};
+
+const SCRIPTS: [&str; 4] = ["plan.sql", "validate.sql", "lookup.sql", "retime.sql"];
+
+fn init(scripts: &Path, arguments: &[&str]) -> ProgramOutput {
+    let mut command = Command::new(binary());
+    command.env_clear().args(["workload", "init", "--scripts"]).arg(scripts).args(arguments);
+    tool::run(&mut command, "")
+}
+
+fn run_pgbench(server: &Server, directory: &Path, arguments: &str) -> ProgramOutput {
+    let mut command = Command::new(tool::postgres_program("pgbench"));
+    command.current_dir(directory).args(arguments.split(' ')).arg(server.conninfo());
+    tool::run(&mut command, "")
+}
+
+fn pgbench(server: &Server, directory: &Path, arguments: &str) {
+    let printed = run_pgbench(server, directory, &format!("-n {arguments}")).expect_success();
+    assert!(printed.contains("number of failed transactions: 0 "), "{arguments}: {printed}");
+}
+
+fn count(server: &Server, rows: &str) -> u32 {
+    server.psql(&format!("SELECT count(*) FROM {rows}")).expect_success().trim().parse().unwrap()
+}
+
+#[test]
+fn scripts_keep_the_schedule_valid_in_all_modes_and_repeated_runs() {
+    let (server, directory) = (Server::start_sharded(), tempfile::tempdir().unwrap());
+    let scripts = directory.path();
+    let printed = init(scripts, &["--legs", "1000", &server.conninfo()]).expect_success();
+    assert!(printed.contains(": 1000 legs, ") && printed.contains(" 0 violations"), "{printed}");
+    assert_eq!(count(&server, "legs WHERE rotation_id IS NOT NULL"), 1000);
+    let airplanes = count(&server, "airplanes");
+    for mode in ["simple", "extended", "prepared"] {
+        // The fixed seed makes pgbench repeat its random numbers in each run.
+        pgbench(&server, scripts, &format!("-M {mode} --random-seed 1 -c 3 -t 305 -f plan.sql"));
+        let mix = SCRIPTS.map(|name| format!("-f {name}@2")).join(" ");
+        pgbench(&server, scripts, &format!("-M {mode} -c 4 -j 2 -t 40 {mix}"));
+    }
+    assert_eq!(count(&server, "airplanes"), airplanes + 9);
+    let complete = "airplane_rotations JOIN rotations ON id = rotation_id WHERE legs = 300";
+    assert_eq!(count(&server, complete), 9);
+    assert_eq!(count(&server, "schedule_violations"), 0);
+
+    let revisions = "legs, generate_series(2, revision)";
+    let before = count(&server, revisions);
+    pgbench(&server, scripts, "-M prepared -c 8 -t 150 -f retime.sql");
+    assert_eq!(count(&server, revisions), before + 1200, "each transaction moves one leg");
+    assert_eq!(count(&server, "schedule_violations"), 0);
+}
+
+#[test]
+fn each_lookup_finds_rows() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    init(directory.path(), &["--legs", "1000", &server.conninfo()]).expect_success();
+    // `\aset` assigns the columns of a returned row. The last line fails if a kind of lookup never returned one.
+    let script = std::fs::read_to_string(directory.path().join("lookup.sql")).unwrap();
+    for kind in 1..=3 {
+        let once = script.replace("random(1, 3)", &kind.to_string()).replace(";\n", " \\aset\n");
+        let checked = format!("{}\\set found :flight_number + 1\n", once.repeat(20));
+        std::fs::write(directory.path().join("checked.sql"), checked).unwrap();
+        pgbench(&server, directory.path(), "-t 1 -f checked.sql");
+    }
+}
+
+#[test]
+fn init_completes_its_own_season_and_refuses_other_legs() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (scripts, conninfo) = (directory.path(), server.conninfo());
+    init(scripts, &["--legs", "1500", &conninfo]).expect_success();
+    pgbench(&server, scripts, "-t 4 -f plan.sql");
+    server.psql("DELETE FROM legs WHERE departure_airport = 'LHR'").expect_success();
+    init(scripts, &["--legs", "1500", &conninfo]).expect_success();
+    assert_eq!((count(&server, "legs"), count(&server, "schedule_violations")), (1503, 0));
+
+    let assert_refused = |seed: &str, others: u32| {
+        let (events, unused) = (count(&server, "events"), scripts.join("unused"));
+        let refused = init(&unused, &["--legs", "1500", "--seed", seed, &conninfo]);
+        assert!(!refused.success && refused.err.contains("other legs"), "{refused:?}");
+        assert!(refused.err.contains(&format!("({others} outside")), "{refused:?}");
+        assert!(count(&server, "events") == events && !unused.exists());
+    };
+    assert_refused("2", 1500);
+    server
+        .psql(
+            "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
+             departure_time, arrival_time) \
+             VALUES ('LH', 1, '2026-01-01', 'FRA', 'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z')",
+        )
+        .expect_success();
+    assert_refused("1", 1);
+}
+
+#[test]
+fn init_reads_the_environment_and_prints_commands_that_run() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let mut command = Command::new(binary());
+    command.env_clear().env("PGHOST", "127.0.0.1").env("PGPORT", server.port.to_string());
+    command.args(["workload", "init", "--legs", "1000", "password=hidden", "--scripts"]);
+    let printed = tool::run(command.arg(directory.path().join("it's @ here")), "").expect_success();
+    assert!(!printed.contains("hidden"), "{printed}");
+    let commands: Vec<&str> = printed.lines().filter(|it| it.starts_with("  pgbench")).collect();
+    assert_eq!(commands.len(), SCRIPTS.len() + 1, "{printed}");
+    for line in commands {
+        let short = line.replace("-T 30", "-t 2");
+        tool::run(Command::new("sh").args(["-c", &short]), "").expect_success();
+    }
+}
+
+#[test]
+fn statements_on_pgbench_tables_get_a_hint() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let programs =
+        ["-i", "-t 1"].map(|arguments| run_pgbench(&server, directory.path(), arguments));
+    let statements = [
+        "UPDATE pgbench_accounts SET abalance = 0",
+        "TRUNCATE pgbench_history",
+        "COPY pgbench_accounts TO STDOUT",
+        "DROP TABLE pgbench_tellers",
+        "ALTER TABLE public.pgbench_branches ADD PRIMARY KEY (bid)",
+        "GRANT SELECT ON pgbench_accounts TO PUBLIC",
+    ];
+    for printed in programs.into_iter().chain(statements.map(|sql| server.psql(sql))) {
+        assert!(!printed.success && printed.err.contains("rotabase workload init"), "{printed:?}");
+    }
+}

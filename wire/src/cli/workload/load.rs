@@ -1,0 +1,63 @@
+//! Loads a season into a running database.
+//!
+//! Every row has a key that follows from the season's parameters, and existing rows are skipped. A second load with the
+//! same parameters therefore completes an interrupted one, and otherwise changes nothing.
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+
+use super::scripts::{Extent, PLAN_PREFIX};
+use crate::backup::Client;
+use crate::cli::generator::rows;
+use crate::cli::generator::season::Season;
+
+/// The number of legs per `COPY`, which is also the step of the progress bar.
+const LEGS_PER_COPY: usize = 10_000;
+
+/// Fails if the database has legs that neither this season nor `plan.sql` created. Returns whether it has any legs.
+pub(super) async fn check_existing_legs(client: &Client, season: &Season) -> Result<bool> {
+    let (first, last) = (season.ids().leg(0), season.ids().leg(season.legs - 1));
+    let others = client.query_integer(&format!(
+        "SELECT count(*) FROM legs WHERE id NOT BETWEEN '{first}' AND '{last}' AND (rotation_id IS NULL \
+         OR rotation_id NOT BETWEEN '{PLAN_PREFIX}000000000000' AND '{PLAN_PREFIX}ffffffffffff')"
+    )).await?;
+    if others > 0 {
+        let state = SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE;
+        return Err(SqlError::new(state, format!("the database already holds other legs ({others} outside this workload)"))
+            .with_hint(
+                "Start a server on a new data directory, because the log keeps every test write permanently. \
+                 To reuse an earlier workload, repeat its --legs and --seed.",
+            ));
+    }
+    Ok(client.query_integer("SELECT count(*) FROM legs").await? > 0)
+}
+
+/// Loads the season. Calls `progress` with the number of legs after each `COPY`.
+pub(super) async fn load(
+    client: &Client,
+    season: &Season,
+    has_legs: bool,
+    progress: impl Fn(usize),
+) -> Result<Extent> {
+    let copy = async |target: &str, skips_existing: bool, rows: String| {
+        let options = if skips_existing { " WITH (ON_CONFLICT ignore)" } else { "" };
+        client.copy_in(&format!("COPY {target} FROM STDIN{options}"), rows).await
+    };
+    copy(rows::AIRPORTS_TARGET, true, rows::airports()).await?;
+    let mut extent = Extent { airplanes: 0, rotations: 0, days: i64::MAX };
+    for hub in season.hubs() {
+        let schedule = &hub.schedule;
+        copy(rows::AIRPLANES_TARGET, true, rows::airplanes(schedule)).await?;
+        copy(rows::ROTATIONS_TARGET, true, rows::rotations(schedule)).await?;
+        for start in (0..schedule.legs.len()).step_by(LEGS_PER_COPY) {
+            let end = schedule.legs.len().min(start + LEGS_PER_COPY);
+            copy(rows::LEGS_TARGET, has_legs, rows::legs(schedule, start..end)).await?;
+            progress(end - start);
+        }
+        // This table always skips existing rows.
+        copy(rows::ASSIGNMENTS_TARGET, false, rows::assignments(schedule)).await?;
+        extent.airplanes += schedule.airplanes.len();
+        extent.rotations += schedule.rotations.len();
+        extent.days = extent.days.min(hub.days);
+    }
+    Ok(extent)
+}

@@ -1,0 +1,149 @@
+//! `rotabase workload`: generates a season for load tests, and loads it or writes it to files.
+
+mod load;
+mod scripts;
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand, value_parser};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+
+use super::error::CliError;
+use super::generator::files;
+use super::generator::season::{LEGS_MAX, LEGS_MIN, Season};
+use super::{print, runtime};
+use crate::backup::Client;
+
+/// The default length of a rotation in days.
+const ROTATION_DAYS: u16 = 7;
+
+/// The number of legs that a season needs for each planted violation of a rule.
+const LEGS_PER_VIOLATION: usize = 20;
+
+#[derive(Args, Debug)]
+pub(super) struct WorkloadArguments {
+    #[command(subcommand)]
+    command: WorkloadCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum WorkloadCommand {
+    /// Load a generated season into a running database, and write pgbench scripts for it.
+    ///
+    /// The database must not hold other legs. Repeating the command completes an interrupted load.
+    Init(InitArguments),
+    /// Write a generated season as an SSIM file, with CSV files for its airports, airplanes and rotations.
+    Generate(GenerateArguments),
+}
+
+#[derive(Args, Debug)]
+struct SeasonArguments {
+    /// Number of legs in the season.
+    #[arg(long, value_name = "N", default_value_t = 100_000,
+          value_parser = value_parser!(u32).range(i64::from(LEGS_MIN)..=i64::from(LEGS_MAX)))]
+    legs: u32,
+    /// Random seed. The same seed and number of legs give the same season.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+}
+
+impl SeasonArguments {
+    fn season(&self, rotation_days: u16) -> Season {
+        let legs = usize::try_from(self.legs).unwrap_or(usize::MAX);
+        Season { legs, seed: self.seed, rotation_days: rotation_days.into() }
+    }
+}
+
+#[derive(Args, Debug)]
+struct InitArguments {
+    #[command(flatten)]
+    season: SeasonArguments,
+    /// Directory for the pgbench scripts. It is created if necessary.
+    #[arg(long, value_name = "DIRECTORY", default_value = "rotabase-workload")]
+    scripts: PathBuf,
+    /// Connection string or URL, as for psql. Omitted options come from variables such as `PGHOST`, and default to
+    /// host=127.0.0.1 port=7432 user=rotabase.
+    #[arg(value_name = "CONNINFO")]
+    conninfo: Option<String>,
+}
+
+#[derive(Args, Debug)]
+struct GenerateArguments {
+    #[command(flatten)]
+    season: SeasonArguments,
+    /// Number of days after which each airplane starts a new rotation.
+    #[arg(long, value_name = "N", default_value_t = ROTATION_DAYS, value_parser = value_parser!(u16).range(1..))]
+    rotation_days: u16,
+    /// Number of violations to plant for each of the three checks. The file violations.csv lists them.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    violations: usize,
+    /// Directory for the files. It is created if necessary.
+    #[arg(value_name = "DIRECTORY")]
+    directory: PathBuf,
+}
+
+/// Runs `rotabase workload`.
+pub(super) fn run(arguments: &WorkloadArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        WorkloadCommand::Init(arguments) => runtime::new()?.block_on(init(arguments)),
+        WorkloadCommand::Generate(arguments) => generate(arguments),
+    }
+}
+
+async fn init(arguments: &InitArguments) -> Result<(), CliError> {
+    let season = arguments.season.season(ROTATION_DAYS);
+    let conninfo = arguments.conninfo.as_deref().unwrap_or_default();
+    let environment = |name: &str| std::env::var(name).ok();
+    let client = Client::connect(conninfo, "rotabase workload", environment).await?;
+    // In a cluster, the counts must include the writes that other nodes acknowledged.
+    client.execute("SET rotabase.consistency = 'strong'").await?;
+    let has_legs = load::check_existing_legs(&client, &season).await?;
+    create_directory(&arguments.scripts)?;
+    let extent = load::load(&client, &season, has_legs, progress_bar("loading", &season)).await?;
+    let violations = client.query_integer("SELECT count(*) FROM schedule_violations").await?;
+    scripts::write(&arguments.scripts, &season, extent)?;
+    print(&format!(
+        "The season is loaded: {} legs, {} rotations, {} airplanes, {violations} violations.",
+        season.legs, extent.rotations, extent.airplanes
+    ))?;
+    print(&scripts::commands(&arguments.scripts, client.conninfo()))
+}
+
+fn generate(arguments: &GenerateArguments) -> Result<(), CliError> {
+    let GenerateArguments { season, rotation_days, violations, directory } = arguments;
+    let season = season.season(*rotation_days);
+    let most = season.legs / LEGS_PER_VIOLATION;
+    if *violations > most {
+        let message = format!("--violations must be at most {most} for {} legs", season.legs);
+        return Err(CliError::Usage(message));
+    }
+    create_directory(directory)?;
+    files::write(&season, *violations, directory, progress_bar("writing", &season))?;
+    print(&format!(
+        "Wrote {} legs to \"{}\". Load the files with psql in that directory:\n  \
+         \\copy airports from 'airports.csv' with (format csv, header)\n  \
+         \\copy airplanes from 'airplanes.csv' with (format csv, header)\n  \
+         \\copy ssim from 'schedule.ssim'\n  \
+         \\copy leg_rotations from 'leg_rotations.csv' with (format csv, header)\n  \
+         \\copy airplane_rotations from 'airplane_rotations.csv' with (format csv, header)",
+        season.legs + 2 * violations,
+        directory.display()
+    ))
+}
+
+fn create_directory(path: &Path) -> Result<(), CliError> {
+    std::fs::create_dir_all(path)
+        .map_err(|error| CliError::io(format!("create directory \"{}\"", path.display()), error))
+}
+
+/// Shows a progress bar if standard error is a terminal. The returned function advances it by a number of legs, and
+/// dropping the function removes it.
+fn progress_bar(action: &'static str, season: &Season) -> impl Fn(usize) + use<> {
+    const TEMPLATE: &str = "{msg} {wide_bar} {human_pos} of {human_len} legs, {eta} left";
+    let steps = |legs: usize| u64::try_from(legs).unwrap_or(u64::MAX);
+    let style = ProgressStyle::with_template(TEMPLATE).expect("the template is valid");
+    let bar = ProgressBar::new(steps(season.legs)).with_style(style).with_message(action);
+    let bar = bar.with_finish(ProgressFinish::AndClear);
+    bar.tick();
+    move |legs| bar.inc(steps(legs))
+}
