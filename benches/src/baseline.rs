@@ -52,9 +52,7 @@ pub(crate) fn run(options: &Options, baseline: &Path, report: &mut Report) {
     }
     let directory = tempfile::tempdir().expect("a temporary directory");
     let schedule = directory.path().join("schedule");
-    if !copy::generate(options, &schedule) {
-        return report.note("COPY ssim", "skipped: no schedule generator (see --generator)");
-    }
+    copy::generate(options, &schedule);
     report.note("legs in the SSIM file", &options.legs.to_string());
     for (title, setup) in [("COPY ssim, empty database", ""), ("COPY ssim, other legs", OTHER_LEG)]
     {

@@ -23,10 +23,7 @@ const CSV: &str = "with (format csv)";
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let schedule = directory.path().join("schedule");
-    if !generate(options, &schedule) {
-        report.note("a season", "skipped: no schedule generator (see --generator)");
-        return;
-    }
+    generate(options, &schedule);
     report.note("legs of the season", &options.legs.to_string());
     let mut server = Server::start();
     let cost = load(&server, &schedule);
@@ -74,13 +71,13 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     }
 }
 
-/// Generates the files of a season. Returns false if the generator is missing or fails.
-pub(crate) fn generate(options: &Options, schedule: &Path) -> bool {
-    let mut generator = Command::new(tool::python());
-    generator.arg(&options.generator).args(["--legs", &options.legs.to_string()]);
-    generator.args(["--airplanes", &(options.legs / 800).max(4).to_string()]);
-    generator.args(["--violations", "50", "--seed", "7", "--out"]).arg(schedule);
-    generator.output().is_ok_and(|output| output.status.success())
+/// Generates the files of a season. Each airplane has one rotation, because PostgreSQL's views compare only the legs
+/// within a rotation.
+pub(crate) fn generate(options: &Options, schedule: &Path) {
+    let mut generator = Command::new(binary());
+    generator.args(["workload", "generate", "--legs", &options.legs.to_string()]);
+    generator.args(["--rotation-days", "366", "--violations", "50", "--seed", "7"]);
+    tool::run(generator.arg(schedule), "").expect_success();
 }
 
 /// The cost of a load: seconds for each COPY and for the projections to catch up, CPU seconds, and peak memory in MiB.
@@ -102,12 +99,13 @@ fn load(server: &Server, schedule: &Path) -> Cost {
     let csv = "with (format csv, header)";
     timed(&format!(
         "\\copy airports from '{}' {csv}\n\\copy airplanes from '{}' {csv}",
-        file("load_airports.csv"),
-        file("load_airplanes.csv")
+        file("airports.csv"),
+        file("airplanes.csv")
     ));
     let cpu_before = process::cpu_seconds(server.pid());
     let ssim = timed(&format!("\\copy ssim from '{}'", file("schedule.ssim")));
-    let rotations = timed(&format!("\\copy leg_rotations from '{}' {csv}", file("rotations.csv")));
+    let rotations =
+        timed(&format!("\\copy leg_rotations from '{}' {csv}", file("leg_rotations.csv")));
     let caught_up = timed("SET rotabase.consistency = 'strong'; SELECT count(*) FROM legs");
     let cpu = process::cpu_seconds(server.pid()) - cpu_before;
     timed(&format!("\\copy airplane_rotations from '{}' {csv}", file("airplane_rotations.csv")));

@@ -16,6 +16,7 @@
 
 mod bare;
 mod baseline;
+mod build_check;
 mod cluster;
 mod commands;
 mod console;
@@ -88,9 +89,6 @@ struct Options {
     /// The benchmarks to run, separated by commas.
     #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
     only: Vec<String>,
-    /// The program that generates an SSIM file and its rotations.
-    #[arg(long, default_value = "../shared/tools/make_ssim.py")]
-    generator: PathBuf,
     /// The Python interpreter with DuckDB for the `scans` comparison.
     #[arg(long, default_value = "python3")]
     duckdb: PathBuf,
@@ -141,6 +139,7 @@ impl Options {
 fn main() {
     let options = Options::parse().shortened();
     let mut report = Report::default();
+    build_check::warn_if_unoptimised(options.baseline.as_deref(), &mut report);
     report.note("fdatasync, median of 50", &disk::describe());
     report.note("load average at the beginning", &disk::load_average());
     report.note(

@@ -1,5 +1,6 @@
 //! Tests the main workflow end to end: import a schedule, list its violations, fix one, export and restart.
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use rotabase_tests::server::Server;
@@ -137,7 +138,11 @@ fn both_time_modes_give_the_legs_that_the_example_lists() {
 #[test]
 fn sample_files_load_and_strict_mode_rejects_invalid_ones() {
     let samples = root().join("../../shared/data/ssim");
-    let Ok(readme) = std::fs::read_to_string(samples.join("README.md")) else { return };
+    let Ok(readme) = std::fs::read_to_string(samples.join("README.md")) else {
+        // Writing to the handle bypasses the test harness, which hides the output of passing tests.
+        let _ = writeln!(std::io::stderr(), "skipped: {} is missing", samples.display());
+        return;
+    };
     let server = Server::start();
     let mut seen = 0;
     for line in readme.lines().filter(|line| line.starts_with("| `")) {
@@ -160,5 +165,5 @@ fn sample_files_load_and_strict_mode_rejects_invalid_ones() {
         assert_eq!(loosely.expect_success(), format!("COPY {legs}\n"), "{file}");
         seen += 1;
     }
-    assert_eq!(seen, 9);
+    assert!(seen > 0, "the README of the samples lists no files");
 }

@@ -243,9 +243,7 @@ fn a_generated_schedule_loads() {
             .args(arguments)
             .args(extra)
             .status();
-        if !run.is_ok_and(|status| status.success()) {
-            return;
-        }
+        assert!(run.unwrap().success(), "the generator failed");
         let answer = std::fs::read_to_string(folder.path().join("answer_key.json")).unwrap();
         let dated = answer.split_once("\"dated_legs\": ").unwrap().1.split_once(',').unwrap().0;
         let file = std::fs::read(folder.path().join("schedule.ssim")).unwrap();

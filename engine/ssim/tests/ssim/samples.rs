@@ -1,5 +1,6 @@
 //! Sample files, and helpers that load and modify them.
 
+use std::io::Write as _;
 use std::path::PathBuf;
 
 use rotabase_engine::schedule::Leg;
@@ -21,16 +22,22 @@ pub(crate) fn sample(name: &str) -> Option<Vec<u8>> {
     if ours || name.starts_with("example") {
         return Some(example(&name));
     }
-    shared("data/ssim").map(|folder| std::fs::read(folder.join(name)).unwrap())
+    shared(&format!("data/ssim/{name}")).map(|path| std::fs::read(path).unwrap())
 }
 
-/// Returns a path in the `shared` directory beside the repository, if it exists.
+/// Returns a path in the `shared` directory beside the repository. Reports a skipped check if it is
+/// missing.
 pub(crate) fn shared(path: &str) -> Option<PathBuf> {
     let path =
         PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
             .join("../../../shared")
             .join(path);
-    path.exists().then_some(path)
+    if !path.exists() {
+        // Writing to the handle bypasses the test harness, which hides the output of passing tests.
+        let _ = writeln!(std::io::stderr(), "skipped: {} is missing", path.display());
+        return None;
+    }
+    Some(path)
 }
 
 pub(crate) fn load(file: &[u8]) -> Result<Vec<Leg>, SsimRefused> {
