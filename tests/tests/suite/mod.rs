@@ -69,6 +69,7 @@ mod replica_connections;
 mod replication_view;
 mod rolled_back_disk;
 mod row_locks;
+mod scripts;
 mod serializable_reads;
 mod sessions;
 mod shapes;

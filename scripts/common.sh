@@ -1,0 +1,144 @@
+# Functions that run.sh and test.sh share: progress output and package installation. This file is sourced.
+# shellcheck shell=bash
+
+target=${CARGO_TARGET_DIR:-$PWD/target}
+
+# The packages that install_packages could not provide.
+missing=()
+
+steps_begun=0
+
+# Prints the title of the next step, with the elapsed time. The caller sets `steps` to their number.
+step() {
+    steps_begun=$((steps_begun + 1))
+    printf '\n[%d of %d, %02d:%02d] %s\n' "$steps_begun" "${steps:?}" $((SECONDS / 60)) $((SECONDS % 60)) "$1"
+}
+
+has_program() { command -v "$1" > /dev/null; }
+
+require_cargo() {
+    has_program cargo || PATH=$PATH:$HOME/.cargo/bin
+    has_program cargo && return
+    echo "cargo was not found. Install Rust from https://rustup.rs, and repeat the command." >&2
+    exit 1
+}
+
+as_root() {
+    if [ "$(id -u)" = 0 ]; then
+        DEBIAN_FRONTEND=noninteractive "$@"
+    elif has_program sudo; then
+        sudo env DEBIAN_FRONTEND=noninteractive "$@"
+    else
+        echo "Cannot run $1: this user is not root, and sudo is not installed." >&2
+        return 1
+    fi
+}
+
+has_apt() { has_program apt-get && has_program dpkg-query; }
+
+is_installed() { [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$1" 2> /dev/null)" = installed ]; }
+
+# Prints the version of a package that apt would install, or nothing.
+candidate() { LC_ALL=C apt-cache policy "$1" 2> /dev/null | sed -n '/(none)/d; s/^ *Candidate: //p'; }
+
+# Updates apt's package lists, at most once. One unreachable repository does not prevent installing from the others.
+update_lists() {
+    [ -z "${lists_are_updated:-}" ] || return 0
+    lists_are_updated=yes
+    as_root apt-get update -q || echo "Some package lists could not be updated." >&2
+}
+
+# Prints the first alternative in `a|b` for which the command $1 succeeds.
+first_alternative() {
+    local name
+    for name in ${2//|/ }; do
+        if "$1" "$name"; then
+            echo "$name"
+            return
+        fi
+    done
+    return 1
+}
+
+is_available() { [ -n "$(candidate "$1")" ]; }
+
+# Without apt, checks for a program or file that the Debian package $1 provides.
+is_present() {
+    case $1 in
+        build-essential) has_program c++ && has_program make ;;
+        libclang-dev) has_program clang ;;
+        postgresql-client) has_program psql ;;
+        postgresql-15) [[ $(initdb --version 2> /dev/null) == *") 15."* ]] ;;
+        iproute2) has_program ip ;;
+        python3-*) python3 -c "import ${1#python3-}" 2> /dev/null ;;
+        libpostgresql-jdbc-java) [ -e /usr/share/java/postgresql.jar ] ;;
+        default-jdk-headless) has_program javac ;;
+        chromium-driver) has_program chromedriver ;;
+        node-typescript) has_program tsc ;;
+        *) has_program "$1" ;;
+    esac
+}
+
+# Installs the given Debian packages unless they are present, and adds those that remain absent to `missing`.
+# An argument `a|b` names one package that has different names on Debian and Ubuntu.
+install_packages() {
+    local wanted name install=()
+    for wanted in "$@"; do
+        if ! has_apt; then
+            is_present "${wanted%%|*}" || missing+=("${wanted%%|*}")
+        elif ! first_alternative is_installed "$wanted" > /dev/null; then
+            update_lists
+            if name=$(first_alternative is_available "$wanted"); then
+                install+=("$name")
+            else
+                missing+=("${wanted%%|*}")
+            fi
+        fi
+    done
+    [ "${#install[@]}" -gt 0 ] || return 0
+    echo "Installing ${install[*]}"
+    as_root apt-get install -y -q "${install[@]}" && return
+    # A single failing package can prevent the installation of all others.
+    for name in "${install[@]}"; do
+        is_installed "$name" || as_root apt-get install -y -q "$name" || missing+=("$name")
+    done
+}
+
+# The oldest RocksDB that the build links. It must match OLDEST in engine/build.rs.
+rocksdb_oldest=7.8
+
+# Installs the compilers, and the system's RocksDB if it is recent enough. Sets `compiles_rocksdb` otherwise.
+install_build_packages() {
+    local packages=(build-essential clang libclang-dev) version
+    compiles_rocksdb=
+    if has_apt; then
+        is_installed librocksdb-dev || update_lists
+        version=$(candidate librocksdb-dev)
+        if [ -n "$version" ] && dpkg --compare-versions "$version" ge "$rocksdb_oldest"; then
+            packages+=(librocksdb-dev)
+        else
+            compiles_rocksdb=yes
+        fi
+    elif [ ! -e /usr/include/rocksdb/version.h ] && [ ! -e /usr/local/include/rocksdb/version.h ]; then
+        compiles_rocksdb=yes
+    fi
+    install_packages "${packages[@]}" "$@"
+}
+
+report_missing() {
+    [ "${#missing[@]}" -gt 0 ] || return 0
+    echo "These packages are missing, under their Debian names: ${missing[*]}" >&2
+    echo "Steps that need them will fail. Install their equivalents, and repeat the command." >&2
+}
+
+# Builds the optimised server, which is also the one that is packaged.
+build_server() {
+    if [ -x "$target/debug/rotabase" ]; then
+        step "Compiling the changes since the last build"
+    elif [ -n "$compiles_rocksdb" ]; then
+        step "Compiling Rotabase and RocksDB, because the system offers no RocksDB $rocksdb_oldest or newer (40 minutes on two cores, once)"
+    else
+        step "Compiling Rotabase (11 minutes on two cores, once)"
+    fi
+    cargo build --bin rotabase
+}

@@ -1,0 +1,97 @@
+//! Tests of the README's commands. Stubs replace cargo and the package manager, so nothing is built or installed.
+
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rotabase_tests::server::binary;
+use rotabase_tests::tool::{self, ProgramOutput};
+
+/// The stubs by name. The user is not root, so every privileged command goes to `sudo`, which only records it.
+const STUBS: [(&str, &str); 6] = [
+    ("id", "echo 1000"),
+    ("sudo", r#"shift 2; echo "$*" >> "$CALLS""#),
+    ("apt-get", "exit 1"),
+    ("dpkg-query", r#"case " $ABSENT " in *" $4 "*) exit 1;; esac; printf installed"#),
+    (
+        "apt-cache",
+        r#"case " $UNAVAILABLE " in *" $2 "*) echo "  Candidate: (none)";; *) echo "  Candidate: $VERSION";; esac"#,
+    ),
+    ("cargo", r#"echo "cargo $* $CARGO_BUILD_BUILD_DIR" >> "$CALLS"; [ "$*" != "$FAILING" ]"#),
+];
+
+fn root() -> PathBuf {
+    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("..")
+}
+
+/// Runs the command below a marker of the README. Returns its output and the recorded calls, in which `TARGET` replaces
+/// the target directory.
+fn run(marker: &str, variables: &[(&str, &str)]) -> (ProgramOutput, String) {
+    let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
+    let (_, rest) = readme.split_once(&format!("<!-- {marker} command -->\n```sh\n")).unwrap();
+    let (line, _) = rest.split_once("\n```").unwrap();
+    assert!(!line.contains('\n'), "the command has several lines: {line}");
+
+    let directory = tempfile::tempdir().unwrap();
+    let (stubs, calls) = (directory.path(), directory.path().join("calls"));
+    for (name, script) in STUBS {
+        // A child process writes the stub. If this process did, a concurrent fork could keep the file open, and
+        // running the stub would fail with ETXTBSY.
+        let mut write = Command::new("sh");
+        write.args(["-c", r#"cat > "$0" && chmod +x "$0""#]).arg(stubs.join(name));
+        tool::run(&mut write, &format!("#!/bin/sh\n{script}\n")).expect_success();
+    }
+    let target = stubs.join("target");
+    std::fs::create_dir_all(target.join("debug")).unwrap();
+    symlink(binary(), target.join("debug/rotabase")).unwrap();
+    let mut shell = Command::new("sh");
+    shell.args(["-c", line]).current_dir(root()).env_clear();
+    shell.env("PATH", format!("{}:/usr/bin:/bin", stubs.display())).env("VERSION", "7.8.3-2");
+    shell.env("CARGO_TARGET_DIR", &target).env("CALLS", &calls).envs(variables.iter().copied());
+    let printed = tool::run(&mut shell, "");
+    let calls = std::fs::read_to_string(calls).unwrap_or_default();
+    (printed, calls.replace(target.to_str().unwrap(), "TARGET"))
+}
+
+#[test]
+fn the_run_command_installs_only_missing_packages_and_shows_violations() {
+    let (printed, calls) = run("run", &[("ABSENT", "clang librocksdb-dev")]);
+    let output = printed.expect_success();
+    assert!(output.contains("[4 of 4, ") && output.contains("COPY 17"), "{output}");
+    assert!(calls.contains("apt-get install -y -q clang librocksdb-dev\ncargo build"), "{calls}");
+}
+
+#[test]
+fn a_rocksdb_that_is_too_old_is_not_installed() {
+    let (printed, calls) =
+        run("run", &[("ABSENT", "clang librocksdb-dev"), ("VERSION", "6.11.4-3")]);
+    printed.expect_success();
+    assert!(calls.contains("apt-get install -y -q clang\n"), "{calls}");
+}
+
+#[test]
+fn the_test_command_reports_missing_packages_and_continues() {
+    let absent = "postgresql-15 pgbouncer chromium chromium-browser";
+    let variables = [("ABSENT", absent), ("UNAVAILABLE", "postgresql-15 pgbouncer chromium")];
+    let (printed, calls) = run("test", &variables);
+    assert!(printed.err.contains("names: postgresql-15 pgbouncer\n"), "{printed:?}");
+    assert!(calls.contains("apt.postgresql.org.sh\n"), "{calls}");
+    assert!(calls.contains("apt-get install -y -q chromium-browser\n"), "{calls}");
+    assert_eq!(printed.out.matches("passed: ").count(), 3, "{printed:?}");
+}
+
+#[test]
+fn a_failing_suite_fails_the_test_command_after_the_other_suites() {
+    let (printed, calls) = run("test", &[("FAILING", "test -p rotabase-tests")]);
+    assert!(!printed.success && printed.out.contains("FAILED: the black-box"), "{printed:?}");
+    assert!(!calls.contains("apt"), "all packages are installed: {calls}");
+    let unoptimised = calls.lines().last().unwrap();
+    assert!(unoptimised.contains("quick.toml --target-dir TARGET/quick "), "{calls}");
+    assert!(unoptimised.ends_with(" TARGET"), "dependencies are shared: {calls}");
+}
+
+#[test]
+fn the_image_is_built_with_the_tested_profile() {
+    let file = std::fs::read_to_string(root().join("packaging/container/Containerfile")).unwrap();
+    assert!(file.contains("RUN cargo build --locked --bin rotabase "), "{file}");
+}
