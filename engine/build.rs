@@ -1,5 +1,5 @@
-//! Selects the RocksDB library. Links the system's library if there is one, and otherwise compiles the sources bundled
-//! with the `rocksdb` crate, which takes half an hour on two cores.
+//! Selects the RocksDB library. Links the system's library if it is recent enough, and otherwise compiles the sources
+//! bundled with the `rocksdb` crate, which takes half an hour on two cores.
 //!
 //! `librocksdb-sys` links an existing library if `ROCKSDB_LIB_DIR` is set, but does not check that one exists.
 //! `.cargo/config.toml` always sets the variable, and this script ensures that the linker finds a library.
@@ -26,15 +26,22 @@ fn main() {
             .is_some_and(|it| it == "1" || it.eq_ignore_ascii_case("true"));
     let installed = if is_compiled_already { None } else { installed() };
     let (found, origin) = match installed {
+        Some((version, header)) if version < OLDEST => {
+            println!("cargo:rerun-if-changed={}", header.display());
+            let ([major, minor, _], [oldest_major, oldest_minor, _]) = (version, OLDEST);
+            compile(&format!(
+                "the system's {major}.{minor} is older than {oldest_major}.{oldest_minor}"
+            ));
+            (bundled, "bundled")
+        }
         Some((version, header)) => {
             println!("cargo:rerun-if-changed={}", header.display());
-            refuse_if_old(version);
             complete_interface();
             (version, "of the system")
         }
         None if is_compiled_already => (bundled, "bundled"),
         None => {
-            compile();
+            compile("it is not installed; on Debian and Ubuntu, the package is librocksdb-dev");
             (bundled, "bundled")
         }
     };
@@ -66,19 +73,6 @@ fn version(headers: &Path) -> Option<[u32; 3]> {
     Some([number("ROCKSDB_MAJOR")?, number("ROCKSDB_MINOR")?, number("ROCKSDB_PATCH")?])
 }
 
-fn refuse_if_old(found: [u32; 3]) {
-    if found < OLDEST {
-        let text = |[major, minor, patch]: [u32; 3]| format!("{major}.{minor}.{patch}");
-        eprintln!(
-            "the installed RocksDB {} is too old: {} or newer is required.\nTo compile RocksDB from source, which \
-             takes half an hour on two cores:\n\n    ROCKSDB_COMPILE=1 cargo build\n",
-            text(found),
-            text(OLDEST)
-        );
-        exit(1);
-    }
-}
-
 /// Links definitions of the symbols that the `rocksdb` crate references and older libraries lack.
 fn complete_interface() {
     println!("cargo:rerun-if-changed=older_rocksdb.c");
@@ -89,25 +83,29 @@ fn complete_interface() {
         .compile("older_rocksdb");
 }
 
-/// Compiles the bundled library and adds its directory to the linker's search path.
-fn compile() {
-    println!(
-        "cargo:warning=RocksDB was not installed and had to be compiled; on Debian and Ubuntu, install it with `apt-get install librocksdb-dev`"
-    );
-    let out = PathBuf::from(variable("OUT_DIR").expect("cargo sets this variable")).join("rocksdb");
+/// Compiles the bundled library and adds its directory to the linker's search path. Cargo passes directories below
+/// `OUT_DIR` to the linker first, so this library takes precedence over an older one of the system.
+fn compile(reason: &str) {
+    println!("cargo:warning=RocksDB was compiled from the bundled sources, because {reason}");
+    let own = PathBuf::from(variable("OUT_DIR").expect("cargo sets this variable"));
+    // Each test configuration has its own `OUT_DIR`. They share this directory, so RocksDB is compiled only once.
+    let out = own.ancestors().nth(2).unwrap_or(&own).join("rotabase-rocksdb");
     let built = Command::new(variable("CARGO").expect("cargo sets this variable"))
         .args(["build", "--quiet", "--package", "librocksdb-sys", "--target-dir"])
         .arg(&out)
+        // The outer cargo holds the lock of its own build directory.
+        .env("CARGO_BUILD_BUILD_DIR", &out)
         .env("ROCKSDB_COMPILE", "1")
         .status();
     if !built.is_ok_and(|status| status.success()) {
-        eprintln!("RocksDB is not installed, and could not be compiled either");
+        eprintln!("could not compile the bundled RocksDB, which is needed because {reason}");
         exit(1);
     }
     let outputs = std::fs::read_dir(out.join("debug/build")).expect("cargo created the directory");
     let library = outputs
-        .filter_map(|entry| Some(entry.ok()?.path().join("out")))
-        .find(|path| path.join("librocksdb.a").exists())
+        .filter_map(|entry| Some(entry.ok()?.path().join("out/librocksdb.a")))
+        .find(|path| path.exists())
         .expect("the library is in the output directory of librocksdb-sys");
-    println!("cargo:rustc-link-search=native={}", library.display());
+    std::fs::copy(library, own.join("librocksdb.a")).expect("OUT_DIR is writable");
+    println!("cargo:rustc-link-search=native={}", own.display());
 }
