@@ -42,8 +42,9 @@ pub struct Archive {
 /// Maps a shard and a first log index to the frame and its file.
 type Frames = BTreeMap<(u16, u64), (Arc<FileName>, Frame)>;
 
-/// The cache key of a frame: its database's index in `databases`, its shard and its first log index.
-type FrameKey = (usize, u16, u64);
+/// The cache key of a frame: its database's index in `databases`, its shard, and its first and end log index.
+/// Merging files can replace a frame by a longer one with the same first index.
+type FrameKey = (usize, u16, u64, u64);
 
 #[derive(Debug, Default)]
 struct State {
@@ -128,7 +129,7 @@ impl Archive {
         let (place, file, frame) = {
             let mut state = self.state.lock();
             let Some((database, file, frame)) = state.find(shard, index) else { return Ok(None) };
-            let place = (database, frame.shard, frame.first);
+            let place = (database, frame.shard, frame.first, frame.end());
             if let Some(rows) = state.cached_rows(place) {
                 return Ok(Some(rows));
             }
@@ -266,6 +267,32 @@ impl Drop for Archive {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use object_store::memory::InMemory;
+    use rotabase_engine::log::{Leader, RowKind};
+
+    use super::*;
+    use crate::writer::BackupWriter;
+
+    #[test]
+    fn a_cached_frame_does_not_hide_the_longer_frame_that_replaced_it() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let location = Location::new("memory", Arc::new(InMemory::new()));
+        let archive = Archive::open(location.clone(), vec!["plan".to_owned()]).unwrap();
+        let mut writer = runtime.block_on(BackupWriter::open(location, "plan", 1, &[])).unwrap();
+        for index in 0..4 {
+            let (kind, payload) = (RowKind::Membership, vec![0; 2000].into());
+            let entries =
+                [LogRow { index: LogIndex(index), leader: Leader::default(), kind, payload }];
+            runtime.block_on(writer.push(ShardId(0), &entries)).unwrap();
+            runtime.block_on(writer.save(0)).unwrap();
+            let read = archive.read(ShardId(0), LogIndex(index)..LogIndex(index + 1), 1);
+            assert_eq!(read.unwrap(), entries);
         }
     }
 }
