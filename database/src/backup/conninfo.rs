@@ -50,6 +50,10 @@ pub(super) fn parse(
             options.entry(keyword.to_owned()).or_insert(value);
         }
     }
+    // An empty value would otherwise hide a stricter PGSSLMODE.
+    if options.get("sslmode").is_some_and(String::is_empty) {
+        return Err("sslmode is empty".to_owned());
+    }
     options.retain(|_, value| !value.is_empty());
     Ok(options)
 }

@@ -37,12 +37,19 @@ fn resolve(path: &Path, data: &Path) -> Result<PathBuf, LocationError> {
     let resolved = data.join(path);
     let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let (archive, root) = (absolute(&resolved), absolute(data));
+    let refuse = |reason: &str| {
+        Err(LocationError::Refused { name: path.display().to_string(), reason: reason.to_owned() })
+    };
+    let start = path.iter().next().unwrap_or_default().to_string_lossy();
+    if (start.contains(':') || start == "~") && !resolved.exists() && !path.exists() {
+        return refuse(
+            "log_archive must be a URL such as s3://bucket/folder, or a path without \":\" or \"~\" at its start",
+        );
+    }
     // A repair, a rebuild or a recovery deletes these directories.
     let managed = [LOG_DIRECTORY, PROJECTIONS_DIRECTORY, CLUSTER_DIRECTORY];
     if archive == root || managed.iter().any(|name| archive.starts_with(root.join(name))) {
-        let reason = "log_archive must not be a directory that holds the node's own data";
-        let name = path.display().to_string();
-        return Err(LocationError::Refused { name, reason: reason.to_owned() });
+        return refuse("log_archive must not be a directory that holds the node's own data");
     }
     // Earlier releases resolved the path against the working directory.
     if !Location::is_used_directory(&resolved) && Location::is_used_directory(path) {

@@ -43,6 +43,8 @@ const CLIENT_OPTIONS: [&str; 19] = [
 #[derive(Clone, Debug)]
 pub struct Source {
     config: Config,
+    /// A configuration for each single host, if there are several.
+    hosts: Vec<Config>,
     certificates: Certificates,
     /// Whether to try direct TLS first, which is the only way in which a node accepts a peer certificate.
     tries_direct_tls: bool,
@@ -57,20 +59,37 @@ impl Source {
         let tries_direct_tls = certificates.certificate.is_some()
             && !options.contains_key("sslnegotiation")
             && options.get("sslmode").is_none_or(|mode| mode != "disable");
-        Ok(Self { config: client_config(&options)?, certificates, tries_direct_tls })
+        let config = client_config(&options)?;
+        let hosts = split_hosts(&options).iter().map(client_config).collect::<Result<_>>()?;
+        Ok(Self { config, hosts, certificates, tries_direct_tls })
     }
 
     /// Connects to the node.
     pub(super) async fn connect(&self) -> std::result::Result<Upstream, UpstreamError> {
-        if !self.tries_direct_tls {
-            return self.connect_with(&self.config).await;
+        let mut connected = self.negotiate(&self.config).await;
+        // The client does not move on from a host that accepts the connection and then stays silent.
+        if matches!(connected, Err(UpstreamError::Late)) {
+            for host in self.hosts.iter().rev() {
+                connected = self.negotiate(host).await;
+                if connected.is_ok() {
+                    break;
+                }
+            }
         }
-        let mut direct = self.config.clone();
+        connected
+    }
+
+    /// Connects with direct TLS first if the node may require it.
+    async fn negotiate(&self, config: &Config) -> std::result::Result<Upstream, UpstreamError> {
+        if !self.tries_direct_tls {
+            return self.connect_with(config).await;
+        }
+        let mut direct = config.clone();
         direct.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
         match self.connect_with(&direct).await {
             // A node without peer certificates may still accept an ordinary client.
             Err(UpstreamError::Protocol(error)) if error.as_db_error().is_none() => {
-                self.connect_with(&self.config).await.map_err(|_| error.into())
+                self.connect_with(config).await.map_err(|_| error.into())
             }
             connected => connected,
         }
@@ -147,6 +166,22 @@ fn add_defaults(options: &mut Options) {
     if is_local && !options.contains_key("hostaddr") {
         options.insert("sslmode".to_owned(), "disable".to_owned());
     }
+}
+
+/// Returns the options once for each host, or nothing if there is only one host.
+fn split_hosts(options: &Options) -> Vec<Options> {
+    let count = options["host"].split(',').count();
+    let of_host = |number| {
+        let mut options = options.clone();
+        for keyword in ["host", "hostaddr", "port"] {
+            // A single port applies to all hosts.
+            if let Some(value) = options.get(keyword).and_then(|list| list.split(',').nth(number)) {
+                options.insert(keyword.to_owned(), value.to_owned());
+            }
+        }
+        options
+    };
+    if count > 1 { (0..count).map(of_host).collect() } else { Vec::new() }
 }
 
 /// Removes the options about certificates, which the PostgreSQL client leaves to its TLS connector.
