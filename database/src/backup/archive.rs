@@ -9,7 +9,7 @@ use std::time::Duration;
 use rotabase_backup::{Archive, BackupError, BackupWriter};
 use rotabase_engine::entry::EntryReader;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::log::{LogStore, RowKind};
+use rotabase_engine::log::{LogArchive as _, LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio::sync::watch;
@@ -97,6 +97,7 @@ async fn archive_once(
                 position => LogIndex(position.index().0 + 1),
             };
             let before = log.first(shard);
+            check_archived(&log, &archive, shard, first.min(end))?;
             log.purge_archived(shard, first.min(end))?;
             entries += log.first(shard).0 - before.0;
         }
@@ -106,6 +107,36 @@ async fn archive_once(
         Ok(())
     })
     .await?
+}
+
+/// Checks that the archive holds the local entries before `end`, and not those of another history. Comparing the last
+/// event entry is enough, because its timestamp identifies the history and a writer never joins two histories.
+fn check_archived(log: &LogStore, archive: &Archive, shard: ShardId, end: LogIndex) -> Result<()> {
+    for index in (log.first(shard).0..end.0).rev() {
+        let range = LogIndex(index)..LogIndex(index + 1);
+        let local = log.read(shard, range.clone(), 1)?;
+        if local != archive.read(shard, range, 1)? {
+            let message = format!(
+                "log entry {index} of shard {shard} differs between the database and the archive"
+            );
+            return Err(backup_error(BackupError::OtherHistory(message)));
+        }
+        if local.iter().any(|entry| entry.kind == RowKind::Events) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the entries that a log has moved to its archive can be read.
+pub fn check_readable(log: &LogStore) -> Result<()> {
+    for shard in log.shards() {
+        // An archive has no gaps, so its last required entry implies the earlier ones.
+        if let Some(last) = log.first(shard).0.checked_sub(1) {
+            log.read(shard, LogIndex(last)..LogIndex(last + 1), 1)?;
+        }
+    }
+    Ok(())
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
@@ -180,9 +211,11 @@ async fn write(
         // The newest entry always stays in the log, but a restore from the archive needs it too.
         let is_applied = log.index().applied(shard).is_some_and(|applied| applied.index >= first);
         let end = LogIndex(first.0 + u64::from(is_applied));
-        while writer.next(shard) < end {
-            let (log, next) = (Arc::clone(log), writer.next(shard));
+        let mut next = writer.overlap_start(shard).max(log.first(shard)).min(writer.next(shard));
+        while next < end {
+            let log = Arc::clone(log);
             let rows = blocking(move || log.read(shard, next..end, READ_BYTES)).await??;
+            next = rows.last().map_or(end, |last| LogIndex(last.index.0 + 1));
             writer.push(shard, &rows).await.map_err(backup_error)?;
         }
         let log = Arc::clone(log);

@@ -20,7 +20,7 @@ mod run;
 mod source;
 mod tls;
 
-pub use archive::attach as attach_archive;
+pub use archive::{attach as attach_archive, check_readable as check_archive_readable};
 pub use client::Client;
 pub use completeness::CompletenessRecord;
 #[expect(deprecated, reason = "released programs use these names")]

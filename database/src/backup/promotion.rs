@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
-use rotabase_engine::position::LogIndex;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::DirectoryStore;
 
-use super::archive::attach;
+use super::archive::{attach, check_readable};
 use super::completeness::CompletenessRecord;
 use super::options::ArchiveOptions;
 use super::restore::io_error;
@@ -63,13 +62,7 @@ pub fn inspect_directory(data: &Path) -> Result<Survivor> {
 pub fn check_archive(data: &Path, archive: Option<&ArchiveOptions>) -> Result<()> {
     let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
     attach(&store, archive)?;
-    for shard in store.shards() {
-        // An archive has no gaps, so its last required entry implies the earlier ones.
-        if let Some(last) = store.first(shard).0.checked_sub(1) {
-            store.read(shard, LogIndex(last)..LogIndex(last + 1), 1)?;
-        }
-    }
-    Ok(())
+    check_readable(&store)
 }
 
 /// Converts a directory into a single-node database with a new cluster ID. Every entry in its log counts as committed,

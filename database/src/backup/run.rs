@@ -20,6 +20,10 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// The timeout after which a silent connection is dropped. An idle node still sends heartbeats.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long an up-to-date node may take to send the newest entries of the backup. A node that does not send them has
+/// lost them.
+const OVERLAP_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// The delay before the first retry. It doubles with each consecutive failure.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(250);
 
@@ -73,6 +77,9 @@ impl From<StreamError> for SqlError {
             StreamError::Backup(error @ BackupError::Foreign { .. }) => {
                 backup_error(error).with_hint("Use a separate backup location for each database.")
             }
+            StreamError::Backup(error @ BackupError::OtherHistory(_)) => backup_error(error).with_hint(
+                "If the database was restored from a disk snapshot, back it up to a new location.",
+            ),
             StreamError::Backup(error) => backup_error(error),
             StreamError::Other(error) => error,
         }
@@ -164,7 +171,7 @@ async fn follow(
     let (upstream, asking) = (source.connect().await?, source.connect().await?);
     let mut messages = upstream.entries(&writer.resume()).await?;
     let (mut saved_at, mut reported_at) = (None::<Instant>, None::<Instant>);
-    let mut catalog = None;
+    let (mut catalog, connected_at) = (None, Instant::now());
     // A time and the positions committed by then. The backup is complete up to that time once it covers the positions.
     let mut wanted: Option<(i64, Positions)> = None;
     loop {
@@ -176,7 +183,7 @@ async fn follow(
                     return Err(database_changed());
                 }
                 Message::Hello(_) => {}
-                Message::Heartbeat(at, _) => {
+                Message::Heartbeat(at, sent) => {
                     if let Some(text) = catalog.take() {
                         writer.push_catalog(at, &String::from_utf8_lossy(&text));
                     }
@@ -187,7 +194,14 @@ async fn follow(
                         Some(wanted) => wanted,
                         None => (at, asking.barrier(INSTANT_BARRIER).await?),
                     };
-                    if !writer.positions().covers(&positions) {
+                    let overlap = writer.check_overlap();
+                    if overlap.is_err()
+                        && sent.covers(&positions)
+                        && connected_at.elapsed() >= OVERLAP_TIMEOUT
+                    {
+                        return overlap.map_err(StreamError::from);
+                    }
+                    if overlap.is_err() || !writer.positions().covers(&positions) {
                         wanted = Some((at, positions));
                         continue;
                     }

@@ -17,6 +17,7 @@ mod reader;
 mod restore;
 mod retention;
 mod selection;
+mod tail;
 mod transfer;
 mod writer;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::entry::{CommitStep, EntryReader};
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::log::{Leader, LogRow, RowKind};
+use rotabase_engine::log::{LogRow, RowKind};
 use serde::{Deserialize, Serialize};
 
 use crate::error::BackupError;
@@ -38,11 +38,6 @@ pub(crate) enum EntryClass {
 }
 
 impl ShardProgress {
-    /// Whether `row` has the same index and leader as the last entry.
-    pub(crate) fn is_last(&self, row: &LogRow) -> bool {
-        row.index.0 + 1 == self.next && row.leader == Leader { term: self.term, node: self.node }
-    }
-
     /// Returns the number of valid event entries, which is also the next expected sequence number.
     pub(crate) fn entries(&self) -> u64 {
         self.entries

@@ -13,6 +13,7 @@ use crate::chain::{Manifest, ManifestVersion, hash_of, path};
 use crate::error::BackupError;
 use crate::file::{Catalog, FileBuilder, FileName, TableOfContents};
 use crate::location::Location;
+use crate::tail::Tail;
 
 /// The size at which a new file is started.
 pub(crate) const FILE_BYTES: usize = 64 << 20;
@@ -27,6 +28,8 @@ pub struct BackupWriter {
     pending: FileBuilder,
     /// The manifest as it will be once `pending` is written.
     ahead: Manifest,
+    /// The newest pushed entries of each shard.
+    tails: Vec<Tail>,
     /// The latest version of the roles and views.
     catalog: Option<String>,
     written_bytes: u64,
@@ -79,9 +82,20 @@ impl BackupWriter {
             Some(file) => newest_catalog(&location, database, file.clone()).await?,
             None => None,
         };
+        let tails = Tail::read_all(&location, &newest).await?;
         let (pending, ahead) = (FileBuilder::default(), newest.clone());
         let written_bytes = 0;
-        Ok(Self { location, newest, version, pending, ahead, catalog, written_bytes, _lock: lock })
+        Ok(Self {
+            location,
+            newest,
+            version,
+            pending,
+            ahead,
+            tails,
+            catalog,
+            written_bytes,
+            _lock: lock,
+        })
     }
 
     /// Returns the position after the last pushed entry of each shard.
@@ -94,16 +108,30 @@ impl BackupWriter {
         LogIndex(self.ahead.progress.get(usize::from(shard.0)).map_or(0, |progress| progress.next))
     }
 
-    /// Returns the positions from which to resume streaming. The stream repeats the last entry of each shard, so that a
-    /// diverged log is detected.
+    /// Returns the positions from which to resume streaming, which precede [`Self::overlap_start`] of each shard.
     pub fn resume(&self) -> Positions {
         let mut positions = Positions::default();
-        for (shard, progress) in (0..).map(ShardId).zip(&self.ahead.progress) {
-            if let Some(before) = progress.next.checked_sub(2) {
+        for (shard, tail) in (0..).map(ShardId).zip(&self.tails) {
+            if let Some(before) = tail.start().0.checked_sub(1) {
                 positions.advance(shard, Position::end_of(LogIndex(before)));
             }
         }
         positions
+    }
+
+    /// Returns the index from which to push a shard's entries. The entries that the backup already has are compared with
+    /// it, so that a log with another history is rejected.
+    pub fn overlap_start(&self, shard: ShardId) -> LogIndex {
+        self.tails.get(usize::from(shard.0)).map_or(LogIndex(0), Tail::start)
+    }
+
+    /// Fails unless the pushed entries of every shard have reached [`Self::overlap_start`].
+    pub fn check_overlap(&self) -> Result<(), BackupError> {
+        let Some(shard) = self.tails.iter().position(Tail::is_unconfirmed) else { return Ok(()) };
+        let index = self.tails[shard].start().0;
+        Err(BackupError::OtherHistory(format!(
+            "the backup has log entry {index} of shard {shard}, an entry that the database lacks"
+        )))
     }
 
     /// Appends consecutive entries of a shard. Skips entries that the backup already has.
@@ -113,7 +141,8 @@ impl BackupWriter {
             let progress = progress.ok_or_else(|| {
                 BackupError::OtherHistory(format!("shard {shard} does not exist in the backup"))
             })?;
-            if row.index.0 + 1 == progress.next && !progress.is_last(row) {
+            let tail = &mut self.tails[usize::from(shard.0)];
+            if !tail.agrees_with(row) {
                 return Err(BackupError::OtherHistory(format!(
                     "log entry {} of shard {shard} differs between the database and the backup",
                     row.index.0
@@ -129,6 +158,7 @@ impl BackupWriter {
                 )));
             }
             progress.take(row)?;
+            tail.push(row);
             self.pending.push(shard, row)?;
         }
         if self.pending.bytes() >= FILE_BYTES {

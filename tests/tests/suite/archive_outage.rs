@@ -5,6 +5,7 @@ use std::process::Command;
 
 use rotabase_tests::cluster::{Cluster, eventually, free_port};
 use rotabase_tests::server::{Server, binary};
+use rotabase_tests::tool;
 
 const HISTORY: &str = "SELECT * FROM events;";
 const UPDATE_ARCHIVED: &str = "UPDATE rotations SET name = name || '.';";
@@ -112,8 +113,12 @@ fn lost_projections_are_rebuilt_once_the_archive_is_back() {
     let [data, archive, hidden] =
         ["data", "archive", "hidden"].map(|name| directory.path().join(name));
     create_archived(&data, &archive);
-    std::fs::remove_dir_all(data.join("projections")).unwrap();
     std::fs::rename(&archive, &hidden).unwrap();
+    let mut rebuild = Command::new(binary());
+    rebuild.args(["rebuild", "--data"]).arg(&data).env("ROTABASE_LOG_ARCHIVE", &archive);
+    let printed = tool::run(&mut rebuild, "");
+    assert!(!printed.success && printed.err.contains("log archive is unavailable"), "{printed:?}");
+    std::fs::remove_dir_all(data.join("projections")).unwrap();
     let arguments = ["--set", &format!("log_archive={}", archive.display())];
     let start = || {
         let server = Server::start_on(&data, &arguments);

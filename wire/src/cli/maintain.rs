@@ -16,7 +16,7 @@ use rotabase_raft::committed_end;
 
 use super::error::CliError;
 use super::{directory, print, runtime};
-use crate::backup::{ArchiveOptions, attach_archive};
+use crate::backup::{ArchiveOptions, attach_archive, check_archive_readable};
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
 use crate::config::Config;
 use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
@@ -48,10 +48,15 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     // A member's index can know of more committed entries than its log has recorded.
     let known_ends: Vec<_> = match LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())
     {
-        Ok(store) => store
-            .shards()
-            .map(|shard| recorded_commit_index(&store, shard).ok().flatten())
-            .collect(),
+        Ok(store) => {
+            // Without the archive, the deleted data could not be derived again.
+            attach_archive(&store, archive_of(data)?.as_ref())?;
+            check_archive_readable(&store)?;
+            store
+                .shards()
+                .map(|shard| recorded_commit_index(&store, shard).ok().flatten())
+                .collect()
+        }
         Err(StoreError::Corrupted(_)) => Vec::new(),
         Err(error) => return Err(error.into()),
     };
@@ -156,6 +161,7 @@ async fn verify_projections(
 fn open_log(data: &Path) -> Result<Arc<LogStore>, CliError> {
     let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
     attach_archive(&store, archive_of(data)?.as_ref())?;
+    check_archive_readable(&store)?;
     Ok(store)
 }
 

@@ -19,7 +19,7 @@ use crate::units;
 pub(super) struct PromoteArguments {
     #[command(flatten)]
     data: DataArguments,
-    /// Backup or log archive with the log entries that the replica lacks. Defaults to `log_archive`.
+    /// Backup or log archive with the oldest log entries, which the replica has not stored. Newer entries are ignored. Defaults to `log_archive`.
     #[arg(long, value_name = "LOCATION")]
     backup: Option<String>,
     /// Perform the conversion. Without this flag, only report its consequences.
