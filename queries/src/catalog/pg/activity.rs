@@ -188,7 +188,8 @@ fn zones(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 
 /// Returns each time zone's name, abbreviation, UTC offset and daylight saving flag at `time`.
 pub(in crate::catalog) fn time_zones(time: i64) -> Vec<[Datum; 4]> {
-    let mut names: Vec<String> = jiff::tz::db().available().map(|name| name.to_string()).collect();
+    let mut names: Vec<String> =
+        zone::database().available().map(|name| name.to_string()).collect();
     names.sort();
     let row = |name: String| {
         let found = zone::find(&name)?;

@@ -1,7 +1,6 @@
 //! Detects names that are both a zone of the tz database and a fixed-offset abbreviation, such as `CET`.
 
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 
 use super::abbreviation::{self, Abbreviation};
 use crate::error::{SqlError, SqlState};
@@ -15,7 +14,7 @@ pub fn warning(name: &str) -> Option<SqlError> {
     let Abbreviation::Fixed(..) = abbreviation::find(&name.to_ascii_lowercase())? else {
         return None;
     };
-    TimeZone::get(name).ok()?.following(TRANSITIONS_SINCE).next()?;
+    super::zone::database().get(name).ok()?.following(TRANSITIONS_SINCE).next()?;
     let message = format!("time zone \"{name}\" is also the abbreviation of a fixed UTC offset");
     let detail = format!(
         "The airport's UTC offsets follow daylight saving time, but AT TIME ZONE '{name}' does not."

@@ -1,6 +1,6 @@
 //! Time zone lookup and UTC offsets, following PostgreSQL's rules.
 
-use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 
 use super::calendar::{self, UNIX_DAYS};
 use super::error::ParseError;
@@ -92,15 +92,22 @@ pub fn find(name: &str) -> Option<TimeZone> {
     ) {
         return Some(TimeZone::UTC);
     }
-    TimeZone::get(name)
+    database()
+        .get(name)
         .ok()
         .or_else(|| TimeZone::posix(name).ok())
         .or_else(|| posix_without_rule(name))
 }
 
+/// Returns the bundled tz database. jiff's global one prefers the system's files if an embedding program enables jiff's
+/// default features, and nodes could then disagree about UTC offsets.
+pub fn database() -> TimeZoneDatabase {
+    TimeZoneDatabase::bundled()
+}
+
 /// Returns the tz database's spelling of a zone name, or `None` if the database has no such zone.
 pub fn database_name(name: &str) -> Option<String> {
-    let zone = TimeZone::get(name).ok().filter(|zone| !zone.is_unknown())?;
+    let zone = database().get(name).ok().filter(|zone| !zone.is_unknown())?;
     zone.iana_name().map(str::to_owned)
 }
 
