@@ -20,6 +20,7 @@ const DEPTH_MAX: usize = 4;
 
 impl Database {
     /// Returns the disk usage of each component of the database.
+    #[doc(hidden)]
     pub fn storage(&self) -> Vec<StorageRow> {
         parts(self.shared())
     }

@@ -14,7 +14,7 @@ use super::completeness::CompletenessRecord;
 use super::options::ArchiveOptions;
 use super::restore::io_error;
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
-use crate::database::{LOG_DIRECTORY, on_fatal};
+use crate::database::{FailurePolicy, LOG_DIRECTORY};
 
 /// The kind of node that a data directory belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,13 +82,14 @@ pub async fn convert_with_archive(
     clock: Arc<dyn Clock>,
     random: &dyn Random,
 ) -> Result<()> {
-    let store =
-        DirectoryStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default(), on_fatal())?;
+    let (log, failures) = (data.join(LOG_DIRECTORY), FailurePolicy::poison());
+    let store = DirectoryStore::open(&log, &LogOptions::default(), failures.on_fatal())?;
     attach(store.log_store(), archive)?;
     let name = random.uuid_v7(clock.now_microseconds());
     let founded = rotabase_raft::rebootstrap(&store, name, clock).await;
     founded.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     store.close();
+    failures.check()?;
     // Remove the cluster state last, so that an interrupted conversion can be repeated.
     let cluster = data.join(CLUSTER_DIRECTORY);
     if cluster.exists() {

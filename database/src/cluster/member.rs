@@ -19,7 +19,7 @@ use rotabase_raft::{DirectoryStore, NodeConfig};
 use tokio::net::TcpListener;
 
 use super::options::PeerOptions;
-use crate::database::{DatabaseConfig, LOG_DIRECTORY, on_fatal, open_log};
+use crate::database::{DatabaseConfig, FailurePolicy, LOG_DIRECTORY, open_log};
 use crate::sqlstate::utc;
 
 /// The subdirectory of a data directory that stores the cluster state (the system shard).
@@ -51,6 +51,7 @@ pub(crate) fn alone(store: &DirectoryStore, data: &Path) -> Result<NodeConfig> {
 pub(crate) async fn open(
     config: &DatabaseConfig,
     reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
     peer: &PeerOptions,
 ) -> Result<(Arc<DirectoryStore>, Cluster)> {
     if config.replica.is_some() {
@@ -62,9 +63,9 @@ pub(crate) async fn open(
         SqlError::new(SqlState::IO_ERROR, message)
     })?;
     let address = advertised_address(&peer.address, &listener);
-    let (store, admission) = open_data(config, reserve, peer, &address).await?;
+    let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
     let Admission { cluster, shards, machine, members } = admission;
-    let control = open_control(&config.path, cluster)?;
+    let control = open_control(&config.path, failures, cluster)?;
     let identity = net::Identity { cluster, shards, machine };
     let network = Network::start(&identity, listener, Arc::clone(&peer.security));
     network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
@@ -98,6 +99,7 @@ fn advertised_address(address: &str, listener: &TcpListener) -> String {
 async fn open_data(
     config: &DatabaseConfig,
     reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
     peer: &PeerOptions,
     address: &str,
 ) -> Result<(Arc<DirectoryStore>, Admission)> {
@@ -105,7 +107,7 @@ async fn open_data(
     if let (false, Some(seed)) = (exists, &peer.join) {
         let admission = ask_to_join(config, peer, seed, address).await?;
         let (cluster, shards) = (admission.cluster, admission.shards);
-        let store = open_log(config, reserve, Some(Identity { cluster, shards }))?;
+        let store = open_log(config, reserve, failures, Some(Identity { cluster, shards }))?;
         // Persist the node id, so that after a crash here the node keeps it instead of bootstrapping a new cluster.
         store.claim(admission.machine).await.map_err(SqlError::from)?;
         return Ok((store, admission));
@@ -114,7 +116,7 @@ async fn open_data(
         let cluster = config.random.uuid_v7(config.clock.now_microseconds());
         Identity { cluster, shards: config.shards_of_new() }
     };
-    let store = open_log(config, reserve, (!exists).then(new))?;
+    let store = open_log(config, reserve, failures, (!exists).then(new))?;
     let machine = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
     if exists && peer.join.is_some() && machine == BOOTSTRAP_NODE && !is_member(&config.path) {
         let data = config.path.display();
@@ -199,7 +201,8 @@ async fn reject_member_address(peer: &PeerOptions, seed: &str, address: &str) ->
 
 /// Returns the members that a stopped node last knew, and the node's own id.
 pub(super) fn others(data: &Path) -> Result<(Members, MachineId)> {
-    let store = open_control_as(data, None)?;
+    // The store is only read.
+    let store = open_control_as(data, &FailurePolicy::poison(), None)?;
     let members = known_members(&store).map_err(SqlError::from)?;
     let here = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
     store.shard_log().shutdown();
@@ -207,19 +210,28 @@ pub(super) fn others(data: &Path) -> Result<(Members, MachineId)> {
 }
 
 /// Opens the system shard's storage, creating it if necessary.
-fn open_control(data: &Path, cluster: uuid::Uuid) -> Result<Arc<DirectoryStore>> {
+fn open_control(
+    data: &Path,
+    failures: &FailurePolicy,
+    cluster: uuid::Uuid,
+) -> Result<Arc<DirectoryStore>> {
     let is_new = !Db::exists(&data.join(CLUSTER_DIRECTORY));
-    open_control_as(data, is_new.then_some(Identity { cluster, shards: 1 }))
+    open_control_as(data, failures, is_new.then_some(Identity { cluster, shards: 1 }))
 }
 
-fn open_control_as(data: &Path, create: Option<Identity>) -> Result<Arc<DirectoryStore>> {
+fn open_control_as(
+    data: &Path,
+    failures: &FailurePolicy,
+    create: Option<Identity>,
+) -> Result<Arc<DirectoryStore>> {
     let path = data.join(CLUSTER_DIRECTORY);
     let db = DbOptions {
+        logs_warnings: failures.may_abort(),
         cache_bytes: CONTROL_BYTES,
         write_buffer_bytes: CONTROL_BYTES,
         ..DbOptions::default()
     };
     let options = LogOptions { create, db, ..LogOptions::default() };
-    let store = DirectoryStore::open(&path, &options, on_fatal())?;
+    let store = DirectoryStore::open(&path, &options, failures.on_fatal())?;
     Ok(store.with_aggregate_bytes(CONTROL_BYTES))
 }

@@ -21,6 +21,7 @@ use rotabase_queries::types::binary::recode;
 use rotabase_queries::types::datetime::DateOrder;
 use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_raft::Request;
+use rotabase_ssim::SsimOptions;
 use tokio::sync::mpsc;
 
 use super::binary::BinaryRecords;
@@ -38,7 +39,6 @@ use crate::read::{exec_context, newest_snapshot};
 use crate::session::access::Access;
 use crate::session::api::{Notice, Severity};
 use crate::session::running;
-use crate::ssim::SsimOptions;
 use crate::ssim_merge::{self, LoadOptions};
 use crate::write::SEVERAL_ROTATIONS_FEATURE;
 

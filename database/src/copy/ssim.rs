@@ -13,6 +13,7 @@ use rotabase_queries::plan::Expr;
 use rotabase_queries::relation::{self, Bound, Relation};
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
+use rotabase_ssim::{SsimAttributes, SsimLeftOut, SsimWriter};
 use rustc_hash::FxHashMap;
 use tokio::sync::mpsc;
 
@@ -22,7 +23,6 @@ use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity};
 use crate::session::running;
-use crate::ssim::{SsimAttributes, SsimLeftOut, SsimWriter};
 use crate::ssim_merge::filing;
 
 /// The number of legs scanned at a time.

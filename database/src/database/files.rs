@@ -12,6 +12,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::DirectoryStore;
 
 use super::config::DatabaseConfig;
+use super::storage_failure::FailurePolicy;
 use crate::env::FileSystem;
 
 /// The subdirectory of a data directory that stores the log.
@@ -54,8 +55,13 @@ pub(super) fn reserve(config: &DatabaseConfig) -> Result<Arc<DiskReserve>> {
 }
 
 /// Returns the RocksDB options for the log or the projections. Each gets half of `storage_cache_bytes`.
-pub(super) fn db_options(config: &DatabaseConfig, reserve: &Arc<DiskReserve>) -> DbOptions {
+pub(super) fn db_options(
+    config: &DatabaseConfig,
+    reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
+) -> DbOptions {
     DbOptions {
+        logs_warnings: failures.may_abort(),
         reserve: Some(Arc::clone(reserve)),
         cache_bytes: config.storage_cache_bytes / 4,
         write_buffer_bytes: config.storage_cache_bytes / 4,
@@ -68,39 +74,29 @@ pub(super) fn db_options(config: &DatabaseConfig, reserve: &Arc<DiskReserve>) ->
 pub(crate) fn open_log(
     config: &DatabaseConfig,
     reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
     create: Option<Identity>,
 ) -> Result<Arc<DirectoryStore>> {
     let path = config.path.join(LOG_DIRECTORY);
-    let options = LogOptions { create, db: db_options(config, reserve), ..LogOptions::default() };
-    let store = DirectoryStore::open(&path, &options, on_log_failure(&config.path))?;
+    let options =
+        LogOptions { create, db: db_options(config, reserve, failures), ..LogOptions::default() };
+    let store = DirectoryStore::open(&path, &options, on_log_failure(&config.path, failures))?;
     Ok(store.with_aggregate_bytes(config.aggregate_cache_bytes))
 }
 
 /// Handles a failed write to the log. If a compaction has found a corrupt table file, RocksDB rejects writes without
-/// starting them, so the disk's state is known. The node then closes normally and repairs the file when it reopens.
-fn on_log_failure(data: &Path) -> OnFatal {
-    let (data, abort) = (data.to_owned(), on_fatal());
+/// starting them, so the disk's state is known. A server then closes normally and repairs the file when it reopens.
+fn on_log_failure(data: &Path, failures: &FailurePolicy) -> OnFatal {
+    let (data, fail) = (data.to_owned(), failures.on_fatal());
+    let may_abort = failures.may_abort();
     Box::new(move |error: &StoreError| {
         let files = Db::corrupt_files(&data.join(LOG_DIRECTORY));
         let is_repairable = matches!(error, StoreError::Corrupted(message)
             if files.iter().any(|file| message.contains(&file.name)));
-        if !is_repairable || crate::cluster::mark_for_repair(&data, &error.to_string()).is_err() {
-            abort(error);
+        let is_marked =
+            is_repairable && crate::cluster::mark_for_repair(&data, &error.to_string()).is_ok();
+        if !(is_marked && may_abort) {
+            fail(error);
         }
-    })
-}
-
-/// Returns a handler that aborts the process after a failed write. The disk's state is then unknown, so continuing
-/// could acknowledge lost data.
-pub(crate) fn on_fatal() -> OnFatal {
-    Box::new(|error: &StoreError| {
-        if error.is_disk_full() {
-            tracing::error!(
-                "the disk is full and its reserve (disk_reserve) is used up; free some space and restart the \
-                 node; no acknowledged write is lost"
-            );
-        }
-        tracing::error!(%error, "storage failed; exiting to avoid acknowledging writes that may be lost");
-        std::process::abort();
     })
 }

@@ -22,10 +22,13 @@ use rotabase_queries::relation::Relation;
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::net::{Claim, Traffic};
 use rotabase_raft::{Node, Outcome, Request, ShardStatus, Subscription, WriteError};
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 
 use super::config::{COMMAND_DEADLINE, DatabaseConfig, SessionDefaults};
+use super::owner::Owner;
+use super::storage_failure::FailurePolicy;
 use super::watch::Watcher;
 use crate::copy::Progress;
 use crate::node::acknowledged::Acknowledged;
@@ -41,9 +44,15 @@ use crate::transaction::open::BlockMemory;
 use rotabase_backup::Archive;
 
 /// A handle to an open database. Clones are cheap and refer to the same database.
+///
+/// The database runs on its own threads. It closes when [`Database::close`] is called, or when its last handle,
+/// connection and event stream are dropped. That drop blocks until the files are closed.
 #[derive(Clone, Debug)]
 pub struct Database {
     pub(super) shared: Arc<DatabaseState>,
+    /// `None` in the server and in the database's own tasks. Declared last, so that `shared` is released before the
+    /// database closes.
+    pub(super) owner: Option<Arc<Owner>>,
 }
 
 /// The state that all sessions of a database share.
@@ -52,6 +61,9 @@ pub(crate) struct DatabaseState {
     /// Declared first so that its thread stops before the other fields are dropped.
     pub(super) _watcher: Watcher,
     pub(crate) config: DatabaseConfig,
+    /// The runtime of the background tasks and of embedded connections.
+    pub(crate) runtime: Handle,
+    pub(crate) failures: FailurePolicy,
     /// The current session defaults.
     pub(super) defaults: RwLock<Arc<SessionDefaults>>,
     /// Incremented whenever `defaults` changes.
@@ -114,17 +126,44 @@ pub(crate) struct DatabaseState {
 }
 
 impl Database {
+    /// Returns the data directory.
+    pub fn path(&self) -> &Path {
+        &self.shared.config.path
+    }
+
+    /// Returns whether a storage failure has poisoned the database. Every statement then fails with SQLSTATE 58030,
+    /// until the database is closed and opened again. Acknowledged changes are preserved.
+    pub fn is_poisoned(&self) -> bool {
+        self.shared.failures.check().is_err()
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        *self.shared.stop.borrow()
+    }
+
+    pub(crate) fn owner(&self) -> Option<Arc<Owner>> {
+        self.owner.clone()
+    }
+
+    /// Returns a handle that does not prevent the database from closing, for its own tasks.
+    pub(crate) fn without_owner(&self) -> Self {
+        Self { shared: Arc::clone(&self.shared), owner: None }
+    }
+
     /// Registers the address that clients connect to, and a callback that terminates a session by its process id.
+    #[doc(hidden)]
     pub fn serve(&self, address: SocketAddr, terminate: Terminate) {
         self.shared.running.serve(address, terminate);
     }
 
     /// Registers the names and values of server settings for `SHOW`. New sessions see them.
+    #[doc(hidden)]
     pub fn set_shown_settings(&self, settings: Vec<(&'static str, String)>) {
         self.shared.running.set_shown_settings(settings);
     }
 
     /// Registers the server's configuration for display in the system catalog.
+    #[doc(hidden)]
     pub fn set_server_settings(&self, settings: Vec<ServerSettingRow>) {
         self.shared
             .running
@@ -132,24 +171,28 @@ impl Database {
     }
 
     /// Registers the callback that makes the server reload its configuration.
+    #[doc(hidden)]
     pub fn set_reload_handler(&self, reload: Reload) {
         self.shared.running.set_reload_handler(reload);
     }
 
     /// The former name of [`Self::set_shown_settings`].
     #[deprecated(note = "use `set_shown_settings`")]
+    #[doc(hidden)]
     pub fn tell_settings(&self, settings: Vec<(&'static str, String)>) {
         self.set_shown_settings(settings);
     }
 
     /// The former name of [`Self::set_server_settings`].
     #[deprecated(note = "use `set_server_settings`")]
+    #[doc(hidden)]
     pub fn tell_configuration(&self, settings: Vec<ServerSettingRow>) {
         self.set_server_settings(settings);
     }
 
     /// The former name of [`Self::set_reload_handler`].
     #[deprecated(note = "use `set_reload_handler`")]
+    #[doc(hidden)]
     pub fn reload_with(&self, reload: Reload) {
         self.set_reload_handler(reload);
     }
@@ -201,21 +244,25 @@ impl Database {
     }
 
     /// Returns the status of each shard.
+    #[doc(hidden)]
     pub fn shards(&self) -> Vec<ShardStatus> {
         self.shared.node.status()
     }
 
     /// Returns the projections.
+    #[doc(hidden)]
     pub fn projections(&self) -> &Arc<Projections> {
         &self.shared.projections
     }
 
     /// Returns the Raft node that manages the shards' logs.
+    #[doc(hidden)]
     pub fn node(&self) -> &Node<Schedule> {
         &self.shared.node
     }
 
     /// Returns the counters of traffic sent to peers, or `None` if this node is not a cluster member.
+    #[doc(hidden)]
     pub fn traffic(&self) -> Option<Arc<Traffic>> {
         self.shared.membership().map(Cluster::traffic)
     }
@@ -241,6 +288,7 @@ impl Database {
     }
 
     /// Returns whether this node has been removed from its cluster.
+    #[doc(hidden)]
     pub fn is_removed(&self) -> bool {
         self.shared.membership().is_some_and(Cluster::is_removed)
     }
@@ -250,9 +298,10 @@ impl Database {
         self.shared.membership()?.rollback()
     }
 
-    /// Fails if this node must not accept statements: its data directory was rolled back, or it runs at the address of
-    /// another cluster's member without that member's data.
+    /// Fails if this node must not accept statements: it is poisoned, its data directory was rolled back, or it runs at
+    /// the address of another cluster's member without that member's data.
     pub(crate) fn check_data_directory(&self) -> Result<()> {
+        self.shared.failures.check()?;
         if let Some(rollback) = self.rollback() {
             return Err(sqlstate::rolled_back(rollback));
         }

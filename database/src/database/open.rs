@@ -22,15 +22,19 @@ use rotabase_queries::projection::{
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::router::Router;
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeError};
-use tokio::sync::{Semaphore, watch};
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::config::{DatabaseConfig, QUERIES_MAX};
 use super::files::{
-    self, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, db_options, make_directory, open_log,
+    self, DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, db_options, make_directory,
+    open_log,
 };
 use super::handle::{Database, DatabaseState};
+use super::owner::{Owner, TemporaryDirectory};
 use super::pending_catalog::{resolve_pending, schedule_resolve_pending};
 use super::repair::{Corruption, repair};
+use super::storage_failure::FailurePolicy;
 use super::watch::Watcher;
 use crate::copy::Progress;
 use crate::env::are_on_one_disk;
@@ -39,6 +43,7 @@ use crate::node::channels::Channels;
 use crate::node::plan_cache::Plans;
 use crate::replica::Replica;
 use crate::roles::ObjectStore;
+use crate::session::panics::panic_error;
 use crate::sqlstate::utc;
 use crate::system::RunningSystem;
 use crate::transaction::open::BlockMemory;
@@ -55,6 +60,7 @@ const REPAIRS_MAX: usize = 3;
 /// The opened components from which a [`Database`] is assembled.
 struct Parts {
     reserve: Arc<DiskReserve>,
+    failures: FailurePolicy,
     replica: Option<Arc<Replica>>,
     membership: Option<Cluster>,
     log: Arc<LogStore>,
@@ -70,15 +76,67 @@ impl Database {
 
     /// Opens a database with a configuration.
     pub async fn open_with(config: DatabaseConfig) -> Result<Self> {
-        let database = Self::opening(config).await?;
+        Self::opening_embedded(config, None).await
+    }
+
+    /// Creates an empty database in the system's temporary directory, for example for a test. It is deleted when it
+    /// closes.
+    pub async fn temporary() -> Result<Self> {
+        let directory = TemporaryDirectory::create(DIRECTORY_MODE)?;
+        Self::opening_embedded(DatabaseConfig::new(&directory.0), Some(directory)).await
+    }
+
+    /// Opens a database on the current runtime, which must come from [`super::new_runtime`]. A failed write to the log
+    /// aborts the process, and dropping the handle does not close the database.
+    #[doc(hidden)]
+    pub async fn open_for_server(config: DatabaseConfig) -> Result<Self> {
+        Self::open_for_statements(config, FailurePolicy::Abort).await
+    }
+
+    async fn open_for_statements(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
+        let database = Self::opening(config, failures).await?;
         crate::leg_ids::repair::start(&database).await;
         Ok(database)
     }
 
+    /// Opens a database on its own runtime.
+    #[inline(never)]
+    fn opening_embedded(
+        config: DatabaseConfig,
+        directory: Option<TemporaryDirectory>,
+    ) -> BoxFuture<'static, Result<Self>> {
+        Box::pin(async move {
+            let (sender, opened) = oneshot::channel();
+            let owner = Owner::start(directory, |close| Self::run_embedded(config, sender, close))?;
+            let database = opened.await.map_err(|_| panic_error())??;
+            Ok(Self { owner: Some(Arc::new(owner)), ..database })
+        })
+    }
+
+    /// Opens a database, sends it to `opened`, and closes it when `close` is set.
+    async fn run_embedded(
+        config: DatabaseConfig,
+        opened: oneshot::Sender<Result<Self>>,
+        mut close: watch::Receiver<bool>,
+    ) {
+        // Only an open that waits for other nodes is interrupted. Any other one completes, and then closes cleanly.
+        let may_wait = config.replica.is_some() || config.peer.is_some();
+        let result = tokio::select! {
+            result = Self::open_for_statements(config, FailurePolicy::poison()) => result,
+            _ = close.wait_for(|close| *close), if may_wait => return,
+        };
+        let _ = opened.send(result.clone());
+        if let Ok(database) = result {
+            let _ = close.wait_for(|close| *close).await;
+            database.close_directory().await;
+        }
+    }
+
     /// Opens a database for an offline check, and waits until its projections have caught up with its log. Duplicate leg ids
     /// of older releases are not repaired, so that they can be reported.
+    #[doc(hidden)]
     pub async fn open_for_inspection(config: DatabaseConfig) -> Result<Self> {
-        let database = Self::opening(config).await?;
+        let database = Self::opening(config, FailurePolicy::Abort).await?;
         let (projections, applied) = (database.projections(), database.node().applied());
         let (mut folded, mut stalled) = (Folded::default(), Duration::ZERO);
         // The log of a stopped member or replica may lack part of a transaction. Its projections never get past that.
@@ -97,18 +155,22 @@ impl Database {
 
     /// Boxes the future, like all futures that other crates await, so that those crates do not compile its body again.
     #[inline(never)]
-    fn opening(config: DatabaseConfig) -> BoxFuture<'static, Result<Self>> {
-        Box::pin(Self::open_with_repair(config))
+    fn opening(
+        config: DatabaseConfig,
+        failures: FailurePolicy,
+    ) -> BoxFuture<'static, Result<Self>> {
+        Box::pin(Self::open_with_repair(config, failures))
     }
 
     /// Opens the database. Repairs corruption that is already recorded, or that the open itself finds.
-    async fn open_with_repair(config: DatabaseConfig) -> Result<Self> {
+    async fn open_with_repair(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
         make_directory(&config.path)?;
         let mut repairs = 0;
         loop {
             repair(&config).await?;
             let known = Corruption::of(&config.path);
-            let error = match Self::open_directory(config.clone()).await {
+            let error = match Self::open_directory(config.clone(), failures.for_new_attempt()).await
+            {
                 Err(error) if repairs < REPAIRS_MAX => error,
                 opened => return opened,
             };
@@ -122,17 +184,18 @@ impl Database {
         }
     }
 
-    async fn open_directory(config: DatabaseConfig) -> Result<Self> {
+    async fn open_directory(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
         super::upgrade_notices::announce(&config);
         let reserve = files::reserve(&config)?;
         let replica =
             config.replica.clone().map(|options| Replica::new(options, Arc::clone(&config.clock)));
         let (store, membership) = match &config.peer {
             Some(peer) => {
-                let (store, membership) = crate::cluster::open(&config, &reserve, peer).await?;
+                let (store, membership) =
+                    crate::cluster::open(&config, &reserve, &failures, peer).await?;
                 (store, Some(membership))
             }
-            None => (open_store(&config, &reserve).await?, None),
+            None => (open_store(&config, &reserve, &failures).await?, None),
         };
         let log = Arc::clone(store.log_store());
         let archive = crate::backup::archive::attach(&log, config.archive.as_ref())?;
@@ -146,21 +209,23 @@ impl Database {
                 return Err(error);
             }
         };
-        let database =
-            Self::assemble(config, Parts { reserve, replica, membership, log, archive, node })?;
+        let database = Self::assemble(
+            config,
+            Parts { reserve, failures, replica, membership, log, archive, node },
+        )?;
         database.begin().await?;
         Ok(database)
     }
 
     /// Opens the projections and builds the state that sessions share.
     fn assemble(config: DatabaseConfig, parts: Parts) -> Result<Self> {
-        let Parts { reserve, replica, membership, log, archive, node } = parts;
+        let Parts { reserve, failures, replica, membership, log, archive, node } = parts;
         let channels = Arc::<Channels>::default();
         let options = || ProjectionOptions {
-            db: db_options(&config, &reserve),
+            db: db_options(&config, &reserve, &failures),
             retention: retention(&config),
             past_bytes_max: config.past_bytes_max,
-            on_failure: None,
+            on_failure: failures.on_projection_failure(),
             violations: Some(Arc::<Channels>::clone(&channels)),
             clock: Some(Arc::clone(&config.clock)),
         };
@@ -173,6 +238,8 @@ impl Database {
         let watcher = Watcher::start(&reserve, &config.clock, config.clock_offset_max)?;
         let shared = DatabaseState {
             _watcher: watcher,
+            runtime: Handle::current(),
+            failures,
             time_zones: time_zones_before(&acknowledged, node.shards()),
             acknowledged,
             node,
@@ -210,7 +277,7 @@ impl Database {
             defaults_revision: AtomicU64::new(0),
             config,
         };
-        let database = Self { shared: Arc::new(shared) };
+        let database = Self { shared: Arc::new(shared), owner: None };
         running.attach(&database.shared);
         database.refresh_catalog();
         Ok(database)
@@ -264,13 +331,25 @@ impl Database {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let task = tokio::spawn(task(self.clone(), self.shared.stop.subscribe()));
-        self.shared.tasks.lock().push(task);
+        let task = task(self.without_owner(), self.shared.stop.subscribe());
+        let task = self.shared.runtime.spawn(task);
+        let mut tasks = self.shared.tasks.lock();
+        tasks.retain(|task| !task.is_finished());
+        tasks.push(task);
     }
 
-    /// Finishes in-flight work, flushes cached data and closes the files.
+    /// Cancels the statements of all connections, finishes in-flight writes, flushes cached data and closes the files.
+    ///
+    /// Connections then fail with SQLSTATE 57P01. The directory can be opened again as soon as no clone of this handle
+    /// and no session remains.
     pub async fn close(self) {
-        self.closing().await;
+        match self.owner() {
+            Some(owner) => {
+                drop(self);
+                owner.close().await;
+            }
+            None => self.closing().await,
+        }
     }
 
     #[inline(never)]
@@ -397,6 +476,7 @@ fn retention(config: &DatabaseConfig) -> Retention {
 async fn open_store(
     config: &DatabaseConfig,
     reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
 ) -> Result<Arc<DirectoryStore>> {
     let path = config.path.join(LOG_DIRECTORY);
     let create = match &config.replica {
@@ -416,5 +496,5 @@ async fn open_store(
             Some(Identity { cluster, shards: config.shards_of_new() })
         }
     };
-    open_log(config, reserve, create)
+    open_log(config, reserve, failures, create)
 }

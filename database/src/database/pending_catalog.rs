@@ -67,8 +67,9 @@ pub(crate) fn schedule_resolve_pending(database: &Database) {
         return;
     }
     drop(shared);
-    let database = database.clone();
-    tokio::spawn(async move {
+    let runtime = database.shared().runtime.clone();
+    let database = database.without_owner();
+    runtime.spawn(async move {
         while !database.shared().objects.current().pending.is_empty() {
             tokio::time::sleep(SETTLED_AFTER).await;
             if let Err(error) = resolve_pending(&database, false).await {

@@ -12,6 +12,7 @@ use rotabase_queries::projection::{AirportRow, Snapshot};
 use rotabase_queries::tables::legs::move_leg;
 use rotabase_queries::types::Datum;
 use rotabase_raft::Request;
+use rotabase_ssim::SsimAttributes;
 use rustc_hash::FxHashMap;
 
 use super::{add_notice, check_privileges, counted};
@@ -20,7 +21,6 @@ use crate::roles::Privilege::{Insert, Select, Update};
 use crate::session::access::Access;
 use crate::session::running;
 use crate::sqlstate;
-use crate::ssim::SsimAttributes;
 
 /// Chains open legs into new rotations.
 pub(super) async fn chain_open_legs(

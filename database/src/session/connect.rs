@@ -45,6 +45,7 @@ impl Database {
     }
 
     /// Opens a session for a client that the caller has already authenticated as the role `user`.
+    #[doc(hidden)]
     pub fn session_of(&self, user: &str, visitor: ClientInfo) -> Result<Session> {
         let ClientInfo { peer, tls, settings, may_follow } = visitor;
         let pid = self.shared().sessions.embedded_pid();
@@ -56,6 +57,7 @@ impl Database {
 
 impl Database {
     /// Returns whether any role with the LOGIN attribute has a password.
+    #[doc(hidden)]
     pub fn has_passwords(&self) -> bool {
         let objects = self.shared().objects.current();
         objects.roles.values().any(|role| role.login && role.verifier.is_some())

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, FlightDesignator, Leg, LegId, UtcTime};
 use rotabase_queries::projection::LegRow;
+use rotabase_ssim as ssim;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::counts::ImportCounts;
-use crate::ssim;
 
 /// The number of itinerary variations that a leg id can encode.
 const ID_VARIATIONS: i32 = 1 << 10;

@@ -35,6 +35,9 @@ use rotabase_queries::projection::{
     AirplaneRow, AirportRow, Count, LegOwner, LegRow, OtherEnds, Snapshot, recompute,
 };
 use rotabase_raft::Request;
+use rotabase_ssim::{
+    SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary, leg_id_bounds,
+};
 use rustc_hash::FxHashMap;
 
 use crate::copy::input::CommandSink;
@@ -42,9 +45,6 @@ use crate::copy::progress::Entry;
 use crate::copy::spool::disk_error;
 use crate::leg_ids::LegIdSource;
 use crate::session::api::Severity;
-use crate::ssim::{
-    SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary, leg_id_bounds,
-};
 use counts::ImportCounts;
 use flight::{FileLeg, FlightMerge, LegChange, MergeOptions, Period, compare};
 use rotation::{RotationLegChange, replan};

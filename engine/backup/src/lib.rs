@@ -9,6 +9,8 @@
 
 mod archive;
 mod chain;
+#[cfg(feature = "cloud")]
+mod cloud;
 mod error;
 mod file;
 mod location;

@@ -1,24 +1,17 @@
 //! Backup locations: a local directory or the URL of an object store.
 
-use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, TryLockError};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use object_store::ObjectStore;
 use object_store::local::LocalFileSystem;
-use object_store::prefix::PrefixStore;
-use object_store::{ObjectStore, ObjectStoreScheme, parse_url_opts};
-use tokio_rustls::rustls::crypto::ring;
 
 use crate::error::BackupError;
 
 /// The file that a writer locks to get exclusive access to a directory.
 const LOCK_FILE: &str = "lock";
-
-/// The prefixes of the environment variables that configure object storage, and the variable that Azure sets for
-/// managed identities. The client would also accept unprefixed names such as `TOKEN`, which belong to other programs.
-const STORAGE_VARIABLES: [&str; 4] = ["AWS_", "AZURE_", "GOOGLE_", "IDENTITY_ENDPOINT"];
 
 /// A directory or object store that holds backups.
 #[derive(Clone, Debug)]
@@ -68,21 +61,7 @@ impl Location {
             let directory = Some(path.to_owned());
             return Ok(Self { directory, ..Self::new(name, Arc::new(store)) });
         }
-        // Keep the crypto provider if the program has already installed one.
-        let _ = ring::default_provider().install_default();
-        let url = name.parse().map_err(|_| LocationError::Unknown(name.to_owned()))?;
-        let Ok((
-            ObjectStoreScheme::AmazonS3
-            | ObjectStoreScheme::GoogleCloudStorage
-            | ObjectStoreScheme::MicrosoftAzure,
-            _,
-        )) = ObjectStoreScheme::parse(&url)
-        else {
-            return Err(LocationError::Unknown(name.to_owned()));
-        };
-        let (store, prefix) = parse_url_opts(&url, storage_options(environment))
-            .map_err(|error| refused(error.to_string()))?;
-        Ok(Self::new(name, Arc::new(PrefixStore::new(store, prefix))))
+        Ok(Self::new(name, open_cloud(name, environment)?))
     }
 
     /// The directory that `name` denotes, or `None` for the URL of an object storage.
@@ -129,13 +108,25 @@ impl Location {
     }
 }
 
-/// Selects the variables for object storage. The last of two synonyms wins, so sorting makes `AWS_ENDPOINT_URL`
-/// override `AWS_ENDPOINT` in any order of the variables.
-fn storage_options(
+#[cfg(feature = "cloud")]
+fn open_cloud(
+    name: &str,
     environment: impl IntoIterator<Item = (String, String)>,
-) -> BTreeMap<String, String> {
-    let variables = environment.into_iter().map(|(name, value)| (name.to_ascii_uppercase(), value));
-    variables.filter(|(name, _)| STORAGE_VARIABLES.iter().any(|it| name.starts_with(it))).collect()
+) -> Result<Arc<dyn ObjectStore>, LocationError> {
+    let refused = |reason| LocationError::Refused { name: name.to_owned(), reason };
+    let store =
+        crate::cloud::open(name, environment).map_err(|error| refused(error.to_string()))?;
+    store.ok_or_else(|| LocationError::Unknown(name.to_owned()))
+}
+
+#[cfg(not(feature = "cloud"))]
+fn open_cloud(
+    name: &str,
+    _: impl IntoIterator<Item = (String, String)>,
+) -> Result<Arc<dyn ObjectStore>, LocationError> {
+    let reason = "this build supports only directories; for S3, Google Cloud Storage or Azure, enable the cargo \
+                  feature \"cloud\"";
+    Err(LocationError::Refused { name: name.to_owned(), reason: reason.to_owned() })
 }
 
 /// Returns the directory that `name` denotes, or `None` for a URL with a scheme other than `file`.
@@ -161,7 +152,11 @@ mod tests {
             ("AWS_ENDPOINT_URL", "http://127.0.0.1:1"),
         ];
         let environment = environment.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let place = Location::open("s3://bucket/folder", environment).unwrap();
-        assert_eq!(place.name(), "s3://bucket/folder");
+        let opened = Location::open("s3://bucket/folder", environment);
+        if cfg!(feature = "cloud") {
+            assert_eq!(opened.unwrap().name(), "s3://bucket/folder");
+        } else {
+            assert!(opened.unwrap_err().to_string().contains("feature \"cloud\""));
+        }
     }
 }

@@ -31,6 +31,9 @@ pub struct DbOptions {
     pub memory: Option<Arc<MemoryDisk>>,
     /// The disk space reserve that writes are counted against. Callers check it before they write.
     pub reserve: Option<Arc<DiskReserve>>,
+    /// Whether RocksDB appends warnings and errors to its `LOG` file. A library with assertions, such as Debian's,
+    /// aborts the process at the next message after a write to that file has failed.
+    pub logs_warnings: bool,
 }
 
 /// The default capacity of the block cache in bytes.
@@ -52,6 +55,7 @@ impl Default for DbOptions {
             drop_unknown_families: false,
             memory: None,
             reserve: None,
+            logs_warnings: true,
         }
     }
 }
@@ -164,7 +168,7 @@ pub(crate) fn database_options(options: &DbOptions) -> Options {
     database.set_db_write_buffer_size(options.write_buffer_bytes);
     database.set_keep_log_file_num(2);
     database.set_max_log_file_size(1 << 20);
-    database.set_log_level(LogLevel::Warn);
+    database.set_log_level(if options.logs_warnings { LogLevel::Warn } else { LogLevel::Fatal });
     database.set_stats_dump_period_sec(0);
     database.set_stats_persist_period_sec(0);
     database

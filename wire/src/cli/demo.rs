@@ -96,7 +96,7 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
                 _ = hangups.recv() => "SIGHUP",
             }
         };
-        let database = Database::open_with(database_config(data, &config, &random)).await?;
+        let database = Database::open_for_server(database_config(data, &config, &random)).await?;
         // Role creation is logged at every log level. Suppress that noise for the demo's roles.
         load(&database, day).with_subscriber(NoSubscriber::new()).await?;
         let serving = Serving::start(database, &config, &source, random).await?;

@@ -36,7 +36,7 @@ pub(crate) fn init(data: &Path, shards: u16) -> Result<(), CliError> {
     directory::prepare(data, None)?;
     runtime::new()?.block_on(async {
         let config = DatabaseConfig { shards: Some(shards), ..DatabaseConfig::new(data) };
-        Database::open_with(config).await?.close().await;
+        Database::open_for_server(config).await?.close().await;
         Ok::<_, CliError>(())
     })?;
     print(&format!("created a database with {shards} shards in \"{}\"", data.display()))

@@ -21,7 +21,7 @@ pub(super) fn read(file: &Path) -> Result<String, CliError> {
 /// Sets the password of the bootstrap role.
 pub(super) fn set(data: &Path, password: &str) -> Result<(), CliError> {
     runtime::new()?.block_on(async {
-        let database = Database::open_with(DatabaseConfig::new(data)).await?;
+        let database = Database::open_for_server(DatabaseConfig::new(data)).await?;
         let mut session = database.session(BOOTSTRAP_ROLE)?;
         let quoted = password.replace('\'', "''");
         let changed = session

@@ -54,7 +54,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         // A new replica waits indefinitely for an upstream and for its projections, so a stop signal must interrupt
         // both waits.
         let opened = tokio::select! {
-            opened = Database::open_with(database_config) => opened?,
+            opened = Database::open_for_server(database_config) => opened?,
             _ = &mut asked_to_stop => return Ok(()),
         };
         let is_readable = tokio::select! {

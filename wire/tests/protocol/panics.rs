@@ -99,7 +99,7 @@ fn with_trap(setup: &str, test: impl AsyncFnOnce(&Trap, &mut Client)) {
     (config.clock, config.random) = (Arc::<Trap>::clone(&trap), Arc::<Trap>::clone(&trap));
     let setup = setup.to_owned();
     let opening = background.spawn(async move {
-        let database = Database::open_with(config).await.expect("it opens");
+        let database = Database::open_for_server(config).await.expect("it opens");
         let mut session = database.session("rotabase").expect("a session");
         session.run_sql(&setup, Vec::new()).await.expect("the setup succeeds");
         database

@@ -53,6 +53,7 @@ const DB_OPTIONS: DbOptions = DbOptions {
     drop_unknown_families: false,
     memory: None,
     reserve: None,
+    logs_warnings: false,
 };
 
 /// An error from building a past snapshot.

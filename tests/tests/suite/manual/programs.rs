@@ -12,7 +12,7 @@ use super::page::{Page, root};
 
 #[test]
 fn embedding_page_prints_the_compiled_example() {
-    let example = std::fs::read_to_string(root().join("wire/examples/embedded.rs")).unwrap();
+    let example = std::fs::read_to_string(root().join("database/examples/embedded.rs")).unwrap();
     let printed = Page::read("docs/guide/embedding.md").code("rust");
     assert!(printed.starts_with("use ") && printed.contains("fn main"), "{printed}");
     assert!(example.trim_end().ends_with(&printed), "the page differs from the example");

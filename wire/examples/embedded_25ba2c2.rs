@@ -2,7 +2,7 @@
 //!
 //! `cargo run -p rotabase --example embedded`
 
-#![expect(clippy::print_stdout, reason = "the example prints its results")]
+#![expect(clippy::print_stdout, reason = "an example shows what it does")]
 
 use rotabase::Database;
 use rotabase_queries::error::Result;
@@ -29,14 +29,10 @@ async fn main() -> Result<()> {
             );
         }
     }
-    // Subscribe from the first event. A long-running program would call `next` in a loop.
+    // Everything that has happened, from the beginning; a running program would go on waiting for more.
     let mut events = database.subscribe(&rotabase_engine::position::Positions::default());
     let first = events.next().await?;
-    println!(
-        "{} log entries with events so far, the first in shard {}",
-        first.len(),
-        first[0].shard
-    );
+    println!("{} entries with events so far, the first of shard {}", first.len(), first[0].shard);
     drop(session);
     database.close().await;
     std::fs::remove_dir_all(&directory).ok();

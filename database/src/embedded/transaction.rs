@@ -1,0 +1,124 @@
+//! The guard of a transaction or savepoint.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use rotabase_queries::error::Result;
+
+use super::connection::Connection;
+use super::messages::{Action, GuardFlag, Mailbox};
+
+/// An open transaction, which rolls back when it is dropped. It has all methods of its [`Connection`].
+///
+/// After a statement fails, the transaction rejects further statements. To continue after an error, run the statement
+/// in a nested transaction, which is a savepoint:
+///
+/// ```
+/// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+/// # let db = rotabase_database::Database::temporary().await?;
+/// # let mut conn = db.connect()?;
+/// let insert = "INSERT INTO airports (code, minimum_ground_time) VALUES ($1, '45 minutes')";
+/// let mut tx = conn.transaction().await?;
+/// for code in ["FRA", "FRA", "MUC"] {
+///     let attempt = tx.transaction().await?;
+///     if attempt.execute(insert, &[&code]).await.is_ok() {
+///         attempt.commit().await?;
+///     }
+/// }
+/// tx.commit().await?;
+/// assert_eq!(conn.query("SELECT code FROM airports", &[]).await?.len(), 2);
+/// # Ok(()) }
+/// ```
+#[derive(Debug)]
+#[must_use = "a transaction rolls back unless it is committed"]
+pub struct Transaction<'a> {
+    connection: &'a mut Connection,
+    guard: Guard,
+}
+
+impl Connection {
+    /// Starts a transaction, or a savepoint if a transaction is already open.
+    ///
+    /// To choose an isolation level, run `SET TRANSACTION ISOLATION LEVEL …` as the first statement.
+    pub async fn transaction(&mut self) -> Result<Transaction<'_>> {
+        let guard = Guard::begin(self).await?;
+        Ok(Transaction { connection: self, guard })
+    }
+}
+
+impl Transaction<'_> {
+    /// Commits the transaction. Its changes are durable when this returns, unless the transaction is nested.
+    ///
+    /// # Errors
+    ///
+    /// Fails with 40001 after a conflict with a concurrent transaction. Run the whole transaction again in that case.
+    /// Rolls back and fails with 25P02 if one of the transaction's statements has failed.
+    pub async fn commit(self) -> Result<()> {
+        self.guard.commit(self.connection).await
+    }
+
+    /// Rolls back the transaction, and waits until its locks are released.
+    pub async fn rollback(self) -> Result<()> {
+        self.guard.rollback(self.connection).await
+    }
+}
+
+impl Deref for Transaction<'_> {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        self.connection
+    }
+}
+
+impl DerefMut for Transaction<'_> {
+    fn deref_mut(&mut self) -> &mut Connection {
+        self.connection
+    }
+}
+
+/// The destructor makes the borrow of the connection last until the rollback, and not only until the last use.
+impl Drop for Transaction<'_> {
+    fn drop(&mut self) {}
+}
+
+/// Makes the worker roll back a transaction or savepoint that is still open when the guard is dropped.
+#[derive(Debug)]
+pub(crate) struct Guard {
+    flag: GuardFlag,
+    mailbox: Arc<Mailbox>,
+}
+
+impl Guard {
+    pub(crate) async fn begin(connection: &Connection) -> Result<Self> {
+        // Create the guard first, so that dropping this future rolls back a BEGIN that is in flight.
+        let guard = Self { flag: GuardFlag::default(), mailbox: Arc::clone(connection.mailbox()) };
+        guard.request(connection, Action::Begin).await?;
+        Ok(guard)
+    }
+
+    pub(crate) async fn commit(&self, connection: &Connection) -> Result<()> {
+        self.request(connection, Action::Commit).await
+    }
+
+    pub(crate) async fn rollback(&self, connection: &Connection) -> Result<()> {
+        self.request(connection, Action::Rollback).await
+    }
+
+    async fn request(
+        &self,
+        connection: &Connection,
+        action: fn(GuardFlag) -> Action,
+    ) -> Result<()> {
+        connection.send(action(Arc::clone(&self.flag))).await?.done().await.map(drop)
+    }
+}
+
+impl Drop for Guard {
+    /// The worker tests the flag before each request. It ignores the flag of a transaction that has already ended.
+    fn drop(&mut self) {
+        self.flag.store(true, Ordering::Release);
+        self.mailbox.guard_dropped.notify_one();
+    }
+}
