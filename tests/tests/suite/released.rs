@@ -19,10 +19,15 @@ pub(super) fn unpack(archive: &str, to: &Path) {
     assert!(status.expect("tar is there").success());
 }
 
-/// Counts the occurrences of each line, for comparing rows in any order.
-fn lines(text: &str) -> BTreeMap<&str, u32> {
+/// Counts the occurrences of each CSV row, for comparing rows in any order. Omits a last column named `detail`, which is
+/// a message whose wording may change.
+fn lines(text: &str) -> BTreeMap<Vec<&str>, u32> {
+    let header = text.lines().next().unwrap_or_default();
+    let compared = header.split(',').position(|name| name == "detail").unwrap_or(usize::MAX);
     let mut counted = BTreeMap::new();
-    text.lines().for_each(|line| *counted.entry(line).or_default() += 1);
+    for line in text.lines() {
+        *counted.entry(line.split(',').take(compared).collect()).or_default() += 1;
+    }
     counted
 }
 
