@@ -7,22 +7,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::client::TlsStream as Encrypted;
-use tokio_rustls::rustls::client::danger::{
-    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
-};
-use tokio_rustls::rustls::crypto::{
-    CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature,
-};
-use tokio_rustls::rustls::{
-    ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-};
+use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::{TlsConnector, rustls};
 
-use crate::cluster::{TlsError, certificates, private_key};
+use crate::cluster::{TlsError, certificates, client_tls, private_key};
 
 /// The certificate files and the verification mode of a client.
 #[derive(Clone, Debug, Default)]
@@ -42,28 +34,14 @@ pub(crate) struct Encryption(Arc<ClientConfig>);
 impl Certificates {
     /// Loads the files and builds the TLS client configuration.
     pub(crate) fn encryption(&self) -> Result<Encryption, TlsError> {
-        let provider = Arc::new(ring::default_provider());
-        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_safe_default_protocol_versions()?;
-        let builder = match &self.authority {
-            Some(authority) => {
-                let mut roots = RootCertStore::empty();
-                for root in certificates(authority)? {
-                    roots.add(root)?;
-                }
-                builder.with_root_certificates(roots)
-            }
-            None if self.verifies => {
-                return Err(TlsError::File {
-                    path: "~/.postgresql/root.crt".to_owned(),
-                    reason: "sslmode=verify-ca and verify-full need sslrootcert or PGSSLROOTCERT"
-                        .to_owned(),
-                });
-            }
-            None => {
-                builder.dangerous().with_custom_certificate_verifier(Arc::new(Unverified(provider)))
-            }
-        };
+        if self.verifies && self.authority.is_none() {
+            return Err(TlsError::File {
+                path: "~/.postgresql/root.crt".to_owned(),
+                reason: "sslmode=verify-ca and verify-full need sslrootcert or PGSSLROOTCERT"
+                    .to_owned(),
+            });
+        }
+        let builder = client_tls::builder(self.authority.as_deref())?;
         let mut config = match (&self.certificate, &self.key) {
             (Some(certificate), Some(key)) => {
                 let mut config =
@@ -76,47 +54,6 @@ impl Certificates {
         // A server without peer certificates rejects a client that offers only the protocol of nodes.
         config.alpn_protocols.push(b"postgresql".to_vec());
         Ok(Encryption(Arc::new(config)))
-    }
-}
-
-/// Accepts any certificate, as libpq does without a root certificate. This protects only against passive eavesdropping.
-#[derive(Debug)]
-struct Unverified(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for Unverified {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let known = &self.0.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, known)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let known = &self.0.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, known)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
     }
 }
 

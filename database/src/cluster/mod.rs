@@ -12,6 +12,7 @@
 //! A corrupt log is repaired with entries from other nodes (`log_repair.rs`).
 
 mod catalog;
+pub(crate) mod client_tls;
 mod log_repair;
 mod member;
 mod options;

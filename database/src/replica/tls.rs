@@ -6,19 +6,13 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use rotabase_raft::net::{Connection, Security};
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls_pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::client::danger::{
-    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
-};
-use tokio_rustls::rustls::crypto::{self, WebPkiSupportedAlgorithms};
-use tokio_rustls::rustls::{
-    ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-};
+use tokio_rustls::rustls::ClientConfig;
 
-use crate::cluster::{TlsError, certificates};
+use crate::cluster::{TlsError, client_tls};
 
 /// PostgreSQL's `SSLRequest` message: its length and the code 80877103.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
@@ -34,19 +28,8 @@ impl UpstreamTls {
     /// With a certificate authority (a PEM file), behaves like libpq's `sslmode=verify-full`. Without one, behaves like
     /// `sslmode=prefer`: it encrypts if the upstream supports TLS, and accepts any certificate.
     pub fn new(authority: Option<&Path>) -> Result<Self, TlsError> {
-        let provider = Arc::new(crypto::ring::default_provider());
-        let verifier = AnyCertificate(provider.signature_verification_algorithms);
-        let builder =
-            ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-        let builder = if let Some(authority) = authority {
-            let mut roots = RootCertStore::empty();
-            certificates(authority)?.into_iter().try_for_each(|root| roots.add(root))?;
-            builder.with_root_certificates(roots)
-        } else {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
-        };
         Ok(Self {
-            config: Arc::new(builder.with_no_client_auth()),
+            config: Arc::new(client_tls::builder(authority)?.with_no_client_auth()),
             is_required: authority.is_some(),
         })
     }
@@ -83,44 +66,5 @@ impl Security for UpstreamTls {
     fn server(&self, _: TcpStream) -> BoxFuture<'static, io::Result<Connection>> {
         let message = "a replica's upstream settings cannot accept connections";
         Box::pin(std::future::ready(Err(io::Error::new(io::ErrorKind::Unsupported, message))))
-    }
-}
-
-/// Checks the handshake's signature, but not the certificate's issuer or name.
-#[derive(Debug)]
-struct AnyCertificate(WebPkiSupportedAlgorithms);
-
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        crypto::verify_tls12_signature(message, certificate, signature, &self.0)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        crypto::verify_tls13_signature(message, certificate, signature, &self.0)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
     }
 }
