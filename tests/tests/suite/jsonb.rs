@@ -1,4 +1,4 @@
-//! Tests that `jsonb` values are unchanged after a spill to disk.
+//! Tests that `jsonb` stays exact without the optional features of `serde_json`.
 
 use rotabase_tests::server::Server;
 
@@ -15,4 +15,11 @@ fn spilled_jsonb_keeps_its_digits_key_order_and_depth() {
     );
     let output = server.psql_with(&["-At"], &sql).expect_success();
     assert_eq!(output.trim(), "1000");
+}
+
+/// Cargo unifies features, so this crate sees those that any crate of the workspace inherits.
+#[test]
+fn serde_json_has_no_feature_that_changes_embedding_programs() {
+    let value: serde_json::Value = r#"{"b": 1.10, "a": 2}"#.parse().unwrap();
+    assert_eq!(value.to_string(), r#"{"a":2,"b":1.1}"#);
 }
