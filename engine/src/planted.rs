@@ -39,7 +39,7 @@ pub enum Bug {
     ResumeOffByOne,
     /// A read replica that reconnects misses the next log entry.
     RowsResumeGap,
-    /// The bug that makes a multi-shard transaction visible one shard at a time instead of atomically.
+    /// A multi-shard transaction becomes visible one shard at a time instead of atomically.
     HalfShown,
     /// A restarted node resumes its former leadership without an election.
     LeaderRestored,
@@ -77,9 +77,10 @@ pub enum Bug {
     DeadlockUndetected,
     /// The deletion of a rotation misses concurrent assignments of it.
     CascadeSkipped,
-    /// A write looks its keys up without the queue and without fences.
+    /// A write checks that its keys are unique across shards without taking their key locks.
     KeyLocksSkipped,
-    /// A write relies on the queue for its keys, which a leader change loses.
+    /// A write waits in the queue for its key locks but sets no fences in its own shards, so a leader change can lose
+    /// the locks unnoticed.
     KeyFencesSkipped,
 }
 

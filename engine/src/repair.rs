@@ -40,7 +40,7 @@ pub trait EntrySource {
 pub struct RepairReport {
     /// The number of entries copied from the local log.
     pub copied: u64,
-    /// The number of entries fetched from the [`EntrySource`] source.
+    /// The number of entries fetched from the [`EntrySource`].
     pub fetched: u64,
 }
 
@@ -212,8 +212,8 @@ impl LogRepair<'_> {
             for row in &rows {
                 let known = leaders.partition_point(|(first, _)| *first <= row.index);
                 let known = known.checked_sub(1).map(|at| leaders[at].1);
-                // Check the leader only inside the local log. Entries after the last intact one may be uncommitted, and
-                // another leader may have replaced them.
+                // Compare a fetched entry's leader with the local leader records only if an intact local entry follows
+                // it. Entries after the last intact one may be uncommitted, and another leader may have replaced them.
                 if row.index != next || (is_within && known != Some(row.leader)) {
                     return Err(StoreError::Incompatible(format!(
                         "log entry {} of shard {shard} differs from another node's entry",
@@ -260,7 +260,7 @@ impl LogRepair<'_> {
             &KeyRange::prefix(self.records, prefix),
             Direction::Forward,
             &mut |key, value| {
-                // The repaired log starts at index 0, so the record of the first local entry no longer applies.
+                // Skip the record of the first locally stored index, because the repaired log starts at index 0.
                 let is_first = key.ends_with(meta::FIRST);
                 if !meta::is_leader_key(key)
                     && !is_first

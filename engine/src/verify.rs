@@ -408,7 +408,8 @@ fn verify_snapshot<D: Domain>(
     let (mut state, mut version) = (D::initial(&id), Version(0));
     let read = &mut |index| Ok(read_entry(store, shard, index)?.0);
     fold::<D>(store, (shard, aggregate), (&mut state, &mut version), Some(kept_version), read)?;
-    // After a crash, a member's snapshot can include entries that the member no longer knows to be committed.
+    // Accept a snapshot that is ahead of the index if the log has unindexed entries. After a crash, a member's snapshot
+    // can include entries that the member no longer knows to be committed.
     let indexed = store.index().applied(shard).map(|applied| applied.index);
     if version < kept_version && indexed < store.marks(shard).last {
         return Ok(());

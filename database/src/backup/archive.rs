@@ -208,7 +208,8 @@ async fn write(
     };
     let mut complete = until.microseconds();
     for (shard, first) in old.iter().copied() {
-        // The newest entry always stays in the log, but a restore from the archive needs it too.
+        // Also archive the first kept entry if it is applied. The newest entry never leaves the local log, but a
+        // restore from the archive needs it too.
         let is_applied = log.index().applied(shard).is_some_and(|applied| applied.index >= first);
         let end = LogIndex(first.0 + u64::from(is_applied));
         let mut next = writer.overlap_start(shard).max(log.first(shard)).min(writer.next(shard));

@@ -30,7 +30,8 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(250);
 /// The longest delay between retries.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
 
-/// The consecutive retries of a failure that is only temporary if another writer caused it.
+/// The maximum number of consecutive retries after a replaced manifest or a missing file. These failures are temporary
+/// only if a concurrent writer caused them.
 const CONFLICT_RETRIES_MAX: u32 = 4;
 
 /// The state of a backup run that outlasts a connection.
@@ -114,7 +115,7 @@ impl Run {
     /// Returns whether to retry after a failure.
     fn prepare_retry(&mut self, ended: &StreamError, follows: bool) -> bool {
         if matches!(ended, StreamError::Backup(_)) {
-            // The stored manifest is the only reliable record of a failed write.
+            // Discard the writer. After a failed write, only the stored manifest shows which data was saved.
             self.writer = None;
         }
         match ended {

@@ -39,7 +39,7 @@ const CLIENT_OPTIONS: [&str; 19] = [
     "sslnegotiation",
 ];
 
-/// A node that a copy is taken of.
+/// The connection settings of the node to back up.
 #[derive(Clone, Debug)]
 pub struct Source {
     config: Config,
@@ -87,7 +87,7 @@ impl Source {
         let mut direct = config.clone();
         direct.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
         match self.connect_with(&direct).await {
-            // A node without peer certificates may still accept an ordinary client.
+            // Fall back to ordinary TLS negotiation, which a node without peer certificates may still accept.
             Err(UpstreamError::Protocol(error)) if error.as_db_error().is_none() => {
                 self.connect_with(config).await.map_err(|_| error.into())
             }
@@ -204,7 +204,8 @@ fn take_certificates(options: &mut Options, home: Option<String>) -> Result<Cert
     Ok(Certificates { authority, certificate, key, verifies })
 }
 
-/// Whether an option that the client lacks requests only behaviour that every connection has.
+/// Whether a libpq option that `tokio_postgres` does not implement can be ignored, because every connection already
+/// satisfies this value.
 fn is_implied(keyword: &str, value: &str) -> bool {
     matches!(
         (keyword, value),

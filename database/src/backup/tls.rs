@@ -51,7 +51,8 @@ impl Certificates {
             }
             _ => builder.with_no_client_auth(),
         };
-        // A server without peer certificates rejects a client that offers only the protocol of nodes.
+        // Also offer `postgresql`, because a server without peer certificates rejects a client that offers only the
+        // ALPN protocol for connections between nodes.
         config.alpn_protocols.push(b"postgresql".to_vec());
         Ok(Encryption(Arc::new(config)))
     }

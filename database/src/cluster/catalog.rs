@@ -21,7 +21,8 @@ impl Publisher for Cluster {
 
     fn publish(&self, revision: u64, catalog: Bytes) -> Result<()> {
         let publishing = self.replace_catalog(revision, catalog);
-        // Blocking is acceptable: catalog changes are rare, and on a single node the caller also blocks, on the disk.
+        // Blocking the thread is acceptable: catalog changes are rare, and on a single node the same call blocks on a
+        // disk write.
         let published =
             tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(publishing));
         published.map_err(|error| match error {

@@ -68,7 +68,7 @@ pub(crate) fn clear_repair_marker(data: &Path) -> Result<()> {
         .map_err(|error| failed("finish the repair of the log", &error))
 }
 
-/// Repairs the corrupt log of a database for which [`has_source`] holds.
+/// Repairs the corrupt log of a database for which [`has_repair_source`] holds.
 pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
     let end = || clear_repair_marker(&config.path);
     let wanted = Arc::new(());
@@ -77,7 +77,7 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
         return end();
     };
     if !is_marked_for_repair(&config.path) {
-        // The note makes the next start finish an interrupted exchange of directories.
+        // Write the marker file first, so that the next start finishes the directory swap if a crash interrupts it.
         let noted = mark_for_repair(&config.path, "a table file of the log is corrupt");
         noted.map_err(|error| failed("begin the repair of the log", &error))?;
     }

@@ -81,7 +81,8 @@ pub(crate) async fn open(
     let cluster = Cluster::open(options, Arc::new(network), control, clock, random).await;
     let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     if store.began_empty().map_err(SqlError::from)? {
-        // This node may really be a member of another cluster, started without its disk mounted.
+        // A node that began with an empty directory may be a member of another cluster that was started without its
+        // disk mounted. Watch for that cluster's attempts to reach it.
         cluster.watch_foreign_claims().await;
     }
     Ok((store, cluster))

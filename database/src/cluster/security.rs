@@ -151,6 +151,6 @@ async fn close_after_alert(mut socket: TcpStream) {
         socket.shutdown().await?;
         tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
     };
-    // The handshake's error is the one to report.
+    // Ignore errors while closing, because the caller reports the handshake's error.
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, drain).await;
 }

@@ -192,8 +192,8 @@ impl ExistingRotation {
     }
 }
 
-/// Returns the command that assigns a rotation. During a rolling upgrade this succeeds only for an airplane's only
-/// rotation (`is_only`), with the command that the previous release supports.
+/// Returns the command that assigns a rotation. During a rolling upgrade, it uses `AssignRotation`, which the previous
+/// release supports, and fails unless the rotation is the airplane's only one (`is_only`).
 fn add(converter: &CopyConverter, rotation: RotationId, is_only: bool) -> Result<Command> {
     match &converter.several_rotations {
         Ok(()) => Ok(Command::AddRotation(rotation)),

@@ -75,7 +75,8 @@ impl ExistingRows {
                 *new = value;
             }
         }
-        // The input's revision is only compared. The aggregate increments the stored one itself.
+        // Keep the stored revision, which the aggregate increments itself. The input's revision serves only to detect a
+        // newer stored row.
         if let Some(revision) = self.target.revision_column() {
             new[revision] = old[revision].clone();
         }

@@ -125,7 +125,7 @@ async fn attempt(
             Ok(rows)
         }
         Err(moved @ LoadFailure::Moved(_)) => {
-            // The source is read again only after its reader has ended.
+            // Wait for the reading thread to end, because the next attempt reads the same source again.
             let _ = input.ended().await;
             Err(moved)
         }
@@ -227,7 +227,8 @@ async fn commit(
     let checked = leg_ids::check(&mut write, access.database.projections(), new_legs.ids);
     let stored = match statement.wait(checked).await? {
         Ok(()) => write.commit(COMMIT_DEADLINE).await,
-        // Another write has taken an id that the load found free. The next attempt finds that leg.
+        // Another write has taken a leg id that was free in this attempt's snapshot. Retry, so that the load finds the
+        // existing leg.
         Err(error) if leg_ids::is_taken(&error) && new_legs.source == LegIdSource::FoundFree => {
             return Err(LoadFailure::Late(raced(sqlstate::write_error(error)), Subjects::new()));
         }

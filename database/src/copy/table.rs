@@ -52,7 +52,7 @@ pub(super) fn layouts(target: Target) -> Vec<Vec<usize>> {
     }
     layouts.push(given(all));
     if target == Target::Legs {
-        // Still older exports, which predate the version or the operating carrier after it.
+        // Still older exports of `legs`, which end before the version column or before the operating carrier column.
         layouts.splice(0..0, [legs::VERSION, legs::OPERATING_CARRIER].map(|it| (0..it).collect()));
     }
     layouts
@@ -160,7 +160,7 @@ impl TableRows {
         if let Some(flown) = &mut self.flown {
             return flown.row(converter, record.line, row);
         }
-        // Keep the row as given, because an existing row changes only in the input's columns.
+        // Keep the row as the input gave it, because `ON_CONFLICT update` changes only the columns that the input has.
         let said = self.existing.is_some().then(|| row.clone());
         fill_in_offsets(self.target, &mut row, &self.time_zones)?;
         if !converter.wants(&row)? {
@@ -238,7 +238,8 @@ impl TableRows {
     ) {
         let Some(read) = read.filter(|it| warnings::is_suspicious(it)) else { return };
         let at = self.layouts[layout].iter().position(|field| field.column == column);
-        // A value with an explicit unit is intentional, and a binary value is unambiguous.
+        // Warn only about text without a unit. A value with an explicit unit is intentional, and a binary value is
+        // unambiguous.
         if let Some(Ok(Some(written))) = at.map(|at| record.text(at))
             && !written.contains(char::is_alphabetic)
         {
@@ -257,8 +258,8 @@ impl TableRows {
         self.flown.map_or(Ok(()), |flown| flown.finish(converter))
     }
 
-    /// Fails if the field in the version column is not a version. It then probably belongs to another column and would
-    /// be silently lost.
+    /// Fails if the field for the version column is not a number. The value is ignored on import, so a field that was
+    /// meant for another column would otherwise be silently lost.
     fn check_maintained(
         &self,
         converter: &CopyConverter,

@@ -105,7 +105,8 @@ pub(crate) struct DatabaseState {
     pub(crate) blocks: BlockMemory,
     /// The log positions acknowledged to this node's sessions.
     pub(crate) acknowledged: Acknowledged,
-    /// Log positions that cover the airport time zone changes which an insert of legs must see.
+    /// Log positions that cover all acknowledged changes of airport time zones. An insert of legs waits for them before
+    /// it derives UTC offsets.
     pub(crate) time_zones: SharedPositions,
     /// The plan cache that sessions share.
     pub(crate) plans: Plans,
@@ -275,8 +276,8 @@ impl Database {
         (standing.yields() && seconds != 0).then_some(seconds)
     }
 
-    /// Returns the microseconds by which this node's clock is ahead of its peers'. Outside a cluster, returns the
-    /// negative offset from the newest log timestamp if that is in the future, and 0 otherwise.
+    /// Returns the microseconds by which this node's clock is ahead of its peers'. Outside a cluster, compares the
+    /// clock with the newest log timestamp instead: the result is negative if the clock is behind it, and 0 otherwise.
     pub(crate) fn clock_offset(&self) -> i64 {
         match self.shared.membership() {
             Some(membership) => membership.fitness().offset_microseconds(),
@@ -386,8 +387,8 @@ impl Database {
     pub(crate) fn heartbeat(&self) -> Option<(i64, Positions)> {
         match self.replica() {
             Some(replica) => replica.heard(),
-            // A partitioned node does not know the current positions. Otherwise, read the clock before the positions,
-            // so that a commit between the two reads is harmless.
+            // A partitioned member sends no heartbeat, because it does not know the current positions. Other nodes read
+            // the clock before the positions, so that a commit between the two reads is harmless.
             None if self.shared.membership.is_some() && !self.shared.node.reaches_leaders() => None,
             None => {
                 let now = self.shared.config.clock.now_microseconds();
@@ -509,7 +510,8 @@ impl DatabaseState {
 
     /// Records that a session is about to receive the feed up to `positions`, so that later reads see at least as much.
     pub(crate) fn record_feed_positions(&self, positions: &Positions) {
-        // A replica may hold part of a transaction, and cannot get the rest while it has no upstream.
+        // Skip this on a replica. It may hold only part of a transaction, so without an upstream, reads would wait for
+        // these positions indefinitely.
         if self.replica.is_none() {
             self.acknowledged.note(positions);
         }

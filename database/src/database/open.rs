@@ -139,7 +139,8 @@ impl Database {
         let database = Self::opening(config, FailurePolicy::Abort).await?;
         let (projections, applied) = (database.projections(), database.node().applied());
         let (mut folded, mut stalled) = (Folded::default(), Duration::ZERO);
-        // The log of a stopped member or replica may lack part of a transaction. Its projections never get past that.
+        // Stop waiting if the projections stall. The log of a stopped member or replica may lack part of a transaction,
+        // and the projections can then never catch up.
         while !projections.reached(&applied) && stalled < STALLED_MAX {
             tokio::time::sleep(PROGRESS_POLL).await;
             let status = projections.status();
@@ -457,7 +458,8 @@ fn acknowledged_before(node: &Node<Schedule>, is_replica: bool, is_member: bool)
     Acknowledged::new(node.shards(), &before, !is_member)
 }
 
-/// Returns the initial bound for time zone changes. Any acknowledged write may have been one.
+/// Returns the initial value of `DatabaseState::time_zones`: all acknowledged positions, because any earlier write may
+/// have changed an airport's time zone.
 fn time_zones_before(acknowledged: &Acknowledged, shards: u16) -> SharedPositions {
     let positions = SharedPositions::start(shards);
     positions.merge(&acknowledged.positions());

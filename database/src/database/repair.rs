@@ -65,7 +65,8 @@ pub(super) async fn repair(config: &DatabaseConfig) -> Result<()> {
     if is_log_corrupt && has_repair_source(config) {
         repair_log(config).await
     } else if is_log_corrupt && is_member(data) {
-        // An offline command opened the member. The repair remains due at its next start.
+        // An offline command opened this member's directory, so no peer can supply entries. The log is repaired at the
+        // member's next start.
         Ok(())
     } else {
         clear_repair_marker(data)

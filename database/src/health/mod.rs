@@ -213,7 +213,8 @@ impl DatabaseHealth {
         }
     }
 
-    /// Closes the database if reopening it repairs the log or its index, or lets writes resume.
+    /// Handles corruption in the log or its index. Makes the server close the database if reopening it repairs the
+    /// corruption or lets writes resume. Otherwise logs the corruption once.
     fn repair_log(&self) {
         let Some(what) = self.database.node().corruption() else { return };
         let data = &self.database.shared().config.path;
@@ -266,7 +267,7 @@ async fn fetch_barrier(
 
 impl Health for DatabaseHealth {
     fn failed(&self) -> Option<String> {
-        // A supervisor must not kill a node that is repairing itself.
+        // Report the node as live while it closes for a repair, so that a supervisor does not kill it.
         if self.is_closing_for_repair() {
             return None;
         }

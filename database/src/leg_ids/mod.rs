@@ -131,7 +131,7 @@ fn taken(id: LegId) -> WriteError<Schedule> {
     WriteError::Refused { request: 0, refusal: Refusal::LegExists(id) }
 }
 
-/// Points a refusal from [`check`] at the last request that adds its leg.
+/// Sets the request index of a refusal from [`check`] to the last request that adds the refused leg.
 fn with_request(
     error: WriteError<Schedule>,
     requests: &[Request<Schedule>],

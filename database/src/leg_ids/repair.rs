@@ -29,7 +29,7 @@ const START_DELAY_MAX: Duration = Duration::from_secs(2);
 const AUTHOR: &str = "rotabase";
 const APPLICATION: &str = "duplicate leg id repair";
 
-/// Whether a change is such a repair.
+/// Whether a change is a repair of duplicate leg ids.
 pub(crate) fn is_repair(metadata: &Metadata) -> bool {
     metadata.user == AUTHOR && metadata.application == APPLICATION
 }
@@ -65,7 +65,8 @@ async fn retry_until_repaired(database: Database, mut stop: watch::Receiver<bool
     }
 }
 
-/// Repairs every leg that is hidden once the projections have caught up.
+/// Waits for the projections to catch up, and repairs every hidden leg: one that queries cannot see because a newer leg
+/// has the same id.
 async fn repair_all(database: &Database) -> Result<()> {
     let (node, projections) = (database.node(), database.projections());
     loop {

@@ -45,8 +45,8 @@ impl Acknowledged {
         self.positions.get()
     }
 
-    /// Returns whether the projections include all acknowledged writes, after applying any pending events. This check
-    /// is cheap.
+    /// Returns whether the projections include all acknowledged writes, after applying a few missing events inline.
+    /// Never queries the leaders, and returns `false` if some write has an unknown position.
     pub(crate) fn is_visible(&self, projections: &Projections) -> bool {
         self.found.load(Ordering::Acquire) >= self.heard.load(Ordering::Acquire)
             && projections.catch_up_with(&self.positions)

@@ -53,7 +53,7 @@ pub(crate) async fn call(
 fn kinds_read(procedure: &str) -> &'static [AggregateKind] {
     use AggregateKind::{Airplane, Airport, Flight, Rotation};
     match procedure {
-        // This procedure records the rotations that it reads individually.
+        // `Rotation` is omitted, because `delay_leg` records each rotation that it reads.
         "delay_leg" => &[Airport, Airplane],
         "chain_open_legs" => &[Airport, Rotation, Flight],
         "assign_open_rotations" => &[Airport, Airplane, Rotation],

@@ -94,7 +94,7 @@ impl<T: Send + 'static> Procedure<'_, T> {
         let Self { access, statement, undoes, .. } = self;
         let requests = commands.into_iter().map(|it| Request::new(it.id, it.command)).collect();
         let events = access.transaction.open().map_or(0, OpenTransaction::events);
-        // Only an undo brings legs back under their former ids.
+        // Only an undo inserts legs under ids that it did not generate: it restores their former ids.
         let ids = if undoes.is_empty() { LegIdSource::Generated } else { LegIdSource::FoundFree };
         let sent = send(access, requests, statement.timeout(), true, ids).await;
         sent.map_err(|error| error.into_sql_error(statement))?;

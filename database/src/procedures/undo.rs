@@ -59,7 +59,7 @@ struct UndoPrivileges {
 }
 
 impl UndoPrivileges {
-    /// Returns 42501 if the role cannot change any table.
+    /// Collects the privileges of the current role. Fails with 42501 if the role can change none of the tables.
     fn of(access: &Access) -> Result<Self> {
         let check = |privilege, table| access.names.check_privilege(privilege, PUBLIC, table);
         let tables = [Target::Airports, Target::Airplanes, Target::Rotations, Target::Legs];

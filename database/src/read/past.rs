@@ -16,8 +16,9 @@ use crate::database::Consistency;
 use crate::session::access::Access;
 use crate::session::running;
 
-/// How long a leader may take to commit a decision. A point in time more recent than this may have changes that are not
-/// applied yet. A decision that outlasts its client's timeout is usually lost with its leader.
+/// The maximum time between a leader's decision of a command and its commit. A more recent point in time may have
+/// changes that are not applied yet. A command that is still uncommitted after its client's timeout is usually lost
+/// with its leader.
 const IN_FLIGHT_MICROSECONDS: i64 = 60_000_000;
 
 /// Adds a snapshot to `context` for each AS OF clause of a plan.

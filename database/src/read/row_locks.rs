@@ -82,7 +82,7 @@ pub(crate) async fn run_locking_queries(
     };
     let locked: Result<()> = locking.await;
     if access.transaction.open().is_none() {
-        // A statement that writes has a transaction, so nothing depends on these locks.
+        // Without an open transaction the statement writes nothing, so its locks can be released now.
         access.transaction.unlock_rows();
     }
     locked?;
@@ -114,7 +114,8 @@ async fn lock_and_read(
         let mut context = exec_context(access, statement, parameters.to_vec())?;
         load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
         if !access.transaction.open().is_some_and(OpenTransaction::is_fixed) {
-            // Only the rows that are returned count as read, and only once they are locked.
+            // Do not record the reads of this scan. Only the returned rows count as read, and only once they are
+            // locked.
             context.reads = None;
         }
         let (rows, context) = collect(access, planned, context, statement).await?;
@@ -148,7 +149,7 @@ async fn lock_and_read(
     }
 }
 
-/// Waits for statements that had changed rows without committing when these rows were locked.
+/// Waits for statements that had already changed the `locked` rows, but had not committed, when the locks were taken.
 async fn wait_for_writers(
     access: &Access,
     locked: &[WantedLock],
@@ -157,7 +158,7 @@ async fn wait_for_writers(
     let ids: BTreeSet<_> = locked.iter().map(|wanted| wanted.lock.row.0).collect();
     let waiting = access.database.node().wait_for_writers(ids.into_iter().collect());
     tokio::select! { biased;
-        // After a failure, the check at COMMIT still detects such a change.
+        // Ignore a failed wait, because COMMIT still detects a concurrent change to a locked row.
         _ = waiting => Ok(()),
         error = lock_wait_ended(access, statement) => Err(error),
     }

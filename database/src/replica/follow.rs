@@ -99,7 +99,8 @@ fn serve_stored_data(database: &Database, replica: &Replica) {
         return;
     }
     let projections = database.projections().status();
-    // The log may end in the middle of a transaction. The projections cannot get past that without an upstream.
+    // Wait for the projections to catch up with the log, unless an incomplete transaction blocks them. The log may end
+    // in the middle of one, and only an upstream can supply the rest.
     if !projections.complete
         || (projections.lag_entries() > 0 && projections.open_transactions == 0)
     {

@@ -17,7 +17,7 @@ use crate::cluster::{TlsError, client_tls};
 /// PostgreSQL's `SSLRequest` message: its length and the code 80877103.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 
-/// Encrypts a replica's connections with the upstream's `tls_certificate`.
+/// The TLS client of a replica, for an upstream that serves ordinary clients with its `tls_certificate`.
 #[derive(Debug)]
 pub struct UpstreamTls {
     config: Arc<ClientConfig>,

@@ -98,7 +98,8 @@ impl<'a> StatementCheck<'a> {
         } else {
             Err(denied("view", &view.name))
         };
-        // Earlier releases checked only the reader's privileges on the tables. Their views keep those readers.
+        // A view of an earlier release also stays readable with privileges on its tables, because those releases
+        // checked nothing else.
         let requires_grant = objects.views.get(&view.name).is_none_or(|it| it.requires_grant);
         if as_owner.is_err() && !requires_grant && self.query(role, view).is_ok() {
             return Ok(());

@@ -71,7 +71,8 @@ impl Access {
     /// Records the outcome of a write, which may have stored no events, for later reads and for the verdict.
     pub(crate) fn note_stored(&mut self, outcome: &Outcome) {
         self.visibility.note_written(&outcome.positions);
-        // The outcome of a `Write` has no event counts, so only the log shows whether it stored a change.
+        // An empty `emitted` does not mean that nothing was stored: the outcome of a `Write` has no event counts, and
+        // only the log shows whether it stored a change.
         let emitted = &outcome.emitted;
         if self.settings.wants_verdict() && (emitted.is_empty() || emitted.iter().any(|it| *it > 0))
         {

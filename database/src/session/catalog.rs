@@ -210,7 +210,8 @@ impl SessionCatalog {
 
     /// Returns 42501 unless the session's role and the owners of views have the privileges that a statement requires.
     pub(crate) fn check_statement(&self, required: &RequiredPrivileges) -> Result<()> {
-        // A superuser also reads a view with the privileges of its owner.
+        // Skip the checks for a superuser only if no view owner is involved. A view's query runs with its owner's
+        // privileges even for a superuser.
         if !required.involves_owners() && self.is_superuser() {
             return Ok(());
         }

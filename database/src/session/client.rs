@@ -130,7 +130,8 @@ impl Session {
         self.access.follow_role();
         check_may_write(&self.access, &bound.bound)?;
         self.access.names.check_statement(&bound.privileges)?;
-        // A transaction keeps the locks until the writes are stored, and checks that none was lost.
+        // A statement that both locks and writes runs in an implicit transaction, which keeps the row locks until the
+        // writes are stored and checks that no lock was lost.
         let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
         self.begin_implicit(&bound.bound, in_sequence || locks_and_writes);
         let access = &mut self.access;
@@ -414,7 +415,8 @@ impl Session {
             let waiting = runs.len();
             let results = catch_async_panic(self.execute_runs(prepared, runs)).await;
             results.unwrap_or_else(|error| {
-                // Every run that has started needs a result, and at least one run must end.
+                // Return the error for every parameter set that was taken from `runs`. Take at least one, so that the
+                // caller makes progress.
                 if runs.len() == waiting {
                     runs.pop_front();
                 }

@@ -54,7 +54,7 @@ pub(crate) async fn parse(
         return parsed;
     }
     if text.len() > sql::STATEMENT_BYTES_MAX {
-        // This fails at once, which saves copying the text.
+        // The parser rejects an overlong text at once, so do not copy the text to a blocking thread.
         return sql::parse(text);
     }
     let text = text.to_owned();

@@ -24,7 +24,7 @@ pub fn without_password(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// As in PostgreSQL, a constraint violation shows key values only to a role that can read the table.
+/// Removes the key values from a constraint violation unless the role can read the table, as PostgreSQL does.
 pub(crate) fn redact_violation(names: &SessionCatalog, error: &mut SqlError) {
     let (Some(table), Some(constraint)) = (&error.table, &error.constraint) else { return };
     if names.check_privilege(Privilege::Select, PUBLIC, table).is_ok() {

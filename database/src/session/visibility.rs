@@ -15,8 +15,8 @@ use super::settings::SessionSettings;
 use crate::database::{Consistency, Database};
 use crate::sqlstate;
 
-/// After every this many commands, a session waits until the writes before them have been applied. Only a fast writer
-/// actually has to wait.
+/// The number of commands between two throttling waits. Each wait lasts until the projections have applied the writes
+/// that preceded the previous wait, so only a fast writer is delayed.
 const COMMANDS_AHEAD_MAX: usize = 4096;
 
 /// The maximum throttling delay, so that stalled projections do not block writers.

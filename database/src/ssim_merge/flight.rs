@@ -43,7 +43,8 @@ impl Period {
     /// Returns whether the flight of `leg`, with day of origin `day`, departs within the period.
     pub(super) fn covers(self, day: i32, leg: &Leg) -> bool {
         let departure = |offset| date(leg.block.departure(), offset);
-        // The flight's UTC date differs from its local date by the same number of days as this leg's.
+        // Assume that the flight's UTC date differs from its day of origin by as many days as this leg's UTC departure
+        // date differs from its local one.
         let difference = departure(0) - departure(leg.departure_utc_offset_minutes);
         let day = if self.utc { day.saturating_add(difference) } else { day };
         (self.from..=self.to).contains(&day)

@@ -303,15 +303,15 @@ impl Import<'_> {
         let before = self.snapshot.filing(flight)?;
         let mut filed = filing::dated(&before)?;
         if terms.in_full {
-            // No leg remains in the period, so the schedule was wiped. Drop the old filing instead of treating each leg
-            // as cancelled by a planner.
+            // The carrier has no stored leg in the period, so its schedule was wiped. Drop the filed legs of that
+            // period instead of treating each as cancelled by a planner.
             let is_covered = |leg: &FileLeg| {
                 terms.period.is_none_or(|period| period.covers(leg.day(), &leg.leg))
             };
             filed.retain(|leg| !is_covered(leg));
         }
-        // The legs in the flight's id range, which came from files, normally suffice. If designators change, all legs
-        // of the flight are needed, because others may share them.
+        // First compare only the stored legs in the flight's id range, which came from files. If designators change,
+        // compare again with all legs of the flight, because legs outside the range may have the same designators.
         let (first, last) = leg_id_bounds(&flight);
         let mut stored = self.snapshot.legs_between(first, last)?;
         let renumbered = stored.extract_if(.., |row| row.leg.designator.flight != flight);

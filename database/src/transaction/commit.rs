@@ -151,7 +151,8 @@ async fn store_finished(
 }
 
 /// The fast path: stores a transaction if every aggregate that it read or wrote still has the expected version. It
-/// waits in a shard's queue only if it `has_locked` its rows, so that it never waits there for a row lock.
+/// waits in a shard's queue only if the transaction already holds the locks of its rows (`has_locked`), so that it
+/// never waits there for a row lock.
 async fn store_at_known_versions(
     access: &Access,
     finished: &Arc<CommitRequest>,
@@ -321,7 +322,8 @@ impl CommitRequest {
             let is_first = *version == self.bases[&id].next();
             let expected = is_first.then(|| version_of(&id)).transpose()?;
             let command = match command_of(event.clone()) {
-                // A concurrent transaction may have assigned another rotation to the airplane.
+                // Add the rotation instead of replacing one, because a concurrent transaction may have assigned another
+                // rotation to the airplane.
                 Command::AssignRotation(rotation) if self.adds_rotations => {
                     Command::AddRotation(rotation)
                 }

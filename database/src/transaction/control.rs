@@ -37,7 +37,7 @@ impl Session {
     /// Starts an implicit transaction if the statement needs one, for example because more statements follow in the
     /// same query string or pipeline, or because it is SERIALIZABLE.
     ///
-    /// A [`OpenTransaction`] is created only for a statement that accesses data. A preceding SET therefore does not prevent a
+    /// An [`OpenTransaction`] is created only for a statement that accesses data. A preceding SET therefore does not prevent a
     /// single write from being submitted directly.
     pub(crate) fn begin_implicit(&mut self, bound: &Bound, in_sequence: bool) {
         if self.access.transaction.open().is_some() {
@@ -191,7 +191,7 @@ impl Session {
     }
 }
 
-/// Returns whether a statement needs a [`OpenTransaction`] when it runs in an implicit transaction.
+/// Returns whether a statement needs an [`OpenTransaction`] when it runs in an implicit transaction.
 fn needs_open_transaction(bound: &Bound) -> bool {
     matches!(
         bound,

@@ -87,7 +87,8 @@ impl Transaction {
     pub(crate) fn fail(&mut self) {
         if self.status == Status::Open {
             self.status = Status::Failed;
-            // Without a savepoint it cannot recover. The other side of a deadlock must not wait for its ROLLBACK.
+            // Without a savepoint the transaction cannot recover. Release its row locks now, so that the other
+            // transaction of a deadlock need not wait for the ROLLBACK.
             if self.open.as_ref().is_some_and(|open| !open.has_savepoints()) {
                 self.unlock_rows();
             }

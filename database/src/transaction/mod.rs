@@ -1,5 +1,5 @@
 //! Transactions: BEGIN, COMMIT and savepoints ([`control`]), the uncommitted reads and writes of an open transaction
-//! ([`block`]), and their validation and storage ([`commit`]).
+//! ([`open`]), and their validation and storage ([`commit`]).
 
 mod commit;
 mod control;

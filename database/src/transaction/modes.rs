@@ -152,7 +152,7 @@ pub(crate) fn set_mode(access: &mut Access, name: &str, value: &str) -> Option<R
     if let Err(error) = check_modes(access, modes) {
         return Some(Err(error));
     }
-    // Outside a transaction, the mode would end with this statement.
+    // Outside a transaction, ignore the mode, because it would end with this statement.
     let has_block = access.transaction.open().is_some();
     Some(if has_block { set_modes(access, modes) } else { Ok(()) })
 }

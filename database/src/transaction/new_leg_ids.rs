@@ -1,4 +1,5 @@
-//! The primary key of `legs` at COMMIT. A transaction holds no lock while it runs, so it learns of a concurrent insert only here.
+//! Enforces the primary key of `legs` at COMMIT. A transaction does not lock the ids of its new legs while it runs, so
+//! only this check detects a concurrent insert of the same id.
 
 use rotabase_engine::schedule::{Refusal, Schedule};
 use rotabase_queries::error::Result;
@@ -29,10 +30,12 @@ pub(super) async fn check(
     }
 }
 
-/// Fails with a unique violation if a transaction that has had a serialization failure inserts an id that is now taken. Two
-/// inserts of one id into the same aggregate conflict before their ids are checked.
+/// Called after a serialization failure. Fails with a unique violation instead if the transaction inserts a
+/// client-chosen leg id that is now taken. This is needed because two inserts of one id into the same aggregate
+/// conflict before their ids are checked.
 ///
-/// As in PostgreSQL, a transaction that has searched for rows keeps its serialization failure: a retry may not insert the id.
+/// As in PostgreSQL, a transaction that has searched for rows keeps its serialization failure, because its retry might
+/// not insert the id.
 pub(super) async fn report_taken(
     access: &mut Access,
     finished: &CommitRequest,

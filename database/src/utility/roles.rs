@@ -109,7 +109,7 @@ pub(super) fn alter_role(
         RoleOptions { password: options.password.clone(), ..RoleOptions::default() } == *options;
     if !(only_password && name == access.names.user()) {
         require_role_admin(access, "alter role", &name)?;
-        // The password of a replication role gives access to the whole log.
+        // Only a superuser may alter a replication role, because that role's password gives access to the whole log.
         if access.names.objects().roles.get(&name).is_some_and(|it| it.has(Attribute::Replication))
         {
             access.names.require_superuser("alter a replication role")?;
@@ -168,7 +168,7 @@ pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: boo
     })
 }
 
-/// Returns 2BP01 for the owner of a view, because the view runs with that role's privileges.
+/// Fails with 2BP01 if `role` owns a view. Such a role cannot be dropped, because the view runs with its privileges.
 fn check_owns_no_view(objects: &Objects, role: &str) -> Result<()> {
     let owned = objects.views.values().filter(|view| view.owner == role);
     let lines: Vec<String> = owned.map(|view| format!("owner of view {}", view.name)).collect();

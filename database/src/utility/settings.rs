@@ -70,8 +70,8 @@ pub(super) async fn show_instant_barrier(
     Ok(shown(INSTANT_BARRIER, positions.to_string()))
 }
 
-/// Updates `rotabase.position`, the token with which another session can wait for this session's writes and its
-/// `rotabase.read_after`.
+/// Sets `rotabase.position` to the token that covers this session's writes and this session's `rotabase.read_after`.
+/// Another session can wait for that token.
 fn refresh_position(access: &mut Access) {
     let mut position = access.visibility.written().clone();
     if let Some(read_after) = access.settings.read_after() {

@@ -34,7 +34,7 @@ pub(super) fn assignment_changes(
         name_rotation(&mut row, &snapshot)?;
         let (registration, rotation) = key_of(&row)?;
         if let (Some(reads), Some(Datum::Text(_))) = (&reads, &row[ROTATION]) {
-            // The statement has read the rotation's name.
+            // The row names its rotation, so record a read of the rotation. COMMIT then detects a concurrent rename.
             let id = AggregateId::Rotation(rotation);
             reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
         }

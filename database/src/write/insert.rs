@@ -181,7 +181,8 @@ fn upserted_rows(
             new[*column] = evaluate(value, &both, context)?;
         }
         follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
-        // A leg's command carries the leg as it was read. The aggregate's version would also cover its other legs.
+        // Require no aggregate version for a leg. Its command carries the leg as it was read, whereas a version check
+        // would also fail if another leg of the aggregate changed.
         let is_versioned = access.transaction.open().is_none() && target != Target::Legs;
         let version = read_version(target, &old, &context.snapshot)?;
         let version = is_versioned.then_some(version);

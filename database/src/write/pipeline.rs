@@ -68,7 +68,8 @@ pub(crate) async fn insert_pipelined(
         let changes = match changes {
             Ok(changes) => changes,
             Err(error) if series.is_empty() => return first_failed(runs, error),
-            // This execution stays queued, and fails again after the earlier ones have completed.
+            // Leave this execution in `runs`. The next call repeats it and reports the error, after the earlier
+            // executions have completed.
             Err(_) => break,
         };
         if only_aggregate(&changes).is_none() {

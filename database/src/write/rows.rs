@@ -56,7 +56,7 @@ impl StatementCommands {
             self.rows.iter_mut().map(|row| &mut row.change.requests).collect();
         self.order = arrange(&mut requests);
         if self.order.is_some() {
-            // A leg that is temporarily removed has an extra command. Its last command determines its version.
+            // A leg that is temporarily removed has an extra command, so take each row's version from its last command.
             for row in &mut self.rows {
                 row.change.versioned_by = row.change.requests.len().saturating_sub(1);
             }
@@ -342,7 +342,8 @@ pub(super) fn find_row(
     Ok(Some(row))
 }
 
-/// Records a row that `ON CONFLICT` has found. If the row stays unchanged, no command protects that read.
+/// Records the read of a row that `ON CONFLICT` has found, for COMMIT to check. If the row stays unchanged, no command
+/// would detect a concurrent change to it.
 fn note_found(reads: &Reads, target: Target, key: &Datum, snapshot: &Snapshot) -> Result<()> {
     let itself = |id: AggregateId| (id, Part::Itself);
     let read = match (target, key) {

@@ -30,7 +30,7 @@ type MaterializedCte = (usize, Arc<Plan>);
 pub(crate) fn needs_open_write(bound: &Bound) -> bool {
     match bound {
         Bound::With(_) => true,
-        // It has to look for assignments that its snapshot did not show.
+        // Before it commits, a DELETE of rotations must look for airplane assignments that its snapshot did not show.
         Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,
         _ => returns_computed(bound),
     }

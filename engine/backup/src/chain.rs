@@ -42,7 +42,8 @@ pub(crate) struct Manifest {
     pub(crate) at: Option<i64>,
     /// The progress of each shard, indexed by shard.
     pub(crate) progress: Vec<ShardProgress>,
-    /// Whether every writer so far marks its archives. Earlier releases do not, and they drop this field.
+    /// Whether every writer of this backup so far belongs to a release that creates the `archive` marker file for a log
+    /// archive. Earlier releases create no marker, and drop this field when they rewrite the manifest.
     #[serde(default)]
     pub(crate) marks_archives: bool,
 }
@@ -65,7 +66,7 @@ impl Manifest {
         }
     }
 
-    /// Whether this manifest is the remainder of a deleted backup.
+    /// Whether this is the empty manifest that remains after a backup is deleted.
     pub(crate) fn is_deleted(&self) -> bool {
         self.file.is_none() && self.next_number > 1
     }
@@ -173,7 +174,8 @@ impl Location {
                 object_store::Error::Precondition { .. }
                 | object_store::Error::AlreadyExists { .. },
             ) => match self.read_manifest(&newest.database).await? {
-                // The client retries a request whose response was lost, and then conflicts with its own write.
+                // Treat an identical stored manifest as success. The object store client retries a request whose
+                // response was lost, and the retry then conflicts with the first write.
                 Some((stored, version)) if stored == *newest => Ok(version),
                 _ => Err(BackupError::Busy(self.name().to_owned())),
             },

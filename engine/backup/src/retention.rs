@@ -33,8 +33,8 @@ pub struct Removed {
 }
 
 impl Location {
-    /// Deletes the files that were merged into the newest file, from `before` back to the first one that is still
-    /// referenced. After a failure, [`Location::keep_since`] deletes the rest.
+    /// Deletes the files that were merged into the newest file: `before` and its predecessors, up to but excluding the
+    /// first file that is still referenced. After a failure, [`Location::keep_since`] deletes the rest.
     pub(crate) async fn remove_merged(&self, newest: &Manifest, before: Option<FileName>) {
         let Some(file) = &newest.file else { return };
         let Ok(contents) = self.read_contents(&newest.database, file).await else { return };
@@ -67,8 +67,8 @@ impl Location {
         }
     }
 
-    /// Deletes the files that no backup references or can come to reference. The age of a backup does not show that its
-    /// database is retired, so only [`Location::delete_backup`] deletes entire backups.
+    /// Deletes the files that no backup references or can come to reference. `_since` is ignored: the age of a backup
+    /// does not show that its database is retired, so only [`Location::delete_backup`] deletes entire backups.
     pub async fn keep_since(&self, _since: i64) -> Result<Removed, BackupError> {
         let mut removed = Removed::default();
         for manifest in self.all_manifests().await? {

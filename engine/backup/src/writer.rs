@@ -183,7 +183,8 @@ impl BackupWriter {
 
     /// Writes all pending data and marks the backup as complete up to `at`.
     pub async fn save(&mut self, at: i64) -> Result<BackupState, BackupError> {
-        // Overwrite instead of taking the maximum, because an earlier clock may have been ahead.
+        // Overwrite the backup's end time instead of taking the maximum, because the stored time may come from a clock
+        // that was ahead.
         self.ahead.at = Some(at);
         if !self.pending.is_empty() {
             self.write_pending().await?;

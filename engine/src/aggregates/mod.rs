@@ -311,7 +311,8 @@ impl<D: Domain> Aggregates<D> {
                 count(&self.counters.snapshots);
                 true
             }
-            // The writer reports a poisoned store to the tasks that wait for it.
+            // A failed store needs no handling here, because the writer reports the failure to every task with a
+            // callback.
             Err(SubmitError::Full(_) | SubmitError::Failed(_)) => false,
         }
     }

@@ -56,7 +56,8 @@ impl Db {
         let is_known = |name: &String| {
             name == DEFAULT_COLUMN_FAMILY_NAME || families.iter().any(|it| it.name() == name)
         };
-        // The open rejects a directory of another version, unless it may drop unknown families.
+        // `open` drops the omitted families only with `drop_unknown_families`. Leave that option off if the directory
+        // has families of another version, so that `open` rejects the directory instead of deleting them.
         let drop_unknown_families = stored_families(path)?.iter().all(is_known);
         let mut kept = families.to_vec();
         kept.retain(|family| !names.contains(&family.name()));
@@ -76,10 +77,11 @@ impl Db {
         let error = error.into();
         if let StoreError::Corrupted(message) = &error {
             if let Backend::Directory(raw) = &self.backend {
-                // The caller gets the corruption either way, and the next occurrence retries the record.
+                // Ignore a failure to record the file. The caller still gets the error, and the next corrupt read tries
+                // to record the file again.
                 let _ = self.record_corrupt_file(raw, message);
             }
-            // Set last, so that a thread that sees the damage also finds the record.
+            // Set `damage` last, so that a thread that sees it also finds the file in the `CORRUPT` record.
             let _ = self.damage.set(message.clone());
         }
         error

@@ -60,7 +60,7 @@ impl Db {
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let Backend::Directory(raw) = &self.backend else { return 0 };
         let bytes = |family| {
-            // An empty memtable already has memory allocated, which must not count.
+            // Count empty memtables as 0 bytes, although RocksDB has already allocated memory for them.
             let rows = self.property(raw, family, "rocksdb.num-entries-active-mem-table")
                 + self.property(raw, family, "rocksdb.num-entries-imm-mem-tables");
             if rows == 0 {
@@ -93,7 +93,8 @@ impl Db {
             Ok(raw
                 .set_options_cf(self.handle(raw, family), &[("disable_auto_compactions", value)])?)
         };
-        // If setting the option fails, the next measurement retries it.
+        // Never resume compaction in a corrupt column family. If setting the option fails, the next measurement retries
+        // it.
         let is_intact =
             |family: &Family| self.corrupt.iter().all(|it| it.family != self.name(*family));
         if self.all_families().filter(is_intact).try_for_each(set).is_ok() {

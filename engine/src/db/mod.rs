@@ -88,7 +88,7 @@ impl StoreError {
     }
 }
 
-/// For callers that only handle I/O errors.
+/// Converts the error for callers that only handle I/O errors.
 impl From<StoreError> for std::io::Error {
     fn from(error: StoreError) -> Self {
         let kind = match error {
@@ -248,7 +248,8 @@ impl Db {
             tuned
         };
         let tuned: Vec<Options> = families.iter().map(tune).collect();
-        // A failed compaction of a family that is about to be dropped would block all writes.
+        // Disable compaction in the column families that are about to be dropped, because a failed compaction would
+        // block all writes.
         let mut dropped = Options::default();
         dropped.set_disable_auto_compactions(true);
         let known = families

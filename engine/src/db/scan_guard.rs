@@ -36,14 +36,14 @@ impl ScanGuard {
         Self(families.iter().map(|it| AtomicBool::new(has_none(it) != Some(true))).collect())
     }
 
-    /// Must be called before a range deletion is written.
+    /// Records that `family` may contain range deletions. Must be called before a range deletion is written.
     pub(super) fn note_range_deletion(&self, family: Family) {
         if let Some(flag) = self.0.get(usize::from(family.0)) {
             flag.store(true, Ordering::SeqCst);
         }
     }
 
-    /// Returns `None` if no guard is needed.
+    /// Returns whether `family` may contain range deletions, or `None` if the linked RocksDB needs no guard.
     fn has_range_deletions(&self, family: Family) -> Option<bool> {
         self.0.get(usize::from(family.0)).map(|flag| flag.load(Ordering::SeqCst))
     }
@@ -61,7 +61,8 @@ impl Db {
         let may_ignore = || self.scan_guard.has_range_deletions(family) == Some(false);
         if may_ignore() {
             let rows = raw.raw_iterator_cf_opt(handle, ignoring_range_deletions(options()));
-            // The family's first range deletion may have been written in between.
+            // Check again, because the family's first range deletion may have been written while the iterator was
+            // created.
             if may_ignore() {
                 return rows;
             }

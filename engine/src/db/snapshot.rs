@@ -1,9 +1,9 @@
 //! Owned snapshots and cursors for consistent reads.
 //!
 //! RocksDB's snapshot borrows the database, so a struct that holds both is self-referential. Safe Rust allows that only
-//! in the state of an `async` block. [`DbSnapshot`] therefore keeps both in such a block, the keeper. The keeper is
-//! polled manually and never waits or runs concurrently. Each poll yields read options bound to the snapshot. The block
-//! never completes, so the snapshot lives exactly as long as the keeper.
+//! in the state of an `async` block. [`DbSnapshot`] therefore keeps both in such a block, its `SnapshotOwner`. The
+//! block is polled manually and never waits or runs concurrently. Each poll yields read options bound to the snapshot.
+//! The block never completes, so the snapshot lives exactly as long as the `SnapshotOwner`.
 //!
 //! The alternatives are worse: a thread that holds the snapshot costs two context switches per read, and a leaked
 //! database never releases its lock.
@@ -34,7 +34,7 @@ struct PinnedDb {
 
 enum PinnedRows {
     Directory {
-        /// Read options bound to the snapshot, so that point lookups need not lock the keeper.
+        /// Read options bound to the snapshot, so that point lookups need not lock the [`SnapshotOwner`].
         point: ReadOptions,
         keeper: Mutex<SnapshotOwner>,
     },

@@ -1,15 +1,15 @@
 //! Checks at startup that RocksDB's write-ahead log (WAL) has lost no durable data, and truncates a torn last write.
 //!
-//! RocksDB cannot detect a truncated WAL, nor distinguish a torn last write from corruption. [`Db::record_durable_lengths`]
-//! therefore records the synced length of each WAL file in a separate file, the note. [`recover`] compares the files
-//! with the note before RocksDB reads them:
+//! RocksDB cannot detect a truncated WAL, nor distinguish a torn last write from corruption.
+//! [`Db::record_durable_lengths`] therefore records the synced length of each WAL file in a separate file, `DURABLE`.
+//! [`recover`] compares the WAL files with these lengths before RocksDB reads them:
 //!
 //! - A file that ends or is unreadable before its recorded length is corrupt, and the open fails.
 //! - Unreadable data after that length counts as a torn write. Corruption of the last second's writes before a crash
 //!   looks the same.
 //!
-//! Older versions wrote no note. In their directories, unreadable data counts as a torn write if no readable record
-//! follows it.
+//! Older releases wrote no `DURABLE` file. In their directories, unreadable data counts as a torn write if no readable
+//! record follows it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,11 +23,11 @@ use crate::record;
 /// The name of the file that records the durable WAL lengths.
 const NOTE_FILE: &str = "DURABLE";
 
-/// The temporary file that a new note is written to before it is renamed.
+/// The temporary file that is written first and then renamed to `DURABLE`.
 const NEXT_NOTE_FILE: &str = "DURABLE.dbtmp";
 
-/// The format version of the note. It also guards any other change that older versions would misread, because they
-/// check it before modifying the directory and reject an unknown value.
+/// The format version of the `DURABLE` file. Also raise it for any other change to the directory that older releases
+/// would misread: they check it before modifying the directory, and reject an unknown value.
 const NOTE_FORMAT: u8 = 1;
 
 /// The block size of RocksDB's WAL format. A record fragment never crosses a block boundary.
@@ -73,8 +73,8 @@ pub(crate) struct DurableLengths {
 }
 
 impl Db {
-    /// Syncs the WAL and records the lengths of its files. `is_flushed` states that every column family has been
-    /// flushed. Does nothing if the note is up to date.
+    /// Syncs the WAL and records the lengths of its files in the `DURABLE` file, unless that file is up to date.
+    /// `is_flushed` states that every column family has been flushed.
     pub(crate) fn record_durable_lengths(&self, is_flushed: bool) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         let mut noted = self.noted.lock();
@@ -175,7 +175,7 @@ impl DurableLengths {
         }
     }
 
-    /// Replaces the note atomically. A crash leaves the previous note, which is still valid.
+    /// Replaces the `DURABLE` file atomically. A crash leaves the previous file, which is still valid.
     fn write(&self, directory: &Path) -> Result<(), StoreError> {
         let next = directory.join(NEXT_NOTE_FILE);
         let write = || {

@@ -105,9 +105,9 @@ pub struct Metadata {
 pub struct Entry {
     /// The timestamp of all events in the entry.
     pub timestamp: Timestamp,
-    /// The time at which the events were decided. It equals `timestamp`, except in an outcome that has taken over the
-    /// events of its prepare, where it is the prepare's timestamp. A statement's concurrent work has similar values in
-    /// all shards.
+    /// The time at which the leader decided the commands that produced the events. It equals `timestamp`, except in a
+    /// two-phase commit outcome that has taken over the events of its prepare, where it is the prepare's timestamp.
+    /// Entries that one statement wrote to several shards concurrently have similar values.
     pub decided: Timestamp,
     /// The number of earlier entries with events in the shard, which identifies the state that the leader decided
     /// against. A gap means that an earlier proposal was lost, and makes this entry void.
@@ -220,8 +220,8 @@ impl ResolvedEntry {
         Ok(Self { entry: Arc::new(entry.with_events_of(prepare)), held_at: prepared })
     }
 
-    /// Returns whether the entry appears in the feed: it is a single-round entry, or a two-phase commit step with which
-    /// events take effect.
+    /// Returns whether the entry appears in the feed: it is not part of a two-phase commit, or it is a decision or an
+    /// outcome with which events take effect.
     pub fn is_in_feed(&self) -> bool {
         match self.entry.step {
             CommitStep::Events => true,

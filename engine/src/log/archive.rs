@@ -64,8 +64,8 @@ impl LogStore {
         if first <= before {
             return Ok(());
         }
-        // A restart must not need the archive. It reads the retained entries, and replays the entries that the durable
-        // index does not cover.
+        // A restart must not need the archive. It reads entry 0 and the newest membership entry, so keep local
+        // duplicates of both. It also replays the entries that the durable index does not cover, so flush the index.
         let retained = [Some(LogIndex(0)), self.applied_membership(shard)];
         for index in retained.into_iter().flatten().filter(|it| (before..first).contains(it)) {
             if let Some(entry) = self.get(shard, index)? {
@@ -128,7 +128,7 @@ impl LogStore {
         if let Some(entry) = self.retained(shard, range.start)? {
             return Ok(vec![entry]);
         }
-        // Older releases archived the entry without retaining it.
+        // Older releases archived this entry without keeping a local duplicate. Fetch the entry and store one now.
         let entries = self.fetch_archived(shard, range, bytes_max)?;
         if let Some(entry) = entries.first() {
             // The duplicate is optional: after a failed write, the next start fetches the entry again.

@@ -43,7 +43,8 @@ pub use self::row::{Leader, LogRow, RowKind};
 /// The default size of the in-memory cache of recent entries, in bytes for all shards together.
 pub const TAIL_BYTES_DEFAULT: usize = 64 << 20;
 
-/// The minimum memtable size for a flush while the store is idle. Even empty memtables count toward it.
+/// The minimum total size of the memtables for a flush while the store is idle. The memory that empty memtables have
+/// allocated counts toward this size.
 const IDLE_FLUSH_BYTES_MIN: u64 = 8 << 20;
 
 /// Options for opening a [`LogStore`].

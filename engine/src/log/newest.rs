@@ -1,4 +1,5 @@
-//! Finds the newest event in the log itself. The index cannot be used for this: a crash loses its newest part.
+//! Finds the timestamp of the newest event by reading the log. The index cannot be used for this, because a crash loses
+//! the index's newest updates.
 
 use super::{LogStore, RowKind};
 use crate::aggregates::resolve;
@@ -27,7 +28,8 @@ impl LogStore {
             let resolved = match resolved {
                 Ok(Some(it)) if it.is_in_feed() => it,
                 Ok(_) => continue,
-                // The rest is in an archive that is not attached. The index covers all archived entries.
+                // The earlier entries are in an archive that is not attached. Fall back to the index, which covers all
+                // archived entries.
                 Err(StoreError::Incompatible(_)) => {
                     let indexed = self.index.applied(shard).map(|applied| applied.timestamp);
                     return Ok(newest.or(indexed.filter(|time| time.0 > 0)));
@@ -36,7 +38,7 @@ impl LogStore {
             };
             newest = newest.max(Some(resolved.entry.timestamp));
             compared += 1;
-            // A single-shard entry is no older than any entry before it.
+            // Stop at an entry that is not part of a two-phase commit, because no earlier entry has a later timestamp.
             if resolved.entry.step == CommitStep::Events || compared == COMPARED_ENTRIES_MAX {
                 break;
             }

@@ -85,7 +85,8 @@ impl Airplane {
             events.extend(current.replace_rotation(id, rotation)?);
         }
         if events.len() > 1 {
-            // Each event increments the revision, but the command must count as one change.
+            // Each event increments the revision. Set the revision explicitly, so that the whole command counts as one
+            // change.
             events.push(Event::Revised { revision: current.revision.wrapping_add(1) });
         }
         Ok(events)

@@ -171,7 +171,8 @@ struct Queue {
     waiting: Vec<Box<dyn FnOnce() + Send>>,
     failed: Option<StoreError>,
     closing: bool,
-    /// Whether the queued tasks must be written now. Otherwise they wait for a task that has a callback.
+    /// Whether the queued tasks must be written now. Otherwise they wait until a task with a callback arrives, or until
+    /// their size reaches [`DERIVED_BYTES_MAX`].
     due: bool,
     /// The number of tasks accepted so far. `rested` is its value at the last idle flush.
     accepted: u64,

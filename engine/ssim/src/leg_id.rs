@@ -1,4 +1,5 @@
-//! Derives leg ids from SSIM records, so that a leg has the same id in every file (decision 18).
+//! Derives leg ids from SSIM records, so that a leg has the same id in every file
+//! (`docs/internals/decisions/0018-structured-ssim-leg-ids.md`).
 //!
 //! An id is a UUID version 8 that encodes the leg's identity. Ids therefore cannot collide, and the legs of one flight
 //! are adjacent in id order:
@@ -112,7 +113,7 @@ pub fn leg_id(designator: &FlightDesignator, leg_sequence: i32, itinerary_variat
     LegIds::new(*designator, leg_sequence, itinerary_variation).on(designator.day_of_origin)
 }
 
-/// Returns the hashed id that older versions gave to the same leg (decision 18).
+/// Returns the hashed id (UUID version 5) that older releases gave to the same leg.
 pub fn named_leg_id(
     designator: &FlightDesignator,
     leg_sequence: i32,

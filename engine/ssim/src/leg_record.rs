@@ -255,7 +255,7 @@ fn times(
     };
     let departure = fields.departure.time - departure_offset;
     let arrival = fields.arrival.time - arrival_offset;
-    // The only arrival that gives a positive block time of at most one day.
+    // `next` is the only arrival at this time of day that gives a positive block time of at most one day.
     let next = departure + (arrival - departure - 1).rem_euclid(DAY) + 1;
     let Some(arrival_days) = fields.arrival.days else { return Ok((departure, next)) };
     let arrival = arrival + (arrival_days - departure_days) * DAY;

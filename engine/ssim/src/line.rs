@@ -48,7 +48,7 @@ pub(super) fn record<'a>(
     let text = unmarked(line, findings)?;
     let kept = text.trim_end_matches([' ', '\r']);
     if kept.is_empty() {
-        // A line that held only marks has already produced a warning.
+        // Do not warn again if the line held only byte order or end-of-file marks, which `unmarked` has reported.
         if text.len() == line.len() {
             findings.allow(fault, "blank lines are ignored")?;
         }

@@ -135,7 +135,7 @@ impl SessionSettings {
         self.assign(name, value)
     }
 
-    /// Sets a value without checking the size limit, which is needed to restore an earlier value.
+    /// Sets a value without checking the size limit, so that an earlier value can always be restored.
     fn assign(&mut self, name: &str, value: &str) -> Result<()> {
         let name = name.to_ascii_lowercase();
         let setting = match find(&name) {

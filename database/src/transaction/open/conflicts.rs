@@ -32,7 +32,8 @@ impl CommitRequest {
         self.reads.has_ranges() || self.bases.iter().any(overtaken) || self.removes_rotations()
     }
 
-    /// Whether it deletes a rotation. An airplane can get a rotation without changing the rotation's version.
+    /// Whether the transaction deletes a rotation. Version checks cannot validate that, because assigning a rotation to
+    /// an airplane does not change the rotation's version.
     fn removes_rotations(&self) -> bool {
         self.events.iter().any(|(_, _, event)| matches!(event, Event::RotationRemoved))
     }

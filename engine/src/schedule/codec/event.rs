@@ -85,8 +85,8 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
         Event::AirportRemoved | Event::AirplaneRemoved | Event::RotationRemoved => {}
         Event::RotationAssigned { rotation, beside } => {
             out.extend_from_slice(rotation.0.as_bytes());
-            // Both versions have the same payload. Version 2 encodes `beside`, so that older releases reject the event
-            // instead of misreading it.
+            // Schema versions 1 and 2 have the same payload. The version number itself encodes `beside`, so that older
+            // releases reject such an event instead of misreading it.
             return EventKind { schema_version: 1 + u16::from(*beside), ..kind_of(event) };
         }
         Event::RotationUnassigned { rotation } => out.extend_from_slice(rotation.0.as_bytes()),
