@@ -78,7 +78,7 @@ impl PlanningBudget {
         self.cancel.clone()
     }
 
-    /// Marks a brief budget as outgrown if `work`, in bytes of text or in nodes, is too much for it.
+    /// Marks a brief budget as outgrown if `work`, in bytes of text or in nodes, exceeds [`BRIEF_WORK_MAX`].
     #[inline]
     pub(crate) fn note_work(&self, work: usize) {
         if self.is_brief && work > BRIEF_WORK_MAX {
@@ -86,7 +86,7 @@ impl PlanningBudget {
         }
     }
 
-    /// Caps `work` just above the limit of a brief budget. A full budget returns `work` unchanged.
+    /// Caps the amount `work` just above the limit of a brief budget. A full budget returns `work` unchanged.
     pub(crate) fn cap_work(&self, work: usize) -> usize {
         if self.is_brief { work.min(BRIEF_WORK_MAX + 1) } else { work }
     }
@@ -96,13 +96,15 @@ impl PlanningBudget {
         self.nodes.get()
     }
 
-    /// Counts nodes. The next [`Self::charge`] fails if they exceed the limit.
+    /// Adds `nodes` to the node count without checking it. The next [`Self::charge`] fails if the count exceeds
+    /// [`PLAN_NODES_MAX`].
     #[inline]
     pub(crate) fn count(&self, nodes: usize) {
         self.note_work(add(&self.nodes, nodes));
     }
 
-    /// Counts nodes, and fails beyond the limit or after an interrupt.
+    /// Adds `nodes` to the node count. Fails if the count exceeds [`PLAN_NODES_MAX`] or the statement is
+    /// [interrupted](Self::is_interrupted).
     #[inline]
     pub(crate) fn charge(&self, nodes: usize) -> Result<()> {
         self.count(nodes);
@@ -128,7 +130,7 @@ impl PlanningBudget {
         self.check_interrupt()
     }
 
-    /// Whether the optimiser may add `nodes` nodes by copying; counts them if so.
+    /// Whether the optimiser may add `nodes` nodes by copying. If so, they count toward [`COPIED_NODES_MAX`].
     pub(crate) fn allows_copy(&self, nodes: usize) -> bool {
         let total = self.copied_nodes.get().saturating_add(nodes);
         self.note_work(total);

@@ -229,8 +229,8 @@ pub trait Relation: Debug + Send + Sync {
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>>;
 
-    /// Like [`Relation::scan`]. A relation that computes its rows in memory charges that memory to the statement's budget,
-    /// of which `reserve` returns a share.
+    /// Like [`Relation::scan`], within the statement's memory budget. A relation that computes its rows in memory calls
+    /// the last argument to get a [`Reservation`], and charges those rows to it.
     fn scan_within(
         &self,
         context: &ExecContext,

@@ -57,7 +57,8 @@ static BUILT_IN: LazyLock<System> = LazyLock::new(|| {
 });
 
 impl System {
-    /// Returns the system that `settings` refers to, or the built-in fallback if there is none.
+    /// Returns the [`System`] (catalog and server state) that `settings` refers to, or the built-in fallback if there
+    /// is none.
     pub fn of(settings: &Settings) -> &Self {
         let names: &dyn Any = &*settings.objects;
         names.downcast_ref().unwrap_or(&BUILT_IN)

@@ -91,15 +91,15 @@ impl Class {
         }
     }
 
-    /// Presents a `public` relation as a table for `pg_dump`, because it has no query from which to restore it as a
-    /// view.
+    /// Makes a relation of the `public` schema appear as a table to `pg_dump`. A projection has no defining query, so a
+    /// dump could not restore it as a view.
     fn adapt_for_dump(&mut self) {
         if self.schema == PUBLIC && self.relation().is_some() {
             self.kind = b'r';
         }
     }
 
-    /// Returns the relation, or `None` for a view that a query defines.
+    /// Returns the projection or virtual table, or `None` if this is a view defined by a SQL query.
     pub(crate) fn relation(&self) -> Option<&Arc<dyn Relation>> {
         match &self.entry {
             Entry::Relation(relation) => Some(relation),
@@ -107,7 +107,7 @@ impl Class {
         }
     }
 
-    /// Returns the view if a query defines it.
+    /// Returns the definition of a view defined by a SQL query, or `None` for a projection or virtual table.
     pub(crate) fn view(&self) -> Option<&View> {
         match &self.entry {
             Entry::Relation(_) => None,

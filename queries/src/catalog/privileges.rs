@@ -18,7 +18,8 @@ pub(crate) fn is_superuser(state: &dyn SystemState, name: &str) -> bool {
     name == BOOTSTRAP_ROLE.0 || role(state, name).is_some_and(|role| role.superuser)
 }
 
-/// Returns the role and the roles whose privileges it inherits. With `all`, also includes those that need `SET ROLE`.
+/// Returns the role `name` and the roles whose privileges it inherits. With `all`, also includes the roles that it can
+/// reach only through `SET ROLE`.
 pub(crate) fn effective_roles(state: &dyn SystemState, name: &str, all: bool) -> Vec<String> {
     let roles = state.roles();
     let mut found = vec![name.to_owned()];
@@ -38,10 +39,11 @@ pub(crate) fn effective_roles(state: &dyn SystemState, name: &str, all: bool) ->
     found
 }
 
-/// The text that replaces the statement of a session which the role must not see.
+/// The text shown in place of a session's statement if the current role must not see that statement.
 pub(crate) const INSUFFICIENT_PRIVILEGE: &str = "<insufficient privilege>";
 
-/// The sessions whose activity a role can see: as in PostgreSQL, those of the roles whose privileges it has.
+/// The sessions whose activity a role can see. As in PostgreSQL, a role sees a session if it has the privileges of that
+/// session's user.
 pub(crate) struct VisibleSessions {
     /// The users whose sessions are visible, or `None` for a superuser, who sees all sessions.
     users: Option<Vec<String>>,

@@ -94,7 +94,7 @@ pub struct SessionRow {
 pub struct ReplicationRow {
     /// The process id of the session that sends the stream.
     pub pid: i32,
-    /// Whether the backlog from the start of the stream has been sent.
+    /// Whether the stream has sent all entries that were already committed when the stream started.
     pub has_caught_up: bool,
     /// The sum, over all shards, of the last log index that was sent.
     pub sent_entries: i64,

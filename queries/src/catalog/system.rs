@@ -1,8 +1,8 @@
 //! Gives running statements access to the current catalog and the server's state.
 //!
-//! All sessions' settings refer to one [`System`] as their name lookup for the `reg*` types. Virtual relations and
-//! catalog functions retrieve it from there. They thus see the current catalog, which need not hold a reference to
-//! itself.
+//! The settings of every session refer to one shared [`System`], which resolves names for the `reg*` types. Virtual
+//! relations and catalog functions retrieve the `System` from those settings. They thus see the current catalog without
+//! the catalog holding a reference to itself.
 
 use std::sync::Arc;
 

@@ -13,8 +13,8 @@ use crate::exec::nesting::NESTING_MAX;
 use crate::exec::operators::{BoxOperator, SharedOperator, cte, measure};
 use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size};
 
-/// The most plan nodes that one statement compiles for columnar execution. Each operator that may run by columns compiles
-/// its inputs again, which is quadratic for a long chain of joins.
+/// The maximum number of plan nodes that one statement compiles for columnar execution. Each operator that supports
+/// columnar execution compiles its inputs again, so the work is quadratic in a long chain of joins.
 const COLUMNAR_NODES_MAX: usize = 2_000_000;
 
 /// A function that builds the operator for any kind of plan node.
@@ -81,7 +81,8 @@ impl<'b> Builder<'b> {
         })
     }
 
-    /// Whether one more plan node may be compiled for columnar execution; counts it if so.
+    /// Whether one more plan node may be compiled for columnar execution. If so, the node counts toward
+    /// [`COLUMNAR_NODES_MAX`].
     pub(crate) fn allows_columnar(&mut self, plan: &Plan) -> bool {
         if self.columnar_nodes <= COLUMNAR_NODES_MAX {
             self.columnar_nodes += size::of_node(&plan.node) + plan.columns.len();

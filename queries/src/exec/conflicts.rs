@@ -232,9 +232,11 @@ pub fn touched(
     Ok(None)
 }
 
-/// An aggregate of the first new row of `changes` that one of the conditions selects.
+/// Checks conditions on the `changes` relation, which gains a row for each concurrent transaction. Returns an aggregate
+/// of the first such transaction whose row matches a condition.
 ///
-/// Each row is tested, so that a guard such as `NOT EXISTS (… WHERE correlation_id = 'x')` can commit beside other writers.
+/// Each row is tested individually, so that a transaction with a guard such as
+/// `NOT EXISTS (… WHERE correlation_id = 'x')` can commit concurrently with unrelated writers.
 fn conflict_in_changes(
     conditions: &[&Condition],
     judged: &ConflictCheck<'_>,
@@ -242,7 +244,7 @@ fn conflict_in_changes(
 ) -> Result<Option<AggregateId>> {
     let Some(first) = conditions.first() else { return Ok(None) };
     let (changes, columns) = (judged.changes, &first.relation.schema().columns);
-    // An undo also modifies older rows.
+    // An undo also changes `undone_by` in older rows of `changes`, so it conflicts with any read of that column.
     let mut read = conditions.iter().flat_map(|condition| &condition.columns);
     let sees_undo = changes.has_undo && read.any(|column| columns[*column].name == "undone_by");
     if sees_undo || changes.transactions.len() >= Changes::TRANSACTIONS_MAX {

@@ -24,7 +24,8 @@ pub const DIRECT_ROWS_MAX: usize = 256;
 /// The maximum expression depth in a direct plan, which must fit the stack of any thread.
 const DIRECT_NESTING_MAX: usize = 32;
 
-/// The most nodes of a direct plan, since it cannot hash lists and runs on the connection's thread.
+/// The maximum number of nodes in a direct plan. Such a plan does not turn constant lists into hash sets, and it runs
+/// on the connection's thread.
 const DIRECT_NODES_MAX: usize = 16 << 10;
 
 /// A plan that is cheap enough to run on the caller's thread.
@@ -187,7 +188,8 @@ impl DirectPlan {
             // Only a cursor records the predicates of a SERIALIZABLE transaction.
             DirectRows::Read { .. } if env.keeps_conditions() => Ok(false),
             DirectRows::Read { source, .. } if matches!(source.access, CompiledAccess::Count) => {
-                // A count that is not maintained needs a full scan, which would block the thread that times the statement.
+                // Bail out if the relation maintains no count. Counting would need a full scan, which would block the
+                // thread that times the statement.
                 let Some(count) = source.relation.count(&env.statement.context)? else {
                     return Ok(false);
                 };

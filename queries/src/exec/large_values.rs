@@ -1,8 +1,8 @@
 //! Limits the total size of the large values that a statement has computed and still holds.
 //!
-//! The limit on one value does not bound a statement, which can hold any number of them in its expressions and batches. Values
-//! are reference-counted, so this module keeps one reference to each large result. A value whose only remaining reference is
-//! that one is no longer in use.
+//! The size limit on a single value does not bound a statement's memory, because a statement can hold any number of
+//! values in its expressions and batches. Values are reference-counted, so this module keeps its own reference to each
+//! large result. A value is no longer in use once this module's reference is the only one left.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,13 +14,14 @@ use crate::types::Datum;
 use crate::types::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::types::size::heap_bytes;
 
-/// Smaller values are not tracked.
+/// The minimum size in bytes of a value that is tracked as large.
 const LARGE_BYTES_MIN: usize = 256 << 10;
 
-/// The total size of a statement's large values. It allows one value of the greatest size beside smaller ones.
+/// The maximum total size of a statement's large values, in bytes. It allows one value of the maximum size plus some
+/// smaller ones.
 const HELD_BYTES_MAX: usize = VALUE_BYTES_MAX + (128 << 20);
 
-/// The total size of a call's arguments. A function may need twice their size to build its result.
+/// The maximum total size of a call's arguments, in bytes. A function may need twice that size to build its result.
 const ARGUMENT_BYTES_MAX: usize = VALUE_BYTES_MAX / 2;
 
 /// The argument size limit on a connection's own thread, where no timeout can interrupt a function that takes quadratic
@@ -76,7 +77,7 @@ impl LargeValues {
         if bytes > ARGUMENT_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
     }
 
-    /// Accounts for the result of a function, or fails with 54000.
+    /// Counts a function's result toward the statement's large values. Fails with 54000 if a size limit is exceeded.
     #[inline]
     pub(crate) fn admit(&self, value: &Datum) -> Result<()> {
         match heap_bytes(value) {

@@ -198,8 +198,8 @@ impl Reads {
         self.set.lock().beyond_versions = true;
     }
 
-    /// Caps the recorded read versions of an aggregate at `version`. Later versions came from the transaction's own
-    /// events, which it no longer holds.
+    /// Lowers the recorded read versions of an aggregate to at most `version`. Later versions came from the
+    /// transaction's own uncommitted events, so such a read counts as a read of `version`.
     pub fn clamp(&self, id: &AggregateId, version: Version) {
         if let Some(read) = self.set.lock().aggregates.get_mut(id) {
             read.clamp(version);
@@ -262,7 +262,7 @@ impl ReadSet {
         &self.conditions
     }
 
-    /// Returns whether any read cannot be validated by aggregate versions alone.
+    /// Returns whether at least one read cannot be validated by aggregate versions alone.
     pub fn has_ranges(&self) -> bool {
         self.everything
             || self.beyond_versions

@@ -41,7 +41,7 @@ const AIRPLANE_ROTATION: usize = 3;
 impl Tracked {
     /// Classifies a relation. Returns `None` if it does not show schedule data.
     pub(crate) fn of(schema: &RelationSchema) -> Option<Self> {
-        // Relations and functions of other schemas that show the schedule require the privileges of one of its tables.
+        // A relation or function outside `public` shows schedule data only if `read_as` ties it to a schedule table.
         if schema.schema != crate::catalog::PUBLIC && schema.read_as.is_none() {
             return None;
         }
@@ -56,7 +56,8 @@ impl Tracked {
             "designator_violations" => Self::DesignatorViolations,
             "schedule_violations" => Self::ScheduleViolations,
             "changes" => Self::Changes,
-            // The default is the safe one, so that a new relation cannot escape SERIALIZABLE.
+            // Default to `Other`, which every change may affect, so that a new relation cannot escape SERIALIZABLE
+            // checks.
             _ => Self::Other,
         })
     }

@@ -24,7 +24,8 @@ fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
     if budget.is_interrupted() {
         return;
     }
-    // This moves the join condition into an input, so it comes first: otherwise its subqueries would be visited twice.
+    // `prefer_lookups` moves the join condition into an input, so call it first. Otherwise the subqueries of that
+    // condition would be visited twice.
     prefer_lookups(plan, budget);
     walk::expressions_mut(&mut plan.node, &mut |expr| choose_in_expression(expr, budget));
     let are_aggregated = aggregates_inputs(&plan.node, is_aggregated);

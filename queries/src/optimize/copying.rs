@@ -78,8 +78,9 @@ pub(super) fn may_copy(expr: &Expr, budget: &PlanningBudget) -> bool {
     budget.allows_copy(size::of_expression(expr))
 }
 
-/// Whether an expression may be part of both an index key and the filter. A copy without a subquery is never copied
-/// again. A subquery may contain such copies itself, which would double the plan at each level.
+/// Whether an expression may appear in both an index key and the scan's filter. An expression without a subquery always
+/// may, because its copy is never copied again. An expression with a subquery must be small and fit the budget. The
+/// subquery may itself contain such copies, which would double the plan at each nesting level.
 pub(super) fn may_repeat_in_key(expr: &Expr, budget: &PlanningBudget) -> bool {
     !references::has_subquery(expr)
         || (size::of_expression(expr) <= REPEATED_NODES_MAX && may_copy(expr, budget))

@@ -43,7 +43,7 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
         PlanNode::ProjectSet { input, .. } => rows(input) * 10.0,
         PlanNode::Filter { input, predicate } => filtered(rows(input), predicate, None),
         PlanNode::Join { left, right, kind, on, lateral } => {
-            // Each side is estimated once; twice would double the work with each join.
+            // Estimate each side only once. Estimating it twice would double the work with each nested join.
             let (left, right) = ((&**left, rows(left)), (&**right, rows(right)));
             let joined = join(left.1, right.1, *kind, on.as_ref(), *lateral);
             match (kind, on) {

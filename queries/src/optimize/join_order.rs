@@ -26,7 +26,7 @@ struct Graph {
 /// One input or a join of several, with the graph column behind each of its output columns.
 struct Joined {
     plan: Plan,
-    /// The number of the input that it started with.
+    /// The number of the graph input that this plan started from, before other inputs were joined to it.
     input: usize,
     columns: Vec<usize>,
     rows: f64,
@@ -34,7 +34,8 @@ struct Joined {
 
 /// The predicates that reference several inputs. Each becomes ready once all but one of its inputs are joined.
 struct SharedConditions {
-    /// Each condition with its inputs that are not joined yet, until a join takes it.
+    /// Each condition with the inputs that it needs and that are not joined yet. `None` once a join has taken the
+    /// condition.
     conditions: Vec<Option<(BTreeSet<usize>, Expr)>>,
     /// For each input, the numbers of the conditions that need it.
     needing: Vec<Vec<usize>>,

@@ -8,10 +8,10 @@ use crate::types::Datum;
 /// The number of expression nodes that take as much memory as one plan node.
 const OPERATOR_NODES: usize = 4;
 
-/// The bytes of a text literal that count as one more node: each coercion of a literal reads all of it.
+/// A text literal counts as one more node per this many bytes, because each coercion of a literal reads the whole text.
 const LITERAL_BYTES_PER_NODE: usize = 64;
 
-/// The most nodes of an expression that counts as quick.
+/// The maximum number of nodes in a [quick](is_quick_expression) expression.
 const QUICK_NODES_MAX: usize = 1024;
 
 /// The number of nodes in an expression, including the plans of its subqueries.

@@ -153,7 +153,8 @@ struct Airplane {
     registration: Registration,
     minimum: i64,
     flies: Vec<Ends>,
-    /// The rotations that overlap their successor. They can still be in progress after the successor has ended.
+    /// The airplane's rotations that overlap the next one in departure order. Such a rotation can still be in progress
+    /// after the next one has ended.
     overlapping: Vec<Ends>,
 }
 
@@ -203,7 +204,7 @@ impl Airplane {
         }
     }
 
-    /// Returns the index at which a rotation would be inserted into `flies`.
+    /// Returns the index at which a rotation would be inserted into the airplane's rotations, `self.flies`.
     fn place(&self, ends: &Ends) -> usize {
         self.flies.partition_point(|it| it.first.departure <= ends.first.departure)
     }

@@ -17,12 +17,13 @@ pub(crate) struct ArchiveWait {
 }
 
 impl ArchiveWait {
-    /// Waiting ends when `stop` is set.
+    /// Creates an `ArchiveWait` that stops retrying once `stop` is set.
     pub(crate) fn until(stop: &Arc<AtomicBool>) -> Self {
         Self { stop: Arc::clone(stop) }
     }
 
-    /// Calls `read` until it succeeds or fails for another reason than the archive.
+    /// Calls `read` repeatedly while it fails because the log archive is unavailable. Returns any other result. Once
+    /// `stop` is set, also returns the archive error.
     pub(crate) fn retry<T>(&self, mut read: impl FnMut() -> Result<T>) -> Result<T> {
         let mut is_logged = false;
         loop {

@@ -156,7 +156,8 @@ impl Snapshot {
             !since.all
         })?;
         if !matches!(aggregate, AggregateId::Flight(_)) {
-            // That history held all of the aggregate's events. A flight's history holds only its filings.
+            // Except for a flight, the history read above contains all of the aggregate's events. A flight's history
+            // contains only its filings, so its legs are checked below.
             return Ok(since);
         }
         for leg in legs {

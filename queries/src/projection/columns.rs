@@ -200,8 +200,8 @@ impl Columns {
             from = chunk.to;
         }
         if let Some(from) = from {
-            // Split the tail only if the cache is empty. Otherwise it holds just the newest keys, which ascend with
-            // time.
+            // Split the range after the last chunk only if the cache is empty. Otherwise that range holds only the
+            // newest keys, because keys ascend with time.
             let parts =
                 if state.chunks.is_empty() { unknown / self.limits.chunk_rows + 1 } else { 1 };
             pieces.extend(cut(from, parts));
@@ -289,8 +289,8 @@ impl KeptChunks {
         }
     }
 
-    /// Returns whether a chunk may be cached at `piece`. The range must be empty, or hold one chunk that starts with
-    /// it, covers it and is not newer than `shows`.
+    /// Returns whether a new chunk may be cached for the key range `piece`. Either no cached chunk overlaps `piece`, or
+    /// one cached chunk starts at the same key, covers `piece` and is not newer than write `shows`.
     fn is_free(&self, piece: Piece, shows: u64) -> bool {
         let before = self.chunks.range(..piece.from).next_back();
         if before.is_some_and(|(_, chunk)| chunk.to.is_none_or(|to| piece.from < to)) {

@@ -1,4 +1,5 @@
-//! Decides how long the projection thread delays its next step, so that it applies several commits in one batch.
+//! Decides how long the projection thread delays its next step, so that it applies several commits in one batch. A
+//! *step* here is one round of the follower: it reads the available log entries and applies them.
 //!
 //! The decision depends on the size of recent steps and on reader activity, and needs no clock. The delay is an upper
 //! bound: a waiting reader ends it early (see `waiters`).
@@ -12,8 +13,8 @@ pub(super) const LINGER: Duration = Duration::from_millis(4);
 /// The delay while there are no readers.
 pub(super) const LINGER_UNREAD: Duration = Duration::from_millis(100);
 
-/// Delays start when the entry count, halved after each step, reaches this. A single client that waits for each commit stays
-/// below it.
+/// Delays start when the running count of applied log entries reaches this number. The count is halved after each step.
+/// A single client that waits for each commit stays below this number.
 const ENTRIES_MIN: u64 = 4;
 
 /// The number of consecutive steps without a waiting reader after which even a slow writer's commits are batched. Each

@@ -88,12 +88,12 @@ pub(crate) struct Follower {
     feed: Arc<dyn Feed>,
     fold: Fold<Batched<Store>>,
     history_writer: HistoryWriter,
-    // The position read in each shard, and the position up to which every entry is applied.
+    // `read_to` is the position read in each shard. `positions` is the position up to which every entry is applied.
     read_to: Positions,
     positions: Positions,
     newest: Timestamp,
     clock: Option<Arc<dyn Clock>>,
-    /// Without it, an outage of the log archive fails the step.
+    /// Retries reads during an outage of the log archive. If `None`, such an outage fails the step.
     archive_wait: Option<ArchiveWait>,
     // The oldest timestamp applied since the store last had no partial transaction.
     oldest: Timestamp,
@@ -109,13 +109,14 @@ pub(crate) struct Follower {
     gathered_bytes: usize,
     bulk_events_min: usize,
     batch_bytes_max: usize,
-    // For each shard, the decision time of the last entry read.
+    // For each shard, the `decided` timestamp of the last log entry read. `read_oldest` picks the next shard by this
+    // timestamp.
     decided: Vec<Timestamp>,
     behind: bool,
     // Whether entries have been read since the last write.
     unwritten: bool,
     folded: Folded,
-    // Whether to collect new violations, and the violations collected.
+    // `watching` is whether to collect new violations, and `appeared` holds those collected.
     watching: bool,
     appeared: Vec<Finding>,
 }
@@ -176,7 +177,8 @@ impl Follower {
     /// Creates a follower for a new store that skips all events after `until`. It filters by timestamp, not position,
     /// because an entry may have an older timestamp than its predecessor.
     pub(crate) fn open_until(store: Store, feed: Arc<dyn Feed>, until: Timestamp) -> Result<Self> {
-        // Time travel never starts from a past snapshot, so it needs no retained changes.
+        // This store holds a past state, and time travel never reverts changes from one. It therefore retains no
+        // changes.
         let retention = Retention { after: Timestamp(u64::MAX), ..Retention::default() };
         Ok(Self { until: Some(until), ..Self::open(store, feed, retention)? })
     }
@@ -188,7 +190,8 @@ impl Follower {
         Self { clock, ..self }
     }
 
-    /// Applies and writes the available entries, up to one batch. Returns whether it wrote a batch.
+    /// Runs one *step*: applies the available log entries, up to one batch, and writes the batch. Returns whether it
+    /// wrote a batch.
     pub(crate) fn step(&mut self) -> Result<bool> {
         self.step_up_to(usize::MAX)
     }

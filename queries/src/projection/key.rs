@@ -385,7 +385,8 @@ impl Key {
         Self::designator_violations(designator).uuid(leg.0)
     }
 
-    /// The prefix of the legs that were removed or redesignated while they had a designator.
+    /// Returns the key prefix of the index rows for legs that formerly had this designator, and were then removed from
+    /// their aggregate or given another designator.
     pub(crate) fn former_holders(designator: &FlightDesignator) -> Self {
         Self::table(table::FORMER_DESIGNATORS).designated(designator)
     }

@@ -1,8 +1,10 @@
-//! The primary key of `legs`: which ids a write introduces, whether they are taken, and duplicates from older releases.
+//! Enforces the primary key of `legs`: finds the ids that a write introduces, checks whether they are taken, and lists
+//! duplicates from older releases.
 //!
-//! An aggregate only knows its own legs. A write that introduces ids locks them across the shards, and then looks them up
-//! here. Releases up to 25ba2c2 did not, so their logs may give one id to several aggregates. The projections show the
-//! newest of those legs and keep the others as [`HiddenLeg`]s.
+//! An aggregate knows only its own legs. A write that introduces leg ids therefore locks them across the shards, and
+//! then looks them up in the projections with this module. Releases up to commit 25ba2c2 had no such check, so their
+//! logs may give one leg id to several aggregates. The projections show the newest of those legs and keep the others as
+//! [`HiddenLeg`]s.
 
 use std::ops::ControlFlow;
 
@@ -14,7 +16,8 @@ use super::row::LegRow;
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
-/// The first of the rotation ids that represent key locks. All nodes of a cluster must use the same value.
+/// The first of the reserved rotation ids that represent locks on leg ids. All nodes of a cluster must use the same
+/// value.
 const KEY_LOCK_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
 
 /// The number of ids that are looked up in one pass over the store.
@@ -23,7 +26,7 @@ const LOOKUP_BATCH: usize = 1 << 14;
 /// The length of a leg's key in bytes: the table prefix and the id.
 const LEG_KEY_BYTES: usize = 17;
 
-/// Returns the aggregate that represents a key lock. It never has events.
+/// Returns the reserved rotation aggregate that represents key lock `number`. This aggregate never has events.
 pub fn key_lock_aggregate(number: u32) -> AggregateId {
     AggregateId::Rotation(RotationId(Uuid::from_u128(KEY_LOCK_ROTATIONS + u128::from(number))))
 }
@@ -58,7 +61,7 @@ impl LegIdChanges {
         }
     }
 
-    /// The number of additions.
+    /// Returns the number of leg additions recorded so far, including those that are part of a move.
     pub fn additions(&self) -> usize {
         self.added.len()
     }
@@ -90,7 +93,7 @@ impl NewLegIds {
         self.0.iter().copied()
     }
 
-    /// Returns the lowest of the ids that a leg of the snapshot has.
+    /// Returns the lowest of the new ids that a leg in `snapshot` already has, if any.
     pub fn first_taken(&self, snapshot: &Snapshot) -> Result<Option<LegId>> {
         if snapshot.count(super::Count::Legs)? == 0 {
             return Ok(None);

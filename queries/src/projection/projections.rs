@@ -405,7 +405,8 @@ impl ProjectionState {
         let follower = self.following.lock().take();
         let flushed = || follower.map_or(Ok(()), |follower| follower.store().flush());
         match followed.and_then(|()| flushed()) {
-            // Only a shutdown ends the wait for the archive.
+            // Ignore an archive error. Reads from the archive are retried until shutdown, so this error only occurs at
+            // shutdown.
             Err(error) if !error.is_archive_unavailable() => self.fail(&error),
             _ => {}
         }
@@ -481,8 +482,8 @@ impl ProjectionState {
         if !whole {
             return Ok(());
         }
-        // Invalidate outdated past snapshots before waking waiters, so that none of them gets one that lacks these
-        // events.
+        // Invalidate outdated past snapshots before waking the waiters, so that no waiter gets a past snapshot that
+        // lacks the events just applied.
         self.past.folded(follower.oldest());
         self.estimate()?;
         self.waiters.advance(follower.positions());
@@ -558,7 +559,8 @@ impl ProjectionState {
             .with_clock(self.options.clock.clone())
             .with_archive_wait(ArchiveWait::until(&self.stop));
         while !self.stop.load(Ordering::Acquire) {
-            // Aim at the current positions, because continuous writes could otherwise keep this loop from ending.
+            // Capture the committed positions before the step, and catch up only to those. Otherwise continuous writes
+            // could keep this loop from ending.
             let committed = self.feed.committed_positions();
             follower.step_or_wait(IDLE_WAIT)?;
             if follower.is_publishable() && follower.read_to().covers(&committed) {

@@ -45,7 +45,7 @@ pub(super) struct RowCache {
     any: AtomicBool,
     /// The number of the last write that has started.
     begun: AtomicU64,
-    /// Rows cached before this write are invalid.
+    /// The number of the last write that invalidated the whole cache. Rows cached before that write are invalid.
     since: AtomicU64,
 }
 

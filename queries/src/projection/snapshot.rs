@@ -81,7 +81,7 @@ impl Snapshot {
 
     /// Returns this snapshot without the uncommitted events of an open transaction.
     pub(crate) fn committed(&self) -> Self {
-        // Above a past state, the pending rows undo later changes.
+        // In a past snapshot, `pending` holds reverted rows instead of uncommitted events, so keep it.
         if self.0.pending.is_empty() || self.0.as_of.is_some() {
             return self.clone();
         }

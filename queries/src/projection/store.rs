@@ -74,7 +74,8 @@ struct StoreInner {
 
 impl Drop for StoreInner {
     fn drop(&mut self) {
-        // This closes the database, because snapshots drop their own database reference before this struct.
+        // Dropping this last reference closes the database. A `StoreSnapshot` drops its own database reference before
+        // its reference to `StoreInner`.
         self.db = None;
         if self.discarded.load(Ordering::Acquire) {
             // If the removal fails, the next startup retries it.
@@ -171,7 +172,7 @@ impl Store {
                 Some(value) => file.put(key, seal(key, value, &mut sealed)),
                 None => file.delete(key),
             })?;
-            // Finish this file here, while the other half is still being written.
+            // Finish this SST file on this thread, while the other half of the batch is still being written.
             file.complete()
         });
         self.inner.unflushed.store(0, Ordering::Relaxed);
@@ -212,7 +213,8 @@ impl Store {
     /// Returns a consistent snapshot of the store.
     pub(crate) fn snapshot(&self) -> StoreSnapshot {
         StoreSnapshot {
-            // Read this before taking the snapshot, so that the snapshot contains at least this write.
+            // Read the last finished write's number before taking the snapshot, so that the snapshot contains at least
+            // that write.
             shows: self.inner.legs.ended(),
             snapshot: self.db().snapshot(),
             family: self.family,

@@ -161,8 +161,8 @@ impl WaitingEntries {
         let mut parts: BTreeMap<Attempt, Vec<(ShardId, usize)>> = BTreeMap::new();
         let mut wanted: BTreeMap<Attempt, u64> = BTreeMap::new();
         for (shard, queue) in &self.queues {
-            // The aggregates of earlier held entries. Each maps to that entry's transaction, or to `None` if the entry
-            // is itself blocked.
+            // The aggregates that earlier held entries change. Each maps to the transaction of the earlier entry, or to
+            // `None` if that entry is itself blocked.
             let mut taken: BTreeMap<&[u8], Option<Attempt>> = BTreeMap::new();
             for (place, entry) in queue.iter().enumerate() {
                 let part = part_of(entry).filter(|(attempt, _)| !is_open(*attempt));

@@ -27,7 +27,7 @@ pub(super) type Zones = FxHashMap<AirportCode, TimeZone>;
 pub(super) struct ZoneTable {
     /// The number of the last started write that changes airports.
     changed: AtomicU64,
-    /// The last write in the snapshot that the zones were read from, and the zones.
+    /// The cached zones, preceded by the number of the last write in the snapshot that they were read from.
     read: RwLock<Option<(u64, Arc<Zones>)>>,
 }
 

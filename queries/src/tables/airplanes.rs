@@ -119,8 +119,8 @@ impl Table for Airplanes {
             Layout {
                 table: table::ROTATION_AIRPLANES,
                 parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
-                // The index has an entry for each assigned rotation, but only the one that `rotation_id` currently
-                // shows matches the row.
+                // The index has an entry for each rotation assigned to an airplane. Return the airplane only for the
+                // rotation that its `rotation_id` column currently shows.
                 rows: Some(|versions, key, _, keys| {
                     let registration = Fields(&key[17..]).code(REGISTRATION_BYTES)?;
                     let rotation = RotationId(Fields(&key[1..]).uuid()?);
@@ -171,7 +171,7 @@ pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
         requests.push(request(id, Command::AssignRotation(rotation)));
     }
     let mut change = changed(&airplane, requests);
-    // Assigning a rotation increments the revision, so reset it for a new airplane.
+    // Assigning a rotation increments the airplane's revision, so set the initial revision explicitly afterwards.
     if revision != 1 || rotation.is_some() {
         change.requests.push(request(id, Command::Revise(revision)));
     }

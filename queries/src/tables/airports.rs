@@ -140,7 +140,7 @@ pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
         return Ok(change);
     };
     let id = AggregateId::Airport(airport.code);
-    // Setting the time zone increments the revision, so reset it for a new airport.
+    // Setting the time zone increments the airport's revision, so set the initial revision explicitly afterwards.
     let rest = [Command::SetAirportTimeZone(Some(time_zone)), Command::Revise(airport.revision)];
     change.requests.extend(rest.map(|command| request(id, command)));
     change.versioned_by = change.requests.len() - 1;
@@ -158,7 +158,8 @@ pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
         .then_some(Command::ChangeAirportMinimumGroundTime(airport.minimum_ground_time));
     let time_zone = (airport.time_zone != before.time_zone)
         .then_some(Command::SetAirportTimeZone(airport.time_zone));
-    // An UPDATE increments the revision once. Set it explicitly if both fields change, or if only the revision does.
+    // An UPDATE must increment the revision exactly once, but each field's command increments it. Set the revision
+    // explicitly if both fields change, or if neither does.
     let revise = (minimum.is_some() == time_zone.is_some()).then_some(Command::Revise(revision));
     let id = AggregateId::Airport(airport.code);
     let commands = minimum.into_iter().chain(time_zone).chain(revise);

@@ -122,8 +122,8 @@ impl Target {
         }
     }
 
-    /// Returns the position of the `revision` column, if the table has one. It is the last column unless others were
-    /// added after it.
+    /// Returns the position of the `revision` column, if the table has one. It is the last column, except in
+    /// `airports`.
     pub fn revision_column(self) -> Option<usize> {
         match self {
             Self::Airports => Some(airports::REVISION),
@@ -137,8 +137,9 @@ impl Target {
         if self == Self::AirplaneRotations { 2 } else { 1 }
     }
 
-    /// Returns whether an INSERT may specify `value` for a maintained column. ORMs write every column, and send either
-    /// null or the initial value for those that the database maintains.
+    /// Returns whether an INSERT may specify `value` for a maintained column: null, or the column's initial value (1
+    /// for `version`, otherwise 0). ORMs write every column, and send one of these for the columns that the database
+    /// maintains.
     pub fn begins_with(self, column: usize, value: &Datum) -> bool {
         let first = i64::from(Some(column) == self.version_column());
         match value {

@@ -187,7 +187,7 @@ impl RowScan for Scan {
     }
 }
 
-/// The rows of the batches that `next` returns until it returns `None`.
+/// Returns an iterator over the rows of all batches. It calls `next` for each batch until `next` returns `None`.
 fn batches(mut next: impl FnMut() -> Result<Option<RowIterator>> + Send + 'static) -> RowIterator {
     let failed = |error| -> RowIterator { Box::new(std::iter::once(Err(error))) };
     Box::new(std::iter::from_fn(move || next().unwrap_or_else(|it| Some(failed(it)))).flatten())

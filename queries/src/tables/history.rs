@@ -407,7 +407,8 @@ impl SubjectState {
             Self::Airplane(AirplaneWithRotations { row, rotations }) => {
                 let AirplaneRow { aircraft_type, minimum_ground_time, .. } = *row;
                 let event = Event::AirplaneRegistered { aircraft_type, minimum_ground_time };
-                // Show the oldest assignment, so that adding another rotation does not change this field.
+                // Show the airplane's oldest assignment as its rotation, so that assigning another rotation does not
+                // change that field.
                 (event, Some(rotation_of(&rotations.first().copied())))
             }
             Self::Airport(AirportRow { minimum_ground_time, time_zone, .. }) => {

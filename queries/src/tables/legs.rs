@@ -411,7 +411,8 @@ fn leg_of(row: &GivenRow<'_>, id: LegId) -> Result<Leg> {
         itinerary_variation: row.int4(ITINERARY_VARIATION, 1)?,
         service_type,
         aircraft_type: row.parse_optional(AIRCRAFT_TYPE)?,
-        // Files that name an operating carrier often name it for a carrier's own legs too.
+        // Store no operating carrier if it equals the leg's carrier. Files that have this field often fill it for a
+        // carrier's own legs too.
         operating_carrier: row
             .parse_optional(OPERATING_CARRIER)?
             .filter(|it| *it != flight.carrier),

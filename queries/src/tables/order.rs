@@ -150,7 +150,8 @@ fn moves(steps: &[LegCommand], blocked: &[(usize, usize)]) -> Vec<LegMove> {
     let stays = |step: &usize| steps[*step].new.is_some();
     let all = (0..steps.len()).filter(stays);
     if overlap(steps) {
-        // The statement will be refused. Remove all legs first, so that the refusal reports their new times.
+        // The new slots overlap, so the statement will be refused. Remove all legs first, so that the refusal reports
+        // their new times.
         let stood = all.clone().filter(|step| steps[*step].old.is_some()).map(LegMove::Out);
         let back = |step: usize| match steps[step].old {
             Some(_) => LegMove::Back(step),
@@ -170,17 +171,17 @@ fn moves(steps: &[LegCommand], blocked: &[(usize, usize)]) -> Vec<LegMove> {
 /// A leg in the dependency graph, waiting for its new slot to become free.
 #[derive(Clone, Debug, Default)]
 struct WaitingLeg {
-    /// The legs that initially occupied its new slot.
+    /// The legs that initially occupied this leg's new slot.
     waits_for: SmallVec<[usize; 2]>,
-    /// The number of those legs that have not left yet.
+    /// The number of legs in `waits_for` that have not left their old slots yet.
     in_its_way: usize,
-    /// The legs whose new slots it occupies.
+    /// The legs whose new slots overlap this leg's old slot.
     holds_up: SmallVec<[usize; 2]>,
-    /// Whether it has left its old slot.
+    /// Whether this leg has left its old slot.
     has_left: bool,
-    /// Whether it has reached its new slot.
+    /// Whether this leg has reached its new slot.
     is_there: bool,
-    /// Whether it is on the current path of the cycle search.
+    /// Whether this leg is on the current path of the cycle search.
     is_queued: bool,
 }
 

@@ -208,8 +208,8 @@ impl RowScan for RotationScan {
     }
 }
 
-/// Up to this many designator violations in total per leg of a rotation, scanning them all is cheaper than one lookup
-/// per leg.
+/// The threshold for finding a rotation's designator violations. If the whole schedule has at most this many of them
+/// per leg of the rotation, scanning them all is cheaper than one lookup per leg.
 const SHARED_A_LEG: u64 = 16;
 
 /// Returns the violations that involve the legs of a rotation.

@@ -80,7 +80,7 @@ impl Relation for UnregisteredAirportsRelation {
     }
 
     fn estimate(&self) -> u64 {
-        // There are usually none, and never any without legs.
+        // Usually no airport is unregistered, and a schedule without legs has no such rows at all.
         self.estimates.get(Count::Legs).min(10)
     }
 

@@ -51,7 +51,8 @@ pub(super) struct Rotation {
 pub(super) struct Field<T> {
     pub(super) name: &'static str,
     pub(super) is_same: fn(&T, &T) -> bool,
-    /// Reverts the field in the second argument. Returns false if the field has changed again since.
+    /// Reverts this field in the row passed as the second argument. Returns false if a later change has modified the
+    /// field again.
     revert: fn(&RowVersions<'_, T>, &mut T) -> bool,
 }
 

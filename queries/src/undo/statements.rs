@@ -11,7 +11,8 @@ use crate::error::Result;
 use crate::projection::Snapshot;
 use crate::tables::Target;
 
-/// The statements that would reverse the changes if no later change were in the way. Unknown ids are ignored.
+/// Returns the tables and statement kinds that would reverse the changes `ids`, ignoring conflicts with later changes.
+/// Unknown ids are ignored.
 pub fn reversing_statements(
     snapshot: &Snapshot,
     ids: &[Uuid],
@@ -40,7 +41,7 @@ pub(super) fn statement_between(from: &State, to: &State) -> (Target, Statement)
             (Target::Rotations, from.is_some(), to.is_some())
         }
         (State::Leg(from), State::Leg(to)) => (Target::Legs, from.is_some(), to.is_some()),
-        // A filing belongs to the legs of its flight.
+        // A change to a flight's filing counts as an UPDATE of `legs`.
         _ => (Target::Legs, true, true),
     };
     let statement = match (existed, exists) {

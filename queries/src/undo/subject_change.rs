@@ -107,7 +107,8 @@ fn record(
     Ok((Subject::of(&aggregate, &record.event), record))
 }
 
-/// Returns whether these events create their subject. A leg that they also remove somewhere may only have been moved.
+/// Returns whether these events create their subject. Events that both add and remove a leg do not count, because they
+/// may only have moved it.
 fn begin(events: &[(Subject, Record)]) -> bool {
     let is_left = |(_, record): &(Subject, Record)| {
         matches!(record.event, Event::LegRemoved { .. } | Event::OpenLegCancelled { .. })

@@ -208,7 +208,8 @@ fn on_table(context: &EvalContext, request: &Request<'_>) -> Result<Datum> {
     Ok(Datum::Bool(request.privileges.iter().any(allowed)))
 }
 
-/// Whether the role is a superuser, or a requested privilege is in `everyone`, the privileges of PUBLIC.
+/// Whether the requested role is a superuser, or one of the requested privileges is in `everyone`. `everyone` lists the
+/// privileges that PUBLIC has.
 fn everyone_may(context: &EvalContext, request: &Request<'_>, everyone: &[&str]) -> Datum {
     let superuser = privileges::is_superuser(system(context).state(), &request.user);
     let any = request.privileges.iter().any(|privilege| everyone.contains(&privilege.as_str()));
@@ -255,7 +256,8 @@ fn administration(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(everyone_may(context, &request(context, a, 1, &known)?, &[]))
 }
 
-/// Checks privileges on object kinds that never exist, such as sequences. A name gives an error, and an OID null.
+/// Checks privileges on object kinds that never exist, such as sequences. An object given by name is an error. An
+/// object given by OID returns null.
 fn nothing(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let request = request(context, a, 1, &["USAGE", "SELECT", "UPDATE"])?;
     match &request.object[0] {

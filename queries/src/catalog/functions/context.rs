@@ -8,7 +8,7 @@ use crate::error::Result;
 use crate::types::context::EvalContext;
 use crate::types::{Datum, ObjectNames, PgType};
 
-/// Returns the system that the statement's settings refer to.
+/// Returns the [`System`] (catalog and server state) that the statement's settings refer to.
 pub(super) fn system(context: &EvalContext) -> &System {
     System::of(&context.settings)
 }

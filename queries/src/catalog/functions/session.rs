@@ -132,13 +132,13 @@ fn notify(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Null)
 }
 
-/// Returns the row of the calling session.
+/// Returns the server's [`SessionRow`] for the calling session.
 fn own(context: &EvalContext) -> Option<SessionRow> {
     let pid = context.settings.backend_pid;
     system(context).state().sessions().into_iter().find(|session| session.pid == pid)
 }
 
-/// The client's address (0) or port (1).
+/// Returns the client's address if `part` is 0, and otherwise the client's port.
 fn client(context: &EvalContext, part: usize) -> Datum {
     let Some(session) = own(context) else { return Datum::Null };
     match part {

@@ -1,4 +1,5 @@
-//! The set-returning functions on which PostgreSQL builds its system views. Here each one reads its view instead.
+//! The set-returning functions on which PostgreSQL builds its system views. In Rotabase the dependency is reversed:
+//! each function reads the rows of its view.
 
 use crate::catalog::relation::rows_of;
 use crate::error::Result;

@@ -126,8 +126,8 @@ fn key_columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     }
 }
 
-/// Returns each key constraint as (its table, the table used, its name, the columns used). A foreign key uses the
-/// referenced table and columns.
+/// Returns each primary or foreign key as (owning table, table used, constraint name, columns used). A primary key uses
+/// its own table and columns. A foreign key uses the referenced table and columns.
 fn used<'a>(scope: &Scope<'a>) -> Vec<(&'a Class, &'a Class, &'a str, &'a [usize])> {
     let mut used: Vec<(&Class, &Class, &str, &[usize])> = Vec::new();
     for class in tables(scope) {

@@ -162,7 +162,8 @@ fn number(value: &str, unit: Option<SettingUnit>) -> String {
     plain.map_or_else(|| value.to_owned(), |number| number.to_string())
 }
 
-/// Returns all session settings sorted by name, with placeholder metadata for those that have only a value.
+/// Returns all session settings, sorted by name. A setting for which the server has no metadata is described as a
+/// changeable string.
 pub(in crate::catalog) fn described_settings(scope: &Scope<'_>) -> Vec<SettingRow> {
     let mut settings = scope.state.settings();
     for (name, value) in &*scope.settings.all {

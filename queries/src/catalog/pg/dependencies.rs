@@ -42,7 +42,7 @@ fn dependencies(objects: &Objects, rows: &mut TableBuilder<'_>) {
             push(relation, b'n');
         }
     }
-    // Procedures are internal to the schema, so that `pg_dump` omits them.
+    // Give each procedure an internal dependency on the `public` schema, so that `pg_dump` omits it.
     let schema = (PG_NAMESPACE, objects.namespace_oid(PUBLIC), None);
     for procedure in PROCEDURES {
         depend(rows, (PG_PROC, procedure.oid, None), schema, b'i');
@@ -69,7 +69,8 @@ fn depend(rows: &mut TableBuilder<'_>, object: Object, on: Object, how: u8) {
     ]);
 }
 
-/// An index depends on its columns. For a primary key, the constraint depends on them and the index is internal to it.
+/// Adds the dependencies of a table's indexes. An ordinary index depends on its columns. For a primary key, the
+/// constraint depends on the columns, and the index has an internal dependency on the constraint.
 fn indexes(class: &Class, rows: &mut TableBuilder<'_>) {
     for index in class.indexes() {
         let of = if index.primary { PG_CONSTRAINT } else { PG_CLASS };

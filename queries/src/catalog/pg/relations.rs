@@ -78,8 +78,8 @@ fn classes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             oid(if table { HEAP } else { 0 }),
             oid(if table { class.oid } else { 0 }),
             tuples(class),
-            // `relpages` is 0 because `ctid` ranges are meaningless here. Clients that split scans by page then read
-            // the table whole.
+            // `relpages` is 0 because Rotabase's `ctid` values do not correspond to pages. Clients that split a scan by
+            // page ranges then read the table in one piece.
             int4(0),
             bool(!class.indexes().is_empty()),
             letter(b'p'),

@@ -41,7 +41,7 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
     ),
 ];
 
-/// The names of the owners, by OID.
+/// Returns the name of the role with the OID `owner`, or null if there is no such role.
 fn owner(scope: &Scope<'_>, owner: u32) -> Datum {
     if owner == BOOTSTRAP_ROLE.1 {
         return text(BOOTSTRAP_ROLE.0);

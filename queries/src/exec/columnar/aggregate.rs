@@ -268,7 +268,8 @@ impl Aggregation {
         }
         if ordered {
             let seen = |(part, number): &(u32, u32)| parts[index(*part)].seen(*number);
-            // The groups of each reader already form long sorted runs.
+            // Each reader's groups are already in order of first appearance, so the input of this sort has long sorted
+            // runs.
             order.sort_by_cached_key(seen);
         }
         let memory = gathered.into_iter().map(|it| it.memory).collect();

@@ -79,7 +79,8 @@ impl KeyShape {
         }
     }
 
-    /// Unpacks the key column at position `bit`. A dictionary-encoded column is decoded through `dictionary`.
+    /// Unpacks one column of `key`. `bit` is the column's index in the key, and also its bit in the null bitmap. A
+    /// dictionary-encoded column is decoded through `dictionary`.
     fn value<const K: usize>(
         &self,
         key: &[u64; K],

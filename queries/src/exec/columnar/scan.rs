@@ -15,8 +15,8 @@ use crate::types::PgType;
 use super::filter::Filter;
 use super::flow::{Chunk, Flow, FlowColumn, Source, Stage};
 
-/// A columnar scan replaces an index scan that matches more than one in this many rows. Columns would also win at lower
-/// selectivity, but the cache may have to be built first.
+/// A columnar scan replaces an index scan that matches more than the table's row count divided by this number. A
+/// columnar scan would also be faster for fewer matches, but the column cache may have to be built first.
 const INDEX_SELECTIVITY_DIVISOR: u64 = 100;
 
 /// Some cached columns of a relation, to be read in full.
@@ -24,7 +24,8 @@ const INDEX_SELECTIVITY_DIVISOR: u64 = 100;
 pub(super) struct CachedColumns {
     relation: Arc<dyn Relation>,
     columns: Vec<usize>,
-    /// The index access that the optimiser chose. It takes precedence unless it matches many rows.
+    /// The index access that the optimiser chose. It is used instead of the cached columns unless it matches many rows
+    /// (see [`INDEX_SELECTIVITY_DIVISOR`]).
     index: Option<scan::Source>,
 }
 

@@ -154,7 +154,8 @@ impl States {
         }
     }
 
-    /// Removes all states but keeps the allocated capacity. The aggregate must be [partitionable](Plain::can_be_cut).
+    /// Removes all states but keeps the allocated capacity. The aggregate must be
+    /// [partitionable](ColumnarAggregate::is_partitionable).
     pub(super) fn clear(&mut self) {
         self.counts.clear();
         self.values.clear();
@@ -307,7 +308,8 @@ impl States {
         }
     }
 
-    /// Appends the states of some groups of `other`. The aggregate must be [partitionable](Plain::can_be_cut).
+    /// Appends the states of some groups of `other`. The aggregate must be
+    /// [partitionable](ColumnarAggregate::is_partitionable).
     pub(super) fn append(&mut self, other: &Self, groups: &[u32]) {
         self.counts.extend(groups.iter().map(|group| other.counts[index(*group)]));
         if !other.values.is_empty() {

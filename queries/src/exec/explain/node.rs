@@ -27,9 +27,9 @@ pub(super) struct NodeDescription {
     /// The other parts of the title as separate fields for the structured formats, such as `Index Name`.
     pub(super) attributes: Vec<(&'static str, String)>,
     pub(super) properties: Vec<Property>,
-    /// Whether its last input is the inner side of a join.
+    /// Whether the node's last input is the inner side of a join.
     pub(super) joins: bool,
-    /// Whether its inputs are peers, shown as `Member`, as for `Append`.
+    /// Whether the node's inputs have the `Parent Relationship` `Member`, as the inputs of `Append` do.
     pub(super) appends: bool,
 }
 

@@ -1,7 +1,7 @@
 //! Converts a plan into the tree of nodes that `EXPLAIN` shows.
 //!
-//! PostgreSQL has no separate nodes for filters and projections. They are therefore merged into the node that produces
-//! their input, whose row count then reflects the last of them.
+//! PostgreSQL has no separate nodes for filters and projections. Each is therefore merged into the node that produces
+//! its input. That node then shows the row count after the last merged filter or projection.
 
 use super::ExplainOptions;
 use super::analysis::{Analysis, Counters, milliseconds};

@@ -212,7 +212,7 @@ fn hash_comparisons(
     Ok(kept)
 }
 
-/// The operands of a comparison of the `wanted` kind between a column and a constant.
+/// Returns the column number and the constant if `input` compares a column with a constant using the operator `wanted`.
 fn column_and_constant(input: &Compiled, wanted: Comparison) -> Option<(usize, &Datum)> {
     match input {
         Compiled::Compare(it) if it.comparison == wanted => {

@@ -6,10 +6,10 @@ use crate::exec::expression::{Compiled, check_before_list};
 use crate::types::size::heap_bytes;
 use crate::types::{Datum, PgType};
 
-/// The most bytes of the text form of a nested record, which is the limit of any value.
+/// The maximum length in bytes of a nested record's text form. This is the size limit of any value.
 const TEXT_BYTES_MAX: usize = 1 << 30;
 
-/// The bytes that each value counts for at least.
+/// The minimum number of bytes that each value adds to the estimated length of the text form.
 const VALUE_BYTES_MIN: usize = 16;
 
 /// `ROW(..)`. A nested record can be small in memory and far too large to print or compare: `ROW(x, x)` shares `x`, and
@@ -32,8 +32,8 @@ pub(super) fn construct(
     Ok(record)
 }
 
-/// Subtracts the estimated length of a value's text form from `left`; none if that is not enough. Each quote and
-/// backslash in the value is written `escaped` times.
+/// Subtracts the estimated length of a value's text form from the byte allowance `left`. Returns `None` if the length
+/// exceeds `left`. Each quote and backslash in the value is written `escaped` times.
 fn bytes_left(value: &Datum, escaped: usize, left: usize) -> Option<usize> {
     let left = left.checked_sub(escaped.max(VALUE_BYTES_MIN))?;
     let within = |left, part| bytes_left(part, escaped * 2, left);

@@ -60,7 +60,7 @@ impl<R: WriteRows> Fold<R> {
         rotation: RotationId,
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
-        // `settle` fills in `ends` and `is_taken`.
+        // `Fold::settle` fills in `ends` and `is_taken` later.
         let flown = AssignedRotation { registration, rotation, ends: None, is_taken: false };
         self.rows.put(flown.key(), &flown.encode());
         self.count(Count::AirplaneRotations, 1);

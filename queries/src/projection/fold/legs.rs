@@ -75,8 +75,9 @@ impl<R: WriteRows> Fold<R> {
         self.replace(&shown, &LegRow { rivals: shown.rivals - 1, ..rival })
     }
 
-    /// Indexes the designator that a claim loses. A move to another aggregate counts too, because the row must not depend
-    /// on the order in which the two aggregates are folded.
+    /// Adds the leg to the index of former designators if its claim ends (`after` is `None`) or changes its designator.
+    /// A move to another aggregate also ends a claim and is indexed, because the index must not depend on the order in
+    /// which the two aggregates are folded.
     fn index_former_designator(&mut self, before: &Leg, after: Option<&Leg>) {
         if after.is_none_or(|after| after.designator != before.designator) {
             self.rows.put(Key::former_holders(&before.designator).uuid(before.id.0), &[]);

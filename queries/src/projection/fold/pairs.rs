@@ -83,9 +83,10 @@ impl<R: WriteRows> Fold<R> {
         Ok(())
     }
 
-    /// Rechecks the ground times at an airport whose minimum changed. Usually the next leg departs from that airport,
-    /// so the departures index finds the pair. Otherwise the pair is a continuity violation and is found in that table.
-    /// This avoids an index of arrivals, which would cost one row for every leg in a rotation.
+    /// Rechecks the ground times at an airport whose minimum changed, for each pair of consecutive legs whose first leg
+    /// arrives there. Usually the second leg departs from that airport, so the departures index finds the pair.
+    /// Otherwise the pair is a continuity violation and is found in the table of those violations. This avoids an index
+    /// of arrivals, which would cost one row for every leg in a rotation.
     pub(super) fn airport_changed(
         &mut self,
         code: AirportCode,

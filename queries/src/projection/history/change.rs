@@ -117,7 +117,8 @@ impl Snapshot {
         self.visit(&range, Direction::Forward, &mut |key, value| {
             let place = EntryLocation::decode(key, value)?;
             if place.of.is_some() {
-                // Skip it: a large transaction would have been found through its own row.
+                // Skip this log entry without reading it. It belongs to one large transaction, which the transaction
+                // index would have found.
                 return Ok(ControlFlow::Continue(()));
             }
             let entry = place.read(&**feed)?.entry;
@@ -221,7 +222,8 @@ impl Snapshot {
         Ok(known.remove(&id).flatten())
     }
 
-    /// The changes that have undone a change up to the snapshot's point in time, the newest first.
+    /// Returns the ids of the changes that undid change `id`, newest first. A past snapshot omits those after its point
+    /// in time.
     fn undoing(&self, id: Uuid) -> Result<Vec<Uuid>> {
         let mut undoing = Vec::new();
         self.visit(&Range::prefix(undone(id)), Direction::Backward, &mut |key, _| {

@@ -122,7 +122,7 @@ impl RecentChanges {
             let undecoded = |error| undecoded(committed, &error);
             let first = events.at(of_aggregate.start);
             let id = Schedule::decode_id(first.aggregate).map_err(undecoded)?;
-            // The aggregate's first event after the point in time gives its earlier version.
+            // The version before the aggregate's first reverted event is its version at the requested point in time.
             let before = first.version.0.saturating_sub(1);
             self.versions.entry(id).or_insert(before);
             for stored in of_aggregate.map(|ordinal| events.at(ordinal)) {

@@ -1,7 +1,8 @@
-//! The change that introduced a violation: the last one after which the violation existed, and before which it did not.
+//! Finds the change that introduced a violation: the latest change such that the violation existed after it but not
+//! before it.
 //!
-//! The search walks backward. It evaluates the violation at a point, and then jumps to just before the latest change of
-//! any value that the evaluation has read.
+//! The search walks backward through history. It evaluates the violation at one point, and then jumps to just before
+//! the latest change of any value that this evaluation read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use super::timeline::{Moment, Probe};
 use crate::error::Result;
 use crate::exec::Reservation;
 
-/// The share of the memory limit for each violation of a batch, in bytes. Most need less than half of it.
+/// The memory budgeted for each violation of a batch, in bytes. Most violations need less than half of this amount.
 const VIOLATION_BYTES: usize = 4096;
 
 /// The causes of a batch of violations.
@@ -63,13 +64,14 @@ impl Causes {
         Ok(Self { changes, _memory: memory })
     }
 
-    /// The cause of a violation of the batch; `None` if the open transaction has introduced it.
+    /// Returns the change that introduced a violation of the batch, or `None` if the open transaction introduced it.
     pub(crate) fn get(&self, finding: &Finding) -> Option<&HistoryChange> {
         self.changes.get(&Identity::of(finding)).map(Arc::as_ref)
     }
 }
 
-/// The moment since which a violation has existed without interruption; `None` if it does not exist.
+/// Returns the moment since which a violation has existed without interruption, or `None` if the violation does not
+/// exist now.
 fn introduced_at(inputs: &Inputs, violation: Identity, limits: &Limits) -> Result<Option<Moment>> {
     let (mut probe, mut since) = (Probe::LATEST, None);
     while exists(inputs, violation, &mut probe) {
@@ -111,7 +113,8 @@ fn exists(inputs: &Inputs, violation: Identity, probe: &mut Probe) -> bool {
     }
 }
 
-/// A leg and the span of its rotation, if the leg is the first of that rotation.
+/// Returns the leg `id` and the [`Span`] of its rotation at the probe's point, if the leg is the first of that
+/// rotation.
 fn begun_by(inputs: &Inputs, id: LegId, probe: &mut Probe) -> Option<(RotationLeg, Span)> {
     let leg = inputs.leg_in_rotation(id, probe)?;
     Some((leg, inputs.spans.read(&leg.rotation, probe).filter(|span| span.first == id)?))

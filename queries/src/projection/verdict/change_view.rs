@@ -1,6 +1,7 @@
-//! Legs and rotations immediately before and after one change.
+//! Reads legs and rotations as they were immediately before and immediately after one change (a committed transaction).
 //!
-//! A subject without events since the change is read from its current rows. The others are read from their histories.
+//! A leg or rotation without events since the change is read from its current rows. The others are read from their
+//! histories.
 
 use std::collections::BTreeSet;
 
@@ -134,7 +135,8 @@ impl ChangeView {
         self.histories.limits.batch_size(LEG_BYTES * BATCH_SHARE)
     }
 
-    /// The states of legs, in the order of `ids`, which are sorted and distinct. The caller reserves [`LEG_BYTES`] each.
+    /// Returns the state of each leg before and after the change, in the order of `ids`. `ids` must be sorted and
+    /// distinct. The caller must reserve [`LEG_BYTES`] of memory per leg.
     pub(super) fn legs(&self, ids: &[LegId]) -> Result<Vec<LegSides>> {
         let mut states = vec![LegSides::default(); ids.len()];
         let mut changed = Vec::new();
@@ -171,7 +173,8 @@ impl ChangeView {
         })
     }
 
-    /// Visits the legs of rotations. A rotation without legs on either side may be skipped.
+    /// Visits the legs that each rotation had before and after the change. A rotation that had no legs both before and
+    /// after may be skipped.
     pub(super) fn rotations(
         &self,
         rotations: impl Iterator<Item = RotationId>,
@@ -188,7 +191,8 @@ impl ChangeView {
                 changed.push(rotation);
             }
         }
-        // Each changed leg of each rotation. A batch ends only between two rotations.
+        // `batch` collects the changed legs with their rotations. The legs of one rotation are never split across
+        // batches.
         let mut batch: Vec<(RotationId, LegId)> = Vec::new();
         let mut batch_memory = PeakReservation::new(limits, LEG_BYTES);
         let mut with_leg_events = BTreeSet::new();
@@ -265,7 +269,8 @@ impl ChangeView {
         visit(rotation, &legs)
     }
 
-    /// Visits the first and last legs of rotations. A rotation without legs on either side may be skipped.
+    /// Visits the first and last leg that each rotation had before and after the change. A rotation that had no legs
+    /// both before and after may be skipped.
     pub(super) fn ends(
         &self,
         rotations: impl Iterator<Item = RotationId>,

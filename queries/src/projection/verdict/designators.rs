@@ -20,7 +20,8 @@ pub(super) struct DesignatorDifferences {
 }
 
 impl DesignatorDifferences {
-    /// Compares the holders of each designator that a leg gains or loses. The result is charged to `memory`.
+    /// For each designator that a leg gains or loses, compares the legs that have it before and after the change. The
+    /// result is charged to `memory`.
     pub(super) fn of(change_view: &ChangeView, memory: &mut Reservation) -> Result<Self> {
         let histories = &change_view.histories;
         let mut list_memory =
@@ -54,7 +55,8 @@ impl DesignatorDifferences {
         Ok(differences)
     }
 
-    /// Compares the holders of `designators`, all of which are among `candidates`.
+    /// Compares the legs that have each of `designators` before and after the change. `candidates` must include all of
+    /// those legs.
     fn compare(
         &mut self,
         change_view: &ChangeView,
@@ -101,7 +103,7 @@ impl DesignatorDifferences {
         self.violations[side].iter().copied().map(Finding::Designator)
     }
 
-    /// Returns the legs that share a violated designator before or after the change.
+    /// Returns the legs that share a violated designator, on the given side of the change.
     pub(super) fn shared(
         &self,
         side: Side,

@@ -36,7 +36,8 @@ impl Effect {
         }
     }
 
-    /// Returns whether a violation with this effect exists before or after the change.
+    /// Returns the side of the change on which a violation with this effect exists: after it if the violation appeared,
+    /// and before it if the violation ended.
     fn side(self) -> Side {
         match self {
             Self::Appeared => Side::After,
@@ -65,7 +66,7 @@ impl Effects {
         Ok(Self { change_view, fleet, turns, designators, _memory: memory })
     }
 
-    /// The number of violations that appeared, or ended.
+    /// Returns the number of violations with the given effect.
     pub(crate) fn count(&self, effect: Effect) -> usize {
         self.turns[effect.side()].len() + self.designators.violations[effect.side()].len()
     }
@@ -75,7 +76,8 @@ impl Effects {
         self.change_view.batch_size() / 4
     }
 
-    /// Calls `describe` for up to `count` violations from number `start` on, with the state in which they exist.
+    /// Calls `describe` for up to `count` violations with this effect, starting at index `start`. `describe` also
+    /// receives the schedule on the side of the change where the violation exists.
     pub(crate) fn describe<T>(
         &mut self,
         effect: Effect,

@@ -105,18 +105,19 @@ impl Histories {
         Self { from: Some(timestamp), to: timestamp, ..Self::complete(snapshot, limits) }
     }
 
-    /// Whether the current rows of a subject are valid for all points that the caller reads.
+    /// Whether a subject has no events at or after `self.from`, so that its current rows can replace its history.
+    /// Always false if `self.from` is `None`.
     pub(super) fn is_current(&self, subject: Subject) -> Result<bool> {
         self.limits.check()?;
         Ok(self.from.is_some() && self.is_empty(&self.since(subject))?)
     }
 
-    /// Whether a subject has no event up to the last point that the caller reads.
+    /// Whether a subject has no event at or before `self.to`.
     pub(super) fn starts_later(&self, subject: Subject) -> Result<bool> {
         self.is_empty(&until(subject, self.to))
     }
 
-    /// The part of a subject's history from the first point that the caller reads.
+    /// Returns the key range of a subject's history from `self.from` onward.
     pub(super) fn since(&self, subject: Subject) -> Range {
         let from = subject.key().uint8(self.from.unwrap_or_default().0);
         Range { from, to: subject.key().successor() }
@@ -158,7 +159,7 @@ impl Histories {
         Ok(())
     }
 
-    /// Visits every leg that has, or ever had, a designator. A leg may be visited twice.
+    /// Visits every leg that has, or ever had, this designator. A leg may be visited twice.
     pub(super) fn holders(
         &self,
         designator: &FlightDesignator,
@@ -175,7 +176,7 @@ impl Histories {
         self.scan(Range::prefix(Key::former_holders(designator)), leg, visit)
     }
 
-    /// Visits the versions of legs up to the last point that the caller reads.
+    /// Visits the versions of the given legs up to `self.to`.
     pub(super) fn legs(
         &self,
         ids: impl Iterator<Item = LegId>,
@@ -193,7 +194,7 @@ impl Histories {
         })
     }
 
-    /// Visits the events of subjects up to the last point that the caller reads.
+    /// Visits the events of the given subjects up to `self.to`.
     pub(super) fn events(
         &self,
         subjects: impl Iterator<Item = Subject>,

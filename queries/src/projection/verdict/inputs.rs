@@ -167,7 +167,7 @@ impl Inputs {
         Ok(())
     }
 
-    /// The airplanes that may have connected the two legs of a violation by a step between two rotations.
+    /// Returns the airplanes that may have flown the two legs of a violation in two consecutive rotations.
     fn airplanes_with_steps(
         &self,
         histories: &Histories,
@@ -193,7 +193,8 @@ impl Inputs {
         Ok(airplanes)
     }
 
-    /// Records the successors of the loaded legs in `rotations`, and the spans of those that are `spanned`.
+    /// Replays `rotations` and records the next leg of each loaded leg over time. Also records the [`Span`] of each
+    /// rotation in `spanned`.
     fn replay_rotations(
         &mut self,
         histories: &Histories,
@@ -228,7 +229,8 @@ impl Inputs {
         })
     }
 
-    /// Records the successors of the rotations of an airplane. Their spans must be loaded.
+    /// Records the next rotation after each rotation of an airplane over time. The spans of those rotations must be
+    /// loaded.
     fn replay_airplane(&mut self, histories: &Histories, registration: Registration) -> Result<()> {
         type Move = (Moment, RotationId, Option<UtcTime>);
         let mut memory = histories.limits.reservation();

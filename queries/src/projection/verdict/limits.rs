@@ -32,7 +32,7 @@ impl Limits {
         self.memory.sibling()
     }
 
-    /// The size of a batch in which each item may use `item_bytes` of the memory limit.
+    /// Returns the number of items per batch: the memory limit divided by `item_bytes`, clamped to [`BATCH_ITEMS`].
     pub(crate) fn batch_size(&self, item_bytes: usize) -> usize {
         (self.memory.budget_bytes() / item_bytes).clamp(BATCH_ITEMS.0, BATCH_ITEMS.1)
     }

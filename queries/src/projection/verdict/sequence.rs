@@ -26,7 +26,8 @@ impl<K: Copy + Ord, V: Copy> Sequence<K, V> {
         Self { order: BTreeMap::new(), departures: BTreeMap::new(), memory }
     }
 
-    /// Moves a member to a departure, or removes it. Calls `visit` for each member whose successor is replaced.
+    /// Inserts or moves `member` to the departure time in `to`, or removes it if `to` is `None`. Calls `visit` for each
+    /// member whose successor is replaced.
     pub(super) fn place(
         &mut self,
         member: K,

@@ -34,7 +34,7 @@ enum Origin {
 }
 
 impl Moment {
-    /// The moment of the events of an entry that refer to the metadata with this number.
+    /// Returns the moment of those events in a log entry that use the entry's metadata record number `metadata`.
     pub(super) fn of(committed: &CommittedEntry, metadata: u16) -> Self {
         let entry = &committed.entry;
         let id = entry.metadata.get(usize::from(metadata)).and_then(|it| it.transaction);
@@ -105,7 +105,8 @@ impl<T: Copy + Default + PartialEq> Timeline<T> {
     }
 }
 
-/// Reads timelines at one point, and tracks since when all values that it has read were constant.
+/// Reads timelines at one point in the order of changes. It also tracks the latest moment at which any value that it
+/// has read changed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Probe {
     end: Bound<Moment>,
@@ -144,7 +145,7 @@ impl Probe {
         *value
     }
 
-    /// The latest change, up to this point, of any value that was read.
+    /// Returns the latest moment, up to the probe's point, at which any value that the probe has read changed.
     pub(super) fn constant_since(&self) -> Option<Moment> {
         self.constant_since
     }

@@ -192,7 +192,8 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// Adds a violation that can be found only once per side. If the other side has it too, removes that entry instead.
+    /// Records a violation that is found at most once before and once after the change. If it was already found on the
+    /// other side, the change did not affect it, so this removes the earlier record instead.
     fn add_unique(&mut self, side: Side, finding: Finding, leg: &RotationLeg) -> Result<()> {
         if self.found[side.other()].remove(&Identity::of(&finding)).is_some() {
             return Ok(());

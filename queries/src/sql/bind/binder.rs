@@ -94,8 +94,8 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// Rejects a plan that is too deep for the optimiser and the executor, which recurse over it. Each text is within the
-    /// limit, but views, `WITH` queries and `FROM` lists add up.
+    /// Rejects a plan that is too deep for the optimiser and the executor, which recurse over it. The parser limits the
+    /// depth of each SQL text, but the depths of views, `WITH` queries and `FROM` lists add up in the plan.
     pub(crate) fn check_depth(&self, plan: &Plan) -> Result<()> {
         if self.budget.nodes() > DEPTH_MAX / 2 && size::is_deeper_than(plan, DEPTH_MAX) {
             return Err(too_complex(format!(

@@ -237,7 +237,7 @@ impl Binder<'_> {
                 .at(self.text.at_name(name)));
         }
         let table = name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
-        // An existing row is not a conflict in `airplane_rotations`.
+        // `airplane_rotations` does not accept `ON_CONFLICT`, because an existing row is not a conflict in that table.
         let offered = table.and_then(Target::of_table);
         let offered = offered.is_some_and(|target| target != Target::AirplaneRotations);
         if offered || options.on_conflict == CopyConflict::Refuse {

@@ -321,7 +321,8 @@ impl Binder<'_> {
         body: &SetExpr,
         ctes: &[(usize, Arc<Plan>)],
     ) -> Result<Bound> {
-        // Each statement of a WITH is planned with its own copy of the queries before it.
+        // Each data-modifying statement is planned with its own copy of the preceding CTEs, so charge the copy to the
+        // budget.
         self.budget.charge(ctes.iter().map(|(_, plan)| size::of_plan(plan)).sum())?;
         let wrap = |source: &mut Plan, returning: &mut Option<Returning>| {
             if ctes.is_empty() {

@@ -79,8 +79,9 @@ impl RequiredPrivileges {
     }
 }
 
-/// An upsert reads and changes stored rows. Any other INSERT returns only the caller's own rows, so unlike in PostgreSQL its
-/// `RETURNING` needs no SELECT: released programs rely on that.
+/// Returns the privileges that an INSERT requires. `ON CONFLICT DO UPDATE` reads and changes stored rows, so it also
+/// needs UPDATE and SELECT. Any other INSERT returns only the rows that the caller supplied. Unlike in PostgreSQL, its
+/// `RETURNING` therefore needs no SELECT. Existing client programs rely on that.
 fn privileges_of_insert(insert: &Insert) -> &'static [Privilege] {
     let conflict = insert.on_conflict.as_ref();
     if conflict.is_some_and(|it| matches!(it.action, ConflictAction::Update { .. })) {
@@ -89,7 +90,7 @@ fn privileges_of_insert(insert: &Insert) -> &'static [Privilege] {
     &[Privilege::Insert]
 }
 
-/// Each object appears once, so the size of the catalog bounds the list.
+/// Adds a requirement unless it is already listed. The size of the catalog therefore bounds the list.
 fn add(requirements: &mut Vec<Requirement>, requirement: Requirement) {
     if !requirements.iter().any(|known| known.is_same(&requirement)) {
         requirements.push(requirement);
@@ -134,7 +135,7 @@ impl PrivilegeRecorder {
         let required = &mut *self.required.borrow_mut();
         match &self.view {
             None => add(&mut required.of_caller, requirement),
-            // A built-in view has no owner that could lose a privilege.
+            // Record nothing for the query of a built-in view. Such a view has no owner that could lose a privilege.
             Some(view) if view.built_in.is_some() => {}
             Some(view) => add(required.of_views.entry(view.name.clone()).or_default(), requirement),
         }

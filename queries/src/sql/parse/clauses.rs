@@ -21,11 +21,11 @@ use super::rewrite::marked;
 use super::token_cursor::TokenCursor;
 use crate::error::Result;
 
-/// The query name that represents `SEARCH BREADTH FIRST`.
+/// The name of the pseudo-CTE that encodes `SEARCH BREADTH FIRST`.
 pub(crate) const BREADTH_FIRST: &str = "breadth first";
-/// The query name that represents `SEARCH DEPTH FIRST`.
+/// The name of the pseudo-CTE that encodes `SEARCH DEPTH FIRST`.
 const DEPTH_FIRST: &str = "depth first";
-/// The query name that represents `CYCLE`.
+/// The name of the pseudo-CTE that encodes `CYCLE`.
 pub(crate) const CYCLE: &str = "cycle";
 /// The marker that represents `DISTINCT` as the first item of a `GROUP BY`.
 pub(crate) const DISTINCT_SETS: &str = "distinct";
@@ -150,7 +150,7 @@ impl Rewriter<'_> {
     }
 
     fn using(&mut self) -> Result<()> {
-        // The offset of the token after the last name of the list.
+        // `end` becomes the offset of the token after the last name in the `USING` list.
         let mut end = 1;
         let mut separator = Token::LParen;
         while self.cursor.peek_nth(end) == Some(&separator) && self.is_name(end + 1) {

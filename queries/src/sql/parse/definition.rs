@@ -123,7 +123,8 @@ pub(crate) fn definition(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     let is_drop = cursor.is_word("drop");
     let verb = cursor.take_one_of(&["create", "drop"]);
     if verb == Some("create") {
-        // `TEMPORARY` is not skipped here, because a temporary table never refers to an existing one.
+        // Skip the modifiers `UNLOGGED` and `UNIQUE`. Do not skip `TEMPORARY`, because the name of a new temporary
+        // table never refers to an existing table.
         cursor.take("unlogged");
         cursor.take("unique");
     }

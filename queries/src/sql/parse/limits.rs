@@ -26,14 +26,14 @@ pub const PARSE_BYTES_MAX: usize = 3 << 29;
 const TOKEN_BYTES: usize = 176;
 /// The memory of the syntax node of a name, a value or an operator.
 const EXPRESSION_BYTES: usize = 400;
-/// The spare capacity of the list that a bracket opens.
+/// The memory, in bytes, of the spare capacity in the list that a bracket opens.
 const LIST_BYTES: usize = 700;
 /// The memory of the argument list of a call.
 const CALL_BYTES: usize = 3000;
 /// The memory of the syntax nodes of a query, a join or a statement.
 const QUERY_BYTES: usize = 6000;
 
-/// The counts of one level of nesting.
+/// The token counts for one level of nesting.
 #[derive(Clone, Copy, Debug, Default)]
 struct Level {
     /// Whether the level is a `CASE` instead of a pair of brackets.
@@ -46,7 +46,7 @@ struct Level {
     expression: Chain,
 }
 
-/// The counts of the expression that is being read.
+/// The token counts for the expression that is being read.
 #[derive(Clone, Copy, Debug, Default)]
 struct Chain {
     operators: usize,

@@ -172,7 +172,7 @@ fn time_zone(cursor: &mut TokenCursor<'_>) -> Result<Option<Vec<String>>> {
     if cursor.take("hour") && cursor.take("to") {
         cursor.expect("minute")?;
     }
-    // PostgreSQL keeps it in this form too.
+    // Keep the value as `INTERVAL '..'` text, as PostgreSQL does.
     Ok(Some(vec![format!("INTERVAL '{interval}'")]))
 }
 

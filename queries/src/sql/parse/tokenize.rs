@@ -16,8 +16,8 @@ const WINDOW_BYTES: usize = 64 << 10;
 /// `1e+5` that is cut before the `5` is three tokens.
 const UNSETTLED_TOKENS: usize = 4;
 
-/// Calls `take` for each token, including whitespace and comments, until it breaks. Returns the break value. On a
-/// tokenizer error, `take` has received all preceding tokens.
+/// Calls `take` for each token, including whitespace and comments, until `take` returns `Break`. Returns the break
+/// value. On a tokenizer error, `take` has received all preceding tokens.
 pub(crate) fn each_token<B>(
     text: &str,
     take: impl FnMut(TokenWithSpan) -> ControlFlow<B>,

@@ -588,7 +588,7 @@ impl Versions {
         Ok(name.map_or(Datum::Null, Datum::text))
     }
 
-    /// The first airplane that flies a rotation.
+    /// Returns the lowest registration among the airplanes assigned to a rotation, or null if there is none.
     pub(super) fn airplane_of(&mut self, rotation: RotationId) -> rows::Result<Datum> {
         let registration = match self.flown_by.filter(|known| known.0 == rotation) {
             Some((_, registration)) => registration,

@@ -70,8 +70,8 @@ impl Parts {
             self.begin(range);
         }
         let Some(first) = self.reading.pop_front() else { return Ok(false) };
-        // Only a panic drops the sender without a result. It continues here, so that the statement fails with XX000
-        // instead of reporting corruption.
+        // Only a panic in the reader thread drops the sender without a result. Resume the panic on this thread, so that
+        // the statement fails with XX000 instead of reporting corruption.
         let rows = first.recv().unwrap_or_else(|error| resume_unwind(Box::new(error)));
         let (mut rows, left) = rows?;
         out.append(&mut rows);

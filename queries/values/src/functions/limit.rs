@@ -10,7 +10,8 @@ use crate::size::heap_bytes;
 /// The maximum size of a value in bytes (`MaxAllocSize`).
 pub const VALUE_BYTES_MAX: usize = 0x3fff_ffff;
 
-/// The maximum size in bytes of a template for `to_char` and related functions. Each byte parses into dozens of bytes.
+/// The maximum size in bytes of a template for `to_char` and related functions. The parsed template takes dozens of
+/// bytes of memory per byte of text.
 pub(crate) const TEMPLATE_BYTES_MAX: usize = 1 << 20;
 
 /// Returns the error for a value that would exceed the size limit.

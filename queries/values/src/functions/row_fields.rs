@@ -40,7 +40,7 @@ pub enum RowFields {
     /// Each entry holds a field's type and a pair of the field's name and its own fields. The type is `any` if it
     /// differs between rows.
     Known(Arc<[TypedValue]>),
-    /// The fields differ between rows, and none has a name of its own.
+    /// The fields differ between rows, and all of them have default names such as `f1`.
     MixedAnonymous,
     /// The field names differ between rows.
     MixedNames,
@@ -92,7 +92,7 @@ impl RowFields {
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
         match [self, other] {
-            // The caller rejects oversized fields wherever it uses them.
+            // Return oversized fields without merging them. The caller rejects them wherever it uses them.
             [large, _] | [_, large] if !large.is_within_limit() => large,
             [left, right] => left.merge_bounded(right),
         }
@@ -123,7 +123,8 @@ impl RowFields {
         !matches!(self, Self::MixedNames) && self.entries().iter().enumerate().all(is_default)
     }
 
-    /// Whether the names of these or of nested fields differ between rows. The fields must be within the limit.
+    /// Whether the names of these fields, or of nested fields, differ between rows. The caller must first check
+    /// [`Self::is_within_limit`].
     pub fn has_mixed_names(&self) -> bool {
         matches!(self, Self::MixedNames)
             || self.entries().iter().any(|(_, entry)| nested(entry).has_mixed_names())

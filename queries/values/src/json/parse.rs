@@ -35,7 +35,8 @@ pub fn check(text: &str) -> Result<()> {
     parser.whole(&mut |_| {})
 }
 
-/// The maximum number of values in a parsed document. A parsed value needs far more memory than its two bytes of text.
+/// The maximum number of values in a parsed document. A value can take as little as two bytes of text, but needs far
+/// more memory once parsed.
 const PARTS_MAX: usize = 1 << 24;
 
 /// Rejects text that may contain more than `PARTS_MAX` values.

@@ -3,7 +3,7 @@
 //! A pattern is parsed once ([`parse`]) and cached per thread. Its translation for the `regex` crate ([`translate`])
 //! quickly finds the positions where a match may start. The extent of the match and its groups follow PostgreSQL's
 //! rules, which differ from the crate's: [`tree`] splits the pattern into subexpressions, [`program`] runs them as
-//! NFAs, and [`divide`] assigns the groups.
+//! NFAs, and [`captures`] assigns the groups.
 //!
 //! A pattern with back references or lookaround is translated to one that matches a superset, and the NFAs then confirm
 //! each match. Libraries with these features do not fit, because they backtrack like Perl and take the first matching

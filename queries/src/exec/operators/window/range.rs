@@ -88,7 +88,8 @@ impl<'a> RangeOffset<'a> {
                 Ok(Limit::Integer(i128::from(*time) + if up { distance } else { -distance }))
             }
             (Datum::TimeTz(time, zone), Datum::Interval(offset)) => {
-                // No two times with zone are three days apart.
+                // Any two `timetz` values are less than three days apart, so clamping the offset does not change the
+                // frame.
                 let distance = offset.microseconds.clamp(-3 * DAY, 3 * DAY);
                 Ok(Limit::Other(Datum::TimeTz(time + if up { distance } else { -distance }, *zone)))
             }

@@ -1,5 +1,5 @@
 //! The bulk fold's leg stage: computes each leg's claims before and after its events, and the index changes that
-//! result.
+//! result. A *claim* is one aggregate's hold on a leg (see [`LegRow`]).
 
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
@@ -132,7 +132,8 @@ impl Claims {
 struct ClaimChanges {
     legs: SortedChanges,
     rivals: SortedChanges,
-    // The net change in the number of legs, and in the number of legs with name-based ids.
+    // `more` is the net change in the number of legs. `more_named` is the net change in the number of legs with
+    // name-based ids.
     more: i64,
     more_named: i64,
     follows: IndexChanges,

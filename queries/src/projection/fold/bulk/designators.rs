@@ -159,8 +159,8 @@ impl<'s> DesignatorRows<'s> {
         }
     }
 
-    /// Adds a violation for each leg in `come`, and for `alone`, the designator's previous only leg. Keeps the keys in
-    /// order.
+    /// Adds a designator violation for each leg in `come`, which gain the designator. Also adds one for `alone`, the
+    /// leg that was the only one with the designator before. Keeps the violation keys in order.
     fn violate(&mut self, mut alone: Option<LegId>, come: &[DesignatorChange]) {
         let run = &mut self.violations;
         let mut put = |leg: LegId| run.put(&violation_key(&come[0].key, leg), &[]);

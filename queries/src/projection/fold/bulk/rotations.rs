@@ -37,7 +37,7 @@ struct Reordered {
     first: Option<RotationLeg>,
     last: Option<RotationLeg>,
     was_first: Option<RotationLeg>,
-    // The most recent leg in the old order and in the new order.
+    // The last leg visited so far in the old order (`was_before`) and in the new order (`is_before`).
     was_before: Option<RotationLeg>,
     is_before: Option<RotationLeg>,
     // All legs in the new order, if they will be cached.

@@ -227,7 +227,8 @@ impl Binder<'_> {
         let level = self.scopes.level();
         level.uses.truncate(uses);
         level.groupings.push(Grouping { arguments, positions });
-        // A placeholder for now. It is replaced by positions among the group expressions once these are known.
+        // Return a placeholder. It is replaced by positions among the group expressions once those expressions are
+        // known.
         Ok(Expr::Grouping(vec![AGGREGATES + level.groupings.len() - 1]))
     }
 

@@ -348,7 +348,7 @@ impl Binder<'_> {
             let mut bounds = Vec::new();
             for subscript in subscripts {
                 bounds.push(match subscript {
-                    // A single number is the upper bound; the lower one is then 1.
+                    // Among slices, a plain subscript `[n]` means `[1:n]`.
                     Subscript::Index { index } => {
                         let one = Expr::Literal(Datum::Int4(1), PgType::Int4);
                         (Some(one), Some(self.bind_index(index)?))

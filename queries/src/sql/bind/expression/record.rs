@@ -95,7 +95,7 @@ impl Binder<'_> {
                 self.common_fields(results.chain([&**otherwise]), base)
             }
             Expr::Let { operands, body } => match &**body {
-                // `NULLIF` is the one construct that returns an operand.
+                // This is `NULLIF`, the only construct whose result is one of its shared operands.
                 Expr::Case { otherwise, .. } if let Expr::Operand(number, _) = **otherwise => {
                     self.common_fields(operands.get(number), base)
                 }
@@ -286,7 +286,7 @@ pub(crate) fn whole_row(relation: &NamedRelation) -> Result<Expr> {
     declare_fields(row, &fields.collect())
 }
 
-/// Stores the fields of a value in its expression, where [`Binder::record_fields`] finds them.
+/// Wraps `value` in a call that declares its record fields, so that [`Binder::record_fields`] can find them.
 pub(crate) fn declare_fields(value: Expr, fields: &RowFields) -> Result<Expr> {
     annotate(&DECLARE_FIELDS, value, fields)
 }

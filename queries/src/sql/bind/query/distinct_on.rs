@@ -19,7 +19,8 @@ pub(super) fn postpones_sets(targets: &[Target], on: &[usize], order: &[SortKey]
         && !ordered.chain(on.iter().copied()).any(|place| returns_set(&targets[place]))
 }
 
-/// Sorts the rows and keeps the first one of each value of the columns `on`. Returns the sort keys too.
+/// Sorts the rows and keeps the first row for each distinct combination of values in the columns `on`. Also returns the
+/// sort keys.
 pub(super) fn first_rows(
     plan: Plan,
     on: &[usize],

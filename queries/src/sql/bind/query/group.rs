@@ -29,7 +29,7 @@ use crate::types::PgType;
 /// The most grouping sets, as in PostgreSQL.
 const GROUPING_SETS_MAX: usize = 4096;
 
-/// The keys of a grouping set that count as one node of the planning budget.
+/// The number of keys in a grouping set that count as one node of the planning budget.
 const KEYS_PER_NODE: usize = 4;
 
 /// The grouping keys of a query, and its grouping sets as lists of key positions.
@@ -118,7 +118,8 @@ impl Binder<'_> {
             let mut seen = BTreeSet::new();
             groups.sets.retain(|set| seen.insert(set.iter().copied().collect::<BTreeSet<_>>()));
         }
-        // Each GROUPING becomes an array with one element for each set.
+        // Each `GROUPING` call becomes an array with one element per grouping set, so charge those elements to the
+        // budget.
         self.budget.charge(self.scopes.level().groupings.len() * groups.sets.len())?;
         Ok(Some(groups))
     }
@@ -281,7 +282,7 @@ pub(crate) fn expand_grouped_set_calls(
         columns.push(OutputColumn::computed(call.function.name, set_type(call)));
         items.push(ProjectSetItem::Set(call.clone()));
     }
-    // The new column of each call. The calls that remain placeholders are renumbered.
+    // `moved` holds the new column of each set-returning call. The calls that remain placeholders are renumbered.
     let (mut moved, mut kept) = (Vec::with_capacity(sets.len()), Vec::new());
     for set in sets.iter() {
         let alike = |place: &usize| same_set_call(&sets[*place], set);

@@ -142,7 +142,8 @@ fn count_markers(plan: &Plan) -> usize {
     count
 }
 
-/// Finds the first marked query that depends on no other one.
+/// Finds the first marked locking query that depends on no other marked query. Inputs, subqueries and CTEs are searched
+/// before the plan that uses them.
 fn find(plan: &Plan, in_scope: &mut Ctes) -> Result<Option<(LockingQueryId, RowLocking)>> {
     if let PlanNode::With { ctes, body } = &plan.node {
         let outer = in_scope.len();

@@ -58,7 +58,8 @@ impl Binder<'_> {
         level.named_windows = self.named_windows(select)?;
         let (parts, mut level) =
             self.with_level(level, |binder| binder.bind_parts(select, tail))?;
-        // Limit these calls like targets, because they are also compared pairwise.
+        // Apply the limit on select-list entries to set-returning and window calls, because they too are compared
+        // pairwise.
         check_count(level.sets.len().max(level.windows.len()))?;
         let names = std::mem::take(&mut level.namespace);
         self.assemble((from, names), parts, level)

@@ -281,7 +281,8 @@ impl Binder<'_> {
                 [TableCall::Value(_)] => true,
                 _ => false,
             };
-        // The columns of the scan, and the columns that the query sees as expressions over them.
+        // `scanned` holds the columns of the function scan. `named` holds the columns that the query sees, as
+        // expressions over `scanned`.
         let (mut scanned, mut named) = (Vec::new(), Vec::new());
         let mut column = |name: &str, ty: PgType| {
             scanned.push(OutputColumn::computed(name, ty));

@@ -46,7 +46,7 @@ impl WithQueries {
         Self { next_number: self.next_number, ..Self::default() }
     }
 
-    /// Continues the numbering after a query that was bound with `apart`.
+    /// Continues the CTE numbering from `other`, the state that [`Self::nested_for_view`] created for a view's query.
     pub(super) fn resume_numbering(&mut self, other: &Self) {
         self.next_number = other.next_number;
     }

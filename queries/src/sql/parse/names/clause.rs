@@ -25,7 +25,7 @@ impl<'a> NameScanner<'a> {
             "select" => Clause::Targets,
             "values" => Clause::Expressions,
             "with" => {
-                // `recursive` can be a name, too.
+                // `recursive` can also be the name of the first CTE. In that case, do not skip it as a keyword.
                 let names = self.word(2) == Some("as") || self.token(2) == Some(&Token::LParen);
                 self.at += usize::from(self.word(1) == Some("recursive") && !names);
                 Clause::With

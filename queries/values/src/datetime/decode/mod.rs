@@ -433,7 +433,7 @@ impl<'a> Decoder<'a> {
             field::MONTH => field::DAY,
             it if it == field::YEAR | field::MONTH => {
                 if text_month && length >= 3 && self.two_digits {
-                    // The first number was the day after all.
+                    // The first number was decoded as a two-digit year, but it is really the day.
                     self.clock.day = self.clock.year;
                     self.clock.year = value;
                     self.two_digits = false;

@@ -4,7 +4,8 @@ use self::Context::{Assignment, Explicit, Implicit};
 use self::Method::{Binary, Function, InOut};
 use crate::PgType::{self, *};
 
-/// The context in which a cast applies (`castcontext`). A cast also applies in all later variants.
+/// The context in which a cast applies (`castcontext`). A cast also applies in the contexts that are listed after its
+/// own: an implicit cast also applies in assignments and explicit casts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Context {
     /// Implicitly, in any expression.

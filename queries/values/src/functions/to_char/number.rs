@@ -216,7 +216,7 @@ struct Writer<'a> {
     next: usize,
     /// The current digit position in the template.
     place: usize,
-    /// The number of digit positions in the template, less one unless a leading sign needs a position.
+    /// The 0-based index of the template's last digit position. It is one higher if a leading sign needs a position.
     places: usize,
     /// The index of the last digit that `FM` keeps.
     last: Option<usize>,

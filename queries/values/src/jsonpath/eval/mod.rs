@@ -93,7 +93,8 @@ pub(crate) fn query(
     };
     let mut found = Items { items: Vec::new(), first_only: first_only && !path.strict };
     let result = scope.node(&path.root, target, &mut found);
-    // Items can contain each other, so their copies can be far larger than the document.
+    // Limit the total size of the returned items. Items can contain each other, so their copies can be far larger than
+    // the document.
     let mut room = VALUE_BYTES_MAX;
     let mut items = Vec::with_capacity(found.items.len());
     for item in found.items {
