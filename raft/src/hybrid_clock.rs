@@ -61,7 +61,8 @@ impl HybridClock {
         Timestamp::from_microseconds(self.now_microseconds())
     }
 
-    /// Returns a timestamp later than all issued and adopted ones.
+    /// Returns a timestamp later than all issued and adopted ones. If the latest of those is ahead of the wall clock by
+    /// more than the tolerated offset, restarts from the wall clock instead.
     pub(crate) fn tick(&self) -> Timestamp {
         let now = self.now();
         if planted::has(Bug::ClockGoesBack) {

@@ -13,8 +13,9 @@
 //! Deadlock detection and `lock_timeout` only see waits in that queue.
 //!
 //! Aggregates are reserved in shard order, so two commits that need the same ones wait instead of deadlocking. Reads
-//! that no version covers are protected by one sentinel aggregate per shard, which never has events. A commit that
-//! checks such reads reserves the sentinels of all shards. Any other SERIALIZABLE commit requests one.
+//! that no version covers are protected by one sentinel aggregate per shard, which never has events. On the checked
+//! path, a commit that has such reads or is SERIALIZABLE reserves the sentinels of all shards. On the fast path, a
+//! SERIALIZABLE commit adds a request without a command for one sentinel, in the shard of its first event.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

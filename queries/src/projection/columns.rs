@@ -345,7 +345,7 @@ impl ChunkRows {
         self.ids().partition_point(|id| *id < key)
     }
 
-    /// Returns the rows in an index range.
+    /// Returns the rows at the zero-based positions `rows`.
     pub(crate) fn slice(&self, rows: Range<usize>) -> Self {
         let columns = self.columns.iter();
         let part = |column: &Arc<Column>| Arc::new(column.slice(rows.clone()));

@@ -23,7 +23,8 @@ use super::partial_transactions::PartialTransactions;
 use super::row::Fields;
 use super::rows::{Direction, Range, ReadRows, Result, WriteRows};
 
-/// The memory limit for all held entries, in bytes. Beyond it, their transactions are applied in parts.
+/// The memory limit for all held entries, in bytes. Beyond it, their transactions are applied entry by entry. Readers
+/// still see each transaction atomically, because no snapshot is published until it is complete.
 const WAITING_BYTES_MAX: usize = 16 << 20;
 
 /// The estimated memory of a held event in bytes, excluding its payload.

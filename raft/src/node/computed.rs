@@ -66,8 +66,11 @@ pub trait Computed<D: Domain>: Send {
 }
 
 impl<D: Domain> Node<D> {
-    /// Recomputes and retries a statement after [`Node::execute_computed`] conflicted on `late`, until it commits or
-    /// fails for another reason.
+    /// Recomputes and retries a statement after a conflict in [`Node::execute_computed`]. `late` lists the aggregates
+    /// or rows that conflicted. Each retry first reserves them, and those of later conflicts.
+    ///
+    /// Retries end when the statement commits or fails permanently, when leader changes outlast `LEADER_WAIT_TIMEOUT`,
+    /// or after more than `LOST_WHILE_HELD_MAX` conflicts that add no aggregate or row to reserve.
     pub async fn store_computed<C: Computed<D>>(
         &self,
         statement: &mut C,

@@ -108,7 +108,7 @@ pub(crate) struct PartOutcome {
     pub(crate) timestamp: Timestamp,
     /// At least one entry is committed.
     pub(crate) committed: bool,
-    /// At least one entry is not in the log.
+    /// The order was rejected, or at least one entry is void or not in the log.
     pub(crate) refused: bool,
     /// The shard's current leader, if a leader change caused the rejection.
     pub(crate) leader: Option<Machine>,
