@@ -32,7 +32,7 @@ pub enum WriteError<D: Domain> {
         /// The shard's current leader.
         leader: Machine,
     },
-    /// The shard has no leader, has just lost it, or is closing.
+    /// The shard cannot serve the request now, typically because it has no leader, has just lost it, or is closing.
     #[error("shard {shard} currently has no leader")]
     Unavailable {
         /// The unavailable shard.
@@ -41,7 +41,8 @@ pub enum WriteError<D: Domain> {
     /// This node was removed from the cluster.
     #[error("this node was removed from the cluster")]
     Removed,
-    /// The leader was lost after the proposal. The statement may be committed, now or later.
+    /// The leader was lost or a timeout expired after work on the statement had started. The statement may be
+    /// committed, now or later.
     #[error("the leader was lost before the outcome was known")]
     OutcomeUnknown,
     /// A queue is full.
@@ -50,7 +51,8 @@ pub enum WriteError<D: Domain> {
     /// The leader's disk is full.
     #[error("the disk is full")]
     DiskFull,
-    /// The deadline passed before the statement was proposed.
+    /// The deadline passed before the statement was proposed. A storage failure on a remote leader also arrives as this
+    /// error.
     #[error("the deadline passed while the command was waiting")]
     Deadline,
     /// Another statement holds an aggregate or row, and this one may not wait for it, for example to avoid a deadlock.
@@ -73,8 +75,9 @@ impl<D: Domain> WriteError<D> {
         }
     }
 
-    /// Returns whether a leader change explains the error, so that the statement can be retried. Set `again` for a
-    /// retry, which may conflict with the reservations of its own earlier attempt.
+    /// Returns whether a leader change explains the error, so that the statement can be retried. Set `again` if the
+    /// failed attempt was itself a retry. A [`WriteError::Conflict`] is then retryable too, because an earlier attempt
+    /// may still hold reservations.
     pub fn is_retryable(&self, again: bool) -> bool {
         match self {
             Self::NotLeader { .. } | Self::Unavailable { .. } => true,

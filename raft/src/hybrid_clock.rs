@@ -12,12 +12,12 @@ use crate::cluster::fitness::LeaderFitness;
 use crate::node::CLOCK_OFFSET_DEFAULT;
 use crate::node::NodeConfig;
 
-/// Issues timestamps close to the wall clock. They increase strictly, as long as the wall clock moves back by no more
-/// than the tolerated offset.
+/// Issues timestamps close to the wall clock. They increase strictly, unless the wall clock falls behind the latest one
+/// by more than the tolerated offset.
 ///
-/// A timestamp further ahead than that offset came from a wrong clock. It is not adopted, or all later timestamps would
-/// inherit the error. An event that must still follow it, because it belongs to the same aggregate, uses
-/// [`HybridClock::tick_after`].
+/// A timestamp that is ahead of the wall clock by more than that offset came from a wrong clock. It is not adopted, or
+/// all later timestamps would inherit the error. An event that must still follow it, because it belongs to the same
+/// aggregate, uses [`HybridClock::tick_after`].
 #[derive(Debug)]
 pub(crate) struct HybridClock {
     wall: Arc<dyn Clock>,

@@ -12,7 +12,10 @@
 //! 4. Once a quorum has the entry, each client receives its versions and position. A refusal that depends on
 //!    uncommitted events also waits for them to commit.
 //! 5. On every replica, [`replica::state_machine`] checks that the entry follows the one on which it was decided,
-//!    updates the index and publishes the entry to the [`feed`].
+//!    updates the event index and publishes the entry to the [`feed`].
+//!
+//! To *decide a command* is to check it against its aggregate and produce events or a refusal. The *commit decision*
+//! is unrelated: it is the log entry that commits or aborts a two-phase commit.
 //!
 //! # Invariants
 //!
@@ -25,7 +28,8 @@
 //! - A write with several entries is atomic despite crashes. It uses two-phase commit (`transactions/commit.rs`), and
 //!   `transactions/resolve.rs` completes it if the coordinator fails.
 //! - An error that reports that nothing was stored is definite. An unknown outcome is reported as such.
-//! - All queues are bounded, and every call returns within its deadline.
+//! - All queues are bounded, and every call that takes a deadline returns by then, plus a short grace period if the
+//!   leader is on another node.
 //!
 //! # Boundaries
 //!

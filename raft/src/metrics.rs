@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// A node's counters, summed over its shards. Reading them does not block writers.
 #[derive(Debug, Default)]
 pub struct NodeMetrics {
-    /// The number of decided commands, including refused ones.
+    /// The number of requests that leaders took up for deciding, including refused commands and version checks.
     pub commands: AtomicU64,
     /// The number of statements refused by a domain rule or a version mismatch.
     pub refusals: AtomicU64,

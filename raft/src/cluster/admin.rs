@@ -177,7 +177,8 @@ pub async fn join(
     }
 }
 
-/// Returns a node's clock reading in microseconds since 2000, or `None` if the node is too old to report it.
+/// Returns a node's clock reading in microseconds since 2000, or `None` if the node rejects the request, as older
+/// releases do.
 pub async fn ask_time(address: &str, security: &dyn Security) -> io::Result<Option<i64>> {
     Ok(match ask(address, security, &AdminRequest::Condition).await? {
         Ok(AdminResponse::Condition(condition)) => Some(condition.now_microseconds),

@@ -69,7 +69,7 @@ async fn stand<D: Domain>(
         return;
     }
     for _ in 0..ATTEMPTS {
-        // The replica is closed.
+        // An error means that the replica is closed.
         if replica.trigger().elect(true).await.is_err() {
             return;
         }

@@ -1,11 +1,11 @@
 //! Tracks whether a node is fit to lead, based on its clock and disk space relative to its peers.
 //!
-//! Members poll each other about once a second ([`super::comparing`]). A node whose clock a majority contradicts
-//! *yields*: it stops deciding commands and transfers its leaderships. A node with a full disk also transfers them if a
-//! peer has free space.
+//! Members poll each other about once a second ([`super::health_poll`]). A node whose clock a majority contradicts
+//! *yields*: in every shard that has another voter, it stops deciding commands and transfers its leadership. A node
+//! with a full disk also transfers its leaderships if a peer has free space.
 //!
-//! A jump of the wall clock is ignored until it has been compared with the peers. Until then, time continues from the
-//! last trusted reading, using the monotonic clock.
+//! A jump of the wall clock by more than the tolerated offset is ignored until it has been compared with the peers.
+//! Until then, time continues from the last trusted reading, using the monotonic clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -22,7 +22,8 @@ pub struct LeaderFitness {
     offset_max: i64,
     /// The last trusted wall clock reading, and the monotonic time at which it was taken.
     believed: Mutex<(i64, tokio::time::Instant)>,
-    /// The last accepted wall clock reading.
+    /// The last wall clock reading that was not ignored as a jump. A reading close to it needs no check against
+    /// `believed`.
     seen: AtomicI64,
     /// How far the wall clock is ahead of the peers' clocks, in microseconds.
     offset: AtomicI64,
@@ -80,7 +81,8 @@ impl LeaderFitness {
         self.wall.now_microseconds()
     }
 
-    /// Makes the node yield until its clock has been compared with its peers'.
+    /// Makes the node yield until its clock has been compared with its peers', or until the poll stops waiting for
+    /// them.
     pub(super) fn wait_for_others(&self) {
         self.yields.store(true, Ordering::Release);
     }

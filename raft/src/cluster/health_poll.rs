@@ -86,7 +86,8 @@ impl Inner {
         true
     }
 
-    /// Polls one peer. Returns `None` if it does not respond, and no condition if it is too old to support the request.
+    /// Polls one peer for its clock offset and disk state. Returns `None` if the peer does not respond. The inner value
+    /// is `None` if it rejects the request, as older releases do.
     async fn ask(&self, machine: MachineId) -> Option<(MachineId, Option<(i64, bool)>)> {
         let before = self.fitness.wall_microseconds();
         let asked = self.network.ask(machine, pack(&AdminRequest::Condition));

@@ -31,7 +31,7 @@ use crate::storage::directory::DirectoryStore;
 /// The size limit of the entries in one response. At least one entry is always returned.
 const ROWS_BYTES: usize = 4 << 20;
 
-/// The delay before retrying a member that did not respond.
+/// The delay before retrying a member that did not respond or rejected the request.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// A range of one member's log of a shard, sent for a repair.
@@ -99,7 +99,7 @@ pub struct RepairSource {
     terms: BTreeMap<ShardId, u64>,
     /// The member with the newest log of each shard.
     newest: BTreeMap<ShardId, MachineId>,
-    /// Dangles once the repair is cancelled.
+    /// The caller cancels the repair by dropping the last strong reference.
     wanted: Weak<()>,
 }
 

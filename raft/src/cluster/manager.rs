@@ -4,11 +4,11 @@
 //! one manager, and a crash leaves no state to resume. In order of priority:
 //!
 //! 1. Leave a joint configuration that a former leader left behind.
-//! 2. Promote target voters that have caught up. The voters that they replace stay until then, so the count never
-//!    drops.
+//! 2. Promote target voters that have caught up. The voters that they replace stay until then, so a replacement
+//!    never lowers the number of voters.
 //! 3. If the leader is not a target voter, transfer leadership to one. The new leader then demotes the old one.
 //! 4. Remove the replicas of former members.
-//! 5. Add a learner on each member without a replica.
+//! 5. Add a learner on each connected member without a replica.
 //! 6. Transfer a leadership to a node that leads at least two fewer shards. While a voter is unreachable the threshold
 //!    is four, because elections have just moved leaders and each transfer briefly delays writes.
 //!
@@ -198,7 +198,8 @@ impl Replicas {
     }
 }
 
-/// Takes one step in each locally led shard, toward the target voters in `voters`. Returns whether any step was taken.
+/// Attempts one membership step in each locally led shard, toward the target voters in `voters`. Returns whether any
+/// step was attempted, even if it failed.
 pub(super) async fn reconcile<D: Domain>(
     node: &Node<D>,
     state: &ClusterState,

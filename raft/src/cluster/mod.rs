@@ -11,7 +11,7 @@
 //! system shard, whose only aggregate is the cluster state ([`control`]). The system shard is replicated like any
 //! other. Every member applies its events ([`view`]), so it knows its peers immediately after a restart.
 //!
-//! Every member stores every shard, as a voter if the placement ([`placing`]) assigns it one and otherwise as a
+//! Every member stores every shard, as a voter if the placement ([`voter_placement`]) assigns it one and otherwise as a
 //! learner. Its projections therefore read only local logs.
 //!
 //! This module is independent of the data's domain.
@@ -71,7 +71,8 @@ use crate::transport::Transport;
 /// The id of the node that bootstraps a cluster. All other nodes join it.
 pub const BOOTSTRAP_NODE: MachineId = MachineId(1);
 
-/// The network space that carries the data node's messages.
+/// The network space of the data node. A space is a number that tags messages, so that the data node and the control
+/// node can share connections.
 pub const DATA_SPACE: u8 = 0;
 
 /// The network space that carries the control node's messages.
@@ -101,8 +102,8 @@ pub struct ClusterOptions {
 
 /// The domain-independent interface through which the cluster manages the control node and the data node.
 pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
-    /// Takes one membership step in each locally led shard, toward the target voters in `voters`. Returns whether any
-    /// step was taken.
+    /// Attempts one membership step in each locally led shard, toward the target voters in `voters`. Returns whether
+    /// any step was attempted, even if it failed.
     fn reconcile<'a>(
         &'a self,
         state: &'a ClusterState,
@@ -397,7 +398,8 @@ impl Cluster {
         self.inner.network.rollback()
     }
 
-    /// Executes a command in the system shard, and waits until this node has applied its events.
+    /// Executes a command in the system shard, and waits until this node has applied its events. If that wait times
+    /// out, the call still succeeds, and [`Cluster::state`] shows the change later.
     pub async fn execute(&self, command: Command) -> Result<(), WriteError<Control>> {
         self.inner.execute(command).await
     }
@@ -416,7 +418,7 @@ impl Cluster {
         self.inner.status()
     }
 
-    /// Transfers this node's leaderships to other nodes before a shutdown.
+    /// Transfers this node's leaderships to other nodes before a shutdown. Gives up after two seconds.
     pub async fn hand_over(&self) {
         let relieve = self.inner.transfer_from(self.inner.machine.id);
         // Shards that are not transferred in time elect a new leader after this node stops.

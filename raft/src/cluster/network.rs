@@ -19,11 +19,12 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Returns the transport of a network space. The control node and the data node each have their own.
     fn space(&self, number: u8) -> Arc<dyn Transport>;
 
-    /// Sets the members, which are the only nodes that may connect as peers.
+    /// Sets the members. Only they may connect as peers, except as described in [`ClusterNetwork::admitted_up_to`].
     fn set_members(&self, members: Members);
 
-    /// Records the highest node id assigned so far. A non-member with an id up to it was removed. Until it reaches this
-    /// node's own id, all nodes of the cluster may connect.
+    /// Records the highest node id assigned so far. A non-member whose id is not above it counts as removed. While the
+    /// recorded id is below this node's own, the local member list is incomplete, so all nodes of the cluster may
+    /// connect.
     fn admitted_up_to(&self, machine: MachineId);
 
     /// Returns a watch that becomes `true` when a peer reports that this node was removed.

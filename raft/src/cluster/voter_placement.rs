@@ -1,8 +1,9 @@
 //! Computes the target voters of each shard. This is a pure function of the current placement, the eligible members and
 //! the configured number of voters.
 //!
-//! It changes as little as possible. It drops ineligible voters and fills the vacancies with the least loaded members.
-//! It then moves votes from the most to the least loaded member until their loads differ by at most one.
+//! It changes as little as possible. It drops ineligible voters and fills the vacancies with the members that vote in
+//! the fewest data shards. It then moves votes from the most to the least loaded member until their loads differ by at
+//! most one. That last step is skipped while too few members limit the shards to one voter each.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,14 +37,15 @@ pub(super) struct PlacementConstraints<'a> {
     pub(super) shards: u16,
 }
 
-/// Returns the number of voters per shard: the largest odd number within both limits, or zero.
+/// Returns the number of voters per shard: the largest odd number that exceeds neither `wanted` nor `eligible`, or zero
+/// if there is none.
 pub(super) fn voters_of(wanted: u8, eligible: usize) -> usize {
     let count = usize::from(wanted).min(eligible);
     if count % 2 == 0 { count.saturating_sub(1) } else { count }
 }
 
 impl Placement {
-    /// Returns this placement, adjusted to satisfy `wanted`.
+    /// Returns this placement, adjusted to satisfy `wanted`. It is unchanged if no member is eligible.
     pub(super) fn adapted(&self, wanted: &PlacementConstraints<'_>) -> Self {
         let count = voters_of(wanted.voters, wanted.eligible.len());
         if count == 0 {

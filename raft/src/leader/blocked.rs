@@ -13,7 +13,8 @@ use crate::transactions::reservation::PendingReservation;
 const WAITING_MAX: usize = 4096;
 
 impl<D: Domain> LeaderTask<D> {
-    /// Moves unblocked jobs to the front of the backlog, preserving their order.
+    /// After any release of a reservation or row lock, moves the blocked jobs to the front of the backlog to be checked
+    /// again, preserving their order. Jobs whose reservation is still queued stay blocked.
     pub(super) fn take_up_waiting(&mut self) {
         let releases = self.shard.reservations.releases();
         if std::mem::replace(&mut self.releases_seen, releases) == releases {
@@ -26,7 +27,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Returns whether a job is blocked by a reservation, a row lock or an earlier pipelined statement.
+    /// Returns whether a job is blocked by a reservation, a row lock, an earlier pipelined statement or a recovered
+    /// prepare.
     pub(super) fn must_wait(&self, job: &mut Job<D>) -> bool {
         let series = job.series();
         if series.is_some() && self.waiting.iter().any(|it| it.series() == series) {
@@ -39,7 +41,8 @@ impl<D: Domain> LeaderTask<D> {
             *pending = None;
             return true;
         }
-        // A recovered part may be committed already, and has lost its key fences. Barriers and probes wait for its outcome.
+        // A prepare recovered from an earlier leader may be committed already, and its key fences were lost with that
+        // leader. Statements without commands (read barriers and key lock probes) therefore wait for its outcome.
         let is_barrier = !*nowait && requests.iter().all(|request| request.command.is_none());
         if is_barrier && self.attempts.has_recovered() {
             *pending = None;

@@ -131,7 +131,8 @@ impl<D: Domain> LeaderTask<D> {
         self.close();
     }
 
-    /// Waits until this replica is elected. Meanwhile, rejects jobs that belong to another leader.
+    /// Waits until this replica is elected and its clock allows it to lead, or until it is closed. Meanwhile, rejects
+    /// jobs if another node leads the shard or this node declines to lead.
     async fn follow(&mut self) -> Next {
         loop {
             // A replica's shutdown does not wake this task, but the next request does.
@@ -167,7 +168,8 @@ impl<D: Domain> LeaderTask<D> {
         self.metrics.0.as_ref().is_none_or(|it| it.borrow_watched().current_leader == here)
     }
 
-    /// Waits until this replica has applied all entries committed before its election.
+    /// Waits until this replica has applied all entries committed before its election, and then recovers the open
+    /// prepares. Returns early if the replica loses its leadership or is closed.
     async fn catch_up(&mut self) -> Readiness {
         let shard = Arc::clone(&self.shard);
         let replica = match &shard.group {

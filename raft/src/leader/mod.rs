@@ -45,12 +45,14 @@ use crate::request::{Decided, Request};
 use crate::shard::{Group, Shard};
 use crate::transactions::reservation::WriteId;
 
-/// The maximum number of in-flight entries. Beyond it, the next batch waits and grows. A larger window produces smaller
-/// entries, and each entry costs one replication round regardless of its size.
+/// The number of in-flight entries at which the next batch waits and grows. Pipelined and large statements have their
+/// own limits below. A larger window produces smaller entries, and each entry costs one replication round regardless of
+/// its size.
 ///
-/// Within the window, [`batching`] decides when a shard with a single replica proposes. A replicated shard proposes
-/// once as many statements have accumulated as are in flight. Waiting for the previous entry would miss the sync that
-/// other shards have started, and proposing immediately would give each statement its own entry.
+/// Within the window, [`batching`] decides when a shard with a single replica proposes. A replicated shard proposes if
+/// nothing is in flight, or once as many statements have accumulated as are in flight. Waiting for the previous entry
+/// would miss the sync that other shards have started, and proposing immediately would give each statement its own
+/// entry.
 const WINDOW_ENTRIES: usize = 2;
 
 /// The maximum number of in-flight entries for pipelined statements. Each of these waits only until its predecessor
@@ -60,7 +62,8 @@ const WINDOW_SERIES_ENTRIES: usize = 32;
 /// The maximum number of in-flight entries for a large statement, whose entries are already full.
 const WINDOW_LONG_STATEMENT_ENTRIES: usize = 8;
 
-/// The maximum number of commands per batch. The batch's last statement may exceed it.
+/// The number of commands at which a batch takes no more jobs. Jobs are not split, so the last one may take the batch
+/// above this number.
 const BATCH_COMMANDS_MAX: usize = 2048;
 
 /// The state of a shard's leader task. Most of it is discarded when leadership is lost.
@@ -120,8 +123,8 @@ impl<D: Domain> LeaderTask<D> {
                 if decided.is_err_and(|error| !error.is_archive_unavailable())
                     && self.shard.others_vote()
                 {
-                    // Only step down if another voter can take over. A sole voter keeps serving the aggregates that it
-                    // can read.
+                    // Only step down if another voter can take over. A shard's only voter keeps serving the aggregates
+                    // that it can read.
                     return self.step_down().await;
                 }
                 continue;
@@ -163,8 +166,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Yields to clients that are about to submit a statement. The first submission wakes this task, so many entries
-    /// would otherwise carry one statement at the full cost of an entry.
+    /// Lets other tasks run once, so that clients that are about to submit a statement join this batch. The first
+    /// submission wakes this task, so many entries would otherwise carry one statement at the full cost of an entry.
     async fn let_others_join(&mut self) {
         let has_room = self.pipeline.unfinished() < WINDOW_ENTRIES;
         if self.alone && has_room && self.last_batch > 1 && !self.backlog.is_empty() {
@@ -370,7 +373,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Proposes the current entry. If it has no events, only confirms the decisions.
+    /// Proposes the current entry. If it has no events, nothing is logged, and [`Self::confirm`] responds to its
+    /// statements.
     async fn propose(&mut self, leader: LeaderId, timestamp: Timestamp) {
         let answers = std::mem::take(&mut self.answers);
         if self.entry.is_empty() {
@@ -381,7 +385,8 @@ impl<D: Domain> LeaderTask<D> {
         self.propose_step(leader, timestamp, entry, (&CommitStep::Events, events), answers).await;
     }
 
-    /// Proposes an entry of the given step. `events` is the number of events that take effect with it.
+    /// Proposes an entry whose role in the commit protocol is `step`. `events` is the number of events that take effect
+    /// with the entry.
     async fn propose_step(
         &mut self,
         leader: LeaderId,

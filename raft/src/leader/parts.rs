@@ -1,7 +1,8 @@
 //! A leader task's handling of its shard's part of a multi-shard statement.
 //!
-//! The leader decides a part on request and keeps the result in memory. Once all shards have decided, the coordinator
-//! orders it to store or prepare the part. An abort or a loss of leadership discards the part.
+//! The leader decides a part's commands on request and keeps the result in memory. Once all shards have done so, the
+//! coordinator orders it to store or prepare the part. An abort or a loss of leadership discards the part from memory.
+//! Entries that are already prepared stay in the log and still need an outcome.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -142,7 +142,7 @@ fn decision_answer(verdict: CommitDecision, ending: &ProposalOutcome) -> Decisio
 pub(crate) struct Pipeline {
     shard: ShardId,
     unfinished: AtomicUsize,
-    /// The number of statements that the in-flight proposals started with.
+    /// The number of statements in the in-flight proposals, excluding those added later by [`WaitingAnswers::join`].
     statements: AtomicUsize,
     /// The lowest rejected sequence number, or `u64::MAX`. Entries from this one on are absent from the log or void.
     refused_from: AtomicU64,
@@ -180,7 +180,8 @@ impl Pipeline {
         self.unfinished.load(Ordering::Acquire)
     }
 
-    /// Returns the number of statements that the in-flight proposals started with.
+    /// Returns the number of statements in the in-flight proposals, excluding those added later by
+    /// [`WaitingAnswers::join`].
     pub(crate) fn statements(&self) -> usize {
         self.statements.load(Ordering::Acquire)
     }

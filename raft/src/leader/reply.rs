@@ -1,10 +1,10 @@
 //! The job queue of a shard's leader task, and the channel on which the task replies.
 //!
 //! A [`Reply`] tracks whether the leader has started on its statement. After a timeout, the client can be sure that
-//! nothing was stored only if the leader had not. [`Reply::withdraw`] then cancels the statement.
+//! nothing was stored only if the leader had not started. In that case, [`Reply::withdraw`] cancels the statement.
 //!
-//! A client that pipelines statements waits for [`Reply::handed_over`] before it submits the next one. The log writer
-//! preserves the order of entries, so the statements are stored in order.
+//! A client that pipelines statements waits for [`Reply::handed_over`] before it submits one to another shard. The log
+//! writer preserves the order of entries, so the statements are stored in order.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -26,7 +26,7 @@ use crate::transactions::reservation::{PendingReservation, WriteId};
 /// The maximum number of jobs in a leader task's queue.
 pub(crate) const QUEUE_JOBS_MAX: usize = 8192;
 
-/// The maximum total number of commands in the queued jobs.
+/// The maximum total number of commands in the queued jobs. An empty queue also accepts a single larger job.
 pub(crate) const QUEUE_COMMANDS_MAX: usize = 65_536;
 
 /// A unit of work for a leader task.

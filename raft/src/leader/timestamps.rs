@@ -27,7 +27,7 @@ const READ_BYTES: usize = 1 << 20;
 /// The polling interval while waiting for proposed entries to be applied.
 const APPLIED_RETRY: Duration = Duration::from_millis(1);
 
-/// The number of tracked aggregates at which those with already indexed events are evicted.
+/// The size of `Times::ahead` at which the aggregates whose events are already applied are evicted from it.
 const REMEMBERED_MAX: usize = 1024;
 
 /// A leader's view of the timestamps in its log.
@@ -63,7 +63,7 @@ impl<D: Domain> Times<D> {
 
 impl<D: Domain> LeaderTask<D> {
     /// Records a clock reading and returns whether it precedes the previous one. If so, in-flight entries may be ahead
-    /// of the clock, and the caller must wait until they are indexed.
+    /// of the clock, and the caller must wait until they are applied.
     pub(super) fn has_gone_back(&mut self, timestamp: Timestamp) -> bool {
         let has_gone_back = timestamp < self.times.given;
         self.times.given = timestamp;
@@ -82,8 +82,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Returns the lower bounds for new event timestamps of those aggregates whose newest event is not before
-    /// `timestamp`.
+    /// Returns the timestamp of the newest applied event for each of `ids` where it is not before `timestamp`, merged
+    /// with the timestamps in `Times::ahead`. An aggregate's new events must get a later timestamp.
     pub(super) async fn floors(
         &mut self,
         timestamp: Timestamp,
@@ -116,7 +116,8 @@ impl<D: Domain> LeaderTask<D> {
         Ok(floors)
     }
 
-    /// Tracks the timestamp of new events until they are indexed, if it is ahead of the clock.
+    /// If `timestamp` is ahead of the clock, remembers it for the aggregates `ids`, at least until the entry numbered
+    /// `sequence` is applied.
     pub(super) fn note_times(
         &mut self,
         timestamp: Timestamp,

@@ -183,7 +183,8 @@ impl<D: Domain> LeaderTask<D> {
         ids.sort_unstable();
         ids.dedup();
         let missing = self.speculation.missing(ids.iter());
-        // The shard cannot accept commands before the prepared transaction is recovered, on this node or any other.
+        // Keep retrying during an archive outage instead of stepping down. No leader of this shard could accept
+        // commands before it has recovered the prepared transaction.
         while let Err(error) = self.speculation.load(missing.clone()).await {
             if !error.is_archive_unavailable() || self.has_to_stop() {
                 return Err(error);
@@ -242,7 +243,8 @@ impl<D: Domain> LeaderTask<D> {
         progress.finish(reply);
     }
 
-    /// Proposes prepare entries with a timestamp later than `after`, which is also reported to the coordinator.
+    /// Proposes prepare entries with a timestamp later than `after`. `progress` reports that timestamp to the
+    /// coordinator.
     pub(super) async fn propose_prepares(
         &mut self,
         leader: LeaderId,
@@ -294,7 +296,8 @@ impl<D: Domain> LeaderTask<D> {
         attempts.abandoned = waiting;
     }
 
-    /// Replies with an attempt's decision. If there is none yet, logs the one in `if_undecided`.
+    /// Replies with an attempt's commit decision. If there is none yet, logs the one in `if_undecided`. A request to
+    /// commit is rejected if a leader change has discarded this shard's part.
     pub(super) async fn decide_attempt(
         &mut self,
         leader: LeaderId,
@@ -382,7 +385,8 @@ impl<D: Domain> LeaderTask<D> {
         decisions.insert(attempt, (self.speculation.sequence(), verdict.clone()));
     }
 
-    /// Logs the outcome of an attempt's prepares and releases its aggregates.
+    /// Logs the outcome of an attempt's prepares and releases its aggregates. If a prepare is still in flight, rejects
+    /// the order and leaves the attempt to recovery.
     pub(super) async fn conclude(
         &mut self,
         leader: LeaderId,

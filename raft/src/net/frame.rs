@@ -6,8 +6,8 @@
 //! message   length, kind u8, id, payload                        lengths and ids are varints
 //! ```
 //!
-//! A frame carries the messages of all shards that were queued for a peer when the writer woke up. An oversized frame,
-//! a wrong checksum or a malformed message closes the connection.
+//! A frame carries the messages of all shards that were queued for a peer when the writer woke up, until it reaches
+//! [`FRAME_BYTES_FULL`]. An oversized frame, a wrong checksum or a malformed message closes the connection.
 
 use std::io;
 

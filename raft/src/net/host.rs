@@ -287,8 +287,8 @@ async fn append_all(
     });
     let mut answers = std::pin::pin!(replica.stream_append(requests));
     while let Some(Ok(answer)) = answers.next().await {
-        // openraft's leader cannot handle a conflict at an acknowledged entry. Only a heartbeat distinguishes that from an
-        // ordinary conflict.
+        // Withhold a conflict until the replica has accepted a heartbeat, which shows that its log was not rolled back.
+        // After a rollback, the conflict could be at an acknowledged entry, which openraft's leader cannot handle.
         let is_conflict = matches!(answer, Err(StreamAppendError::Conflict(_)));
         if is_conflict && !shared.rollback.wait_until_verified(to).await {
             break;

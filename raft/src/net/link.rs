@@ -34,10 +34,11 @@ const ASK_INTERVAL: Duration = Duration::from_millis(250);
 /// The time without incoming data after which a connection is closed.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// The time without incoming data after which no new requests are sent, because the peer is busy or down.
+/// The time without incoming data after which the peer counts as unreachable, because it is busy or down. New
+/// statements are not forwarded to it, but Raft messages are still sent.
 ///
-/// If the peer also no longer leads any shard, the connection is closed so that its in-flight requests fail. A peer
-/// that is merely busy keeps its leaderships, and its responses are awaited.
+/// If the peer also no longer leads any shard, a data connection with in-flight requests is closed so that they fail. A
+/// peer that is merely busy keeps its leaderships, and its responses are awaited until [`SILENCE_MAX`].
 const SILENCE_SUSPECT: Duration = Duration::from_millis(750);
 
 /// The interval at which to check whether a silent peer still leads any shard.
@@ -350,7 +351,7 @@ impl OpenConnection {
         waiting.waiters.clear();
     }
 
-    /// Returns whether the peer has been silent for too long to get new requests.
+    /// Returns whether nothing has arrived from the peer for [`SILENCE_SUSPECT`].
     pub(super) fn is_silent(&self) -> bool {
         self.heard.lock().elapsed() >= SILENCE_SUSPECT
     }

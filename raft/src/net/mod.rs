@@ -253,8 +253,9 @@ impl Network {
         }
     }
 
-    /// Records the highest node id assigned so far. A non-member with an id up to it was removed. Until it reaches this
-    /// node's own id, all nodes of the cluster may connect.
+    /// Records the highest node id assigned so far. A non-member whose id is not above it counts as removed. While the
+    /// recorded id is below this node's own, the local member list is incomplete, so all nodes of the cluster may
+    /// connect.
     pub fn admitted_up_to(&self, machine: MachineId) {
         self.shared.last.fetch_max(machine.0, Ordering::AcqRel);
     }

@@ -76,7 +76,7 @@ impl RollbackDetector {
         matches!(tokio::time::timeout(SILENCE_MAX, verified).await, Ok(Ok(_)))
     }
 
-    /// Returns false if a rollback was already detected.
+    /// Notes the rollback in memory and logs an error. Returns `false`, and does neither, if one was already detected.
     fn report(&self, rollback: &Rollback) -> bool {
         let is_first = self.detected.set(rollback.clone()).is_ok();
         if is_first {
@@ -129,7 +129,8 @@ impl NetworkState {
     }
 
     fn record_rollback(&self, leader: MachineId) {
-        // The leader may have joined after the snapshot was taken.
+        // The leader's address is unknown if it joined after the disk snapshot was taken. The remedy then shows a
+        // placeholder.
         let peer = self.address_of(leader).unwrap_or_else(|| "PEER_ADDRESS".to_owned());
         let value = pack(&peer);
         if !self.rollback.report(&Rollback { machine: self.machine, peer }) {

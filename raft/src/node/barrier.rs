@@ -133,9 +133,10 @@ impl<D: Domain> Node<D> {
         try_join_all(shards.iter().map(|shard| self.settled_index(*shard))).await
     }
 
-    /// Waits until all of a shard's earlier decisions are committed, and returns an index that covers them.
+    /// Waits until the entries that a shard has proposed so far are committed, and returns a log index that covers
+    /// them.
     async fn settled_index(&self, shard: ShardId) -> Result<LogIndex, WriteError<D>> {
-        // An empty statement is confirmed only after all earlier decisions.
+        // The leader responds to an empty statement only after all earlier proposals have committed.
         let nothing = (Vec::new(), Metadata::default(), Uuid::nil());
         let answer = self.execute_in(shard, nothing, LEADER_WAIT_TIMEOUT.into(), false);
         match answer.await? {

@@ -153,8 +153,8 @@ impl<D: Domain> Node<D> {
         self.answered(shard, reply, patience).await
     }
 
-    /// Queues a statement in a local shard. Statements for the same aggregates, and pipelined statements, are decided
-    /// in submission order.
+    /// Queues a statement in a local shard. Pipelined statements are decided in submission order. So are statements for
+    /// the same aggregates, except that one that waits for a row lock can be overtaken.
     pub(crate) fn put(
         &self,
         shard: ShardId,
@@ -174,7 +174,8 @@ impl<D: Domain> Node<D> {
         reply
     }
 
-    /// Waits for a queued statement's response, and withdraws the statement on a timeout.
+    /// Waits for a queued statement's response. On a timeout, withdraws the statement, or returns
+    /// [`WriteError::OutcomeUnknown`] if the leader has already started on it.
     pub(crate) async fn answered(
         &self,
         shard: ShardId,

@@ -102,7 +102,8 @@ impl<D: Domain> Node<D> {
 }
 
 impl<D: Domain> Shard<D> {
-    /// Returns whether the log has a prepare's outcome at or before `up_to`. Reads the log, because the index may lag.
+    /// Returns whether the log has a prepare's outcome at or before `up_to`. Scans the log, because the stored list of
+    /// open prepares may lag.
     fn has_outcome(&self, of: &Prepared, up_to: LogIndex) -> Result<bool, StoreError> {
         let rows = self.log.read(self.id, of.index..LogIndex(up_to.0 + 1), usize::MAX)?;
         for row in rows.into_iter().filter(|row| row.kind == RowKind::Events) {

@@ -140,8 +140,8 @@ impl<D: Domain> NodeInner<D> {
         self.shards.get(usize::from(shard.0)).expect("the shard exists on this node")
     }
 
-    /// Refines an error for the client. A remote leader reports a full disk as `Overloaded`, because the protocol has
-    /// no code for it.
+    /// Converts `Overloaded` to `DiskFull` if any peer's disk is full. A remote leader reports a full disk as
+    /// `Overloaded`, because the protocol has no code for it.
     pub(crate) fn explain(&self, error: WriteError<D>) -> WriteError<D> {
         let are_others_full =
             || self.config.fitness.as_ref().is_some_and(|fitness| fitness.others_are_full());
@@ -197,7 +197,7 @@ impl<D: Domain> Node<D> {
         Arc::clone(&self.inner.feed).subscribe_rows(positions)
     }
 
-    /// Stops accepting commands, finishes the in-flight ones and closes the shards.
+    /// Stops accepting commands and closes the shards. In-flight commands first get up to `SHUTDOWN_TIMEOUT` to finish.
     pub async fn shutdown(&self) {
         if self.inner.closed.swap(true, Ordering::AcqRel) {
             return;

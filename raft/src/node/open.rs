@@ -252,7 +252,8 @@ impl<D: Domain> Common<D> {
         }
     }
 
-    /// Bootstraps a new Raft group, or starts an immediate election if the replica is the only voter.
+    /// Starts an immediate election if the replica is the only voter of an existing Raft group. A new group is
+    /// bootstrapped by one of the initial voters. The other voters, and joining nodes, do nothing here.
     async fn start(&self, shard: ShardId, replica: &Replica) -> Result<(), NodeError> {
         let initialized =
             replica.is_initialized().await.map_err(|error| self.not_started(shard, &error))?;
@@ -304,7 +305,8 @@ fn is_alone(replica: &Replica) -> bool {
     metrics.membership_config.membership().voter_ids().eq([metrics.id])
 }
 
-/// Waits until a node that is the only voter leads all its shards.
+/// Waits up to [`LEAD_TIMEOUT`] until this node leads all its shards. Returns at once if it has peers or joins a
+/// cluster.
 async fn wait_until_leading<D: Domain>(node: &Node<D>) -> Result<(), NodeError> {
     let config = &node.inner.config;
     let founded_by_others = config.joins || config.voters.len() > 1;

@@ -31,7 +31,8 @@ impl<D: Domain> Node<D> {
         self.inner.transport.level()
     }
 
-    /// Whether every shard works and has a leader, and the storage takes writes.
+    /// Whether every shard has a leader and no error, and the storage accepts writes. Always `false` on a read replica,
+    /// whose shards have no leaders.
     pub fn is_healthy(&self) -> bool {
         self.inner.log.failure().is_none()
             && self
@@ -41,6 +42,7 @@ impl<D: Domain> Node<D> {
     }
 
     /// Returns whether this node can reach the leader of every shard. If not, its data may be stale indefinitely.
+    /// Always `true` on a read replica, and `false` on a removed node.
     pub fn reaches_leaders(&self) -> bool {
         let mut shards = (0..self.shards()).map(ShardId);
         !self.inner.removed.load(Ordering::Acquire)

@@ -11,7 +11,8 @@ use crate::node::execute::{Deadlines, StatementInput};
 use crate::request::Outcome;
 
 impl<D: Domain> Node<D> {
-    /// Executes a statement. Retries it after a leader change, provided that nothing was stored.
+    /// Executes a statement. Retries it after a leader change that stored nothing, until the [`RetryBudget`] is spent
+    /// or `until.started` has passed.
     pub(crate) async fn execute_at_leader(
         &self,
         statement: StatementInput<D>,

@@ -346,7 +346,8 @@ impl<D: Domain> Codec for WriteError<D> {
             Self::Conflict => out.push(8),
             Self::TooLarge => out.push(9),
             Self::Removed => out.push(10),
-            // A remote client only needs to know that nothing was stored, so the storage error is logged here.
+            // A remote client only needs to know that nothing was stored, so the storage error is logged here and sent
+            // as `Deadline`.
             Self::Store(error) => {
                 tracing::error!(%error, "could not store a write forwarded by another node");
                 out.push(7);

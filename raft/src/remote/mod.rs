@@ -340,7 +340,8 @@ impl<D: Domain> LeaderHandle<D> {
         }
     }
 
-    /// Discards a write's part and releases its aggregates.
+    /// Discards a write's part and releases its aggregates. Prepared entries keep them reserved until their outcome is
+    /// logged.
     pub(crate) fn abort(&self, write: WriteId) {
         match self {
             Self::Local(shard) => shard.abort(write),
@@ -389,8 +390,8 @@ pub(crate) async fn wait_for_rows<D: Domain>(
     }
 }
 
-/// Queues a part in a local shard immediately. The returned future waits for the result, but times out if this node
-/// does not lead the shard.
+/// Queues a part in a local shard immediately. The returned future waits for the result. It times out only if the shard
+/// has other replicas and this node does not lead it.
 fn decide<D: Domain>(
     shard: Arc<Shard<D>>,
     part: PartRequest<D>,

@@ -215,7 +215,8 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         if let Some(placeholders) = self.placeholders(start, end) {
             return Ok(placeholders);
         }
-        // The entries may have been archived since the check, and openraft stops the replica after any storage error.
+        // On an error, check for placeholders again. The entries may have been archived since the first check, and
+        // openraft stops the replica after any storage error.
         let read = self.read(start, end, READ_BYTES_MAX).await;
         read.or_else(|error| self.placeholders(start, end).ok_or(error))
     }
@@ -224,7 +225,8 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         &mut self,
         range: RangeInclusive<LogId>,
     ) -> Result<Vec<LogId>, io::Error> {
-        // openraft documents the first log id of each leader, but its implementation uses the last.
+        // Return the last log id of each leader. openraft's documentation asks for the first, but its code uses the
+        // last.
         let (from, to) = (LogIndex(range.start().index), LogIndex(range.end().index));
         let last_of_each = self.log.last_of_each_leader(self.shard, from, to);
         Ok(last_of_each
@@ -271,7 +273,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let committed = self.state.lock().committed;
-        // The saved commit index may refer to unsynced entries that a crash lost.
+        // Ignore a saved commit index beyond the end of the log. It refers to unsynced entries that a crash lost.
         let last = self.log.last(self.shard).map(|(index, _)| index.0);
         Ok(committed.filter(|committed| Some(committed.index) <= last))
     }

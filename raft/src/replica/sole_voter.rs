@@ -203,7 +203,7 @@ impl<D: Domain> SoleVoter<D> {
     }
 }
 
-/// Applies the entries that are not yet indexed. Stops and returns `false` at a membership with other replicas.
+/// Applies the entries that are not yet applied. Stops and returns `false` at a membership with other replicas.
 async fn catch_up(
     log: &dyn ShardLog,
     shard: ShardId,

@@ -1,8 +1,8 @@
 //! The Raft state machine, which applies committed entries.
 //!
-//! It decides nothing. It checks that each entry follows the one on which it was decided, updates the index and
-//! publishes the entry to the feed. An entry that fails the check is void on every replica. There are no Raft
-//! snapshots, because the log is never purged.
+//! It decides nothing. It checks that each entry follows the one on which it was decided, updates the event index
+//! ([`rotabase_engine::index`]) and publishes the entry to the feed. An entry that fails the check is void on every
+//! replica. There are no Raft snapshots, because the log is never purged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,7 +26,7 @@ use crate::replica::records;
 use crate::replica::type_config::{Applied, LogId, StoredMembership, TypeConfig};
 use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, resolve, resolve_all, submit};
 
-/// The size of the entries after which a batch is indexed and published.
+/// The total size of applied entries at which a batch is written to the event index and published.
 pub const APPLY_BYTES_MAX: usize = 4 << 20;
 
 /// The state machine of one replica.
@@ -45,7 +45,8 @@ pub struct StateMachine {
 pub(crate) struct AppliedState {
     pub(crate) log_id: Option<LogId>,
     pub(crate) membership: StoredMembership,
-    /// The number of applied, non-void entries decided by a leader. This is also the next expected sequence number.
+    /// The number of applied, non-void entries that leader tasks proposed, so excluding Raft's blank and membership
+    /// entries. This is also the next expected sequence number.
     pub(crate) entries: u64,
     /// The prepared transactions that have no outcome yet.
     pub(crate) prepared: BTreeMap<Attempt, OpenAttempt>,
@@ -95,7 +96,7 @@ struct Batch {
 }
 
 impl StateMachine {
-    /// Opens the state machine at the last indexed entry.
+    /// Opens the state machine at the last entry that the event index covers.
     pub(crate) fn open(
         shard: ShardId,
         log: Arc<dyn ShardLog>,
@@ -205,7 +206,7 @@ impl StateMachine {
         effect
     }
 
-    /// Submits a batch's index update, publishes its entries and responds to openraft.
+    /// Submits a batch's update of the event index, publishes its entries and responds to openraft.
     async fn finish(&mut self, batch: Batch) -> Result<(), StoreError> {
         let Some(last) = batch.last else { return Ok(()) };
         if let Some(update) = self.indexer.take() {

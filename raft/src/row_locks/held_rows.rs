@@ -115,7 +115,8 @@ impl<D: Domain> HeldRows<D> {
     }
 
     /// Locks rows in ascending shard order, atomically within each shard. If `waits` is set, waits for conflicting
-    /// locks indefinitely, unless it detects a deadlock. Locks granted before an error are kept.
+    /// locks without a timeout, but fails as the victim of a deadlock or if a shard stays without a reachable leader.
+    /// Locks granted before an error are kept.
     pub async fn lock(&mut self, rows: Vec<RowLock<D>>, waits: bool) -> Result<(), LockError<D>> {
         let mut by_shard: BTreeMap<ShardId, (Vec<usize>, Vec<RowLock<D>>)> = BTreeMap::new();
         for (number, row) in rows.into_iter().enumerate() {
@@ -135,7 +136,7 @@ impl<D: Domain> HeldRows<D> {
         if busy.is_empty() { Ok(()) } else { Err(LockError::Busy(busy)) }
     }
 
-    /// Locks rows of one shard, and asks the next leader if the leader changes meanwhile.
+    /// Locks rows of one shard. If the leader changes meanwhile, asks the next one, until the [`RetryBudget`] is spent.
     async fn lock_in(
         &mut self,
         shard: ShardId,
@@ -218,7 +219,8 @@ impl<D: Domain> LockHolder<D> {
         }
     }
 
-    /// Records that a leader has to be notified at the end, and rows that it has granted.
+    /// Records the rows that a leader has granted. Even if there are none, the leader gets an unlock request when the
+    /// transaction ends.
     fn record(&self, shard: ShardId, leader: &LeaderHandle<D>, granted: Vec<RowLock<D>>) {
         let mut leaders = self.leaders.lock();
         let new = || LeaderLocks { leader: leader.clone(), rows: BTreeMap::new() };
@@ -268,7 +270,8 @@ struct Displaced<D: Domain> {
     rows: Vec<RowLock<D>>,
 }
 
-/// Locks a transaction's rows again at each new leader, until the transaction ends.
+/// Locks a transaction's rows again at each new leader, until the transaction ends. A lock is lost if another
+/// transaction took the row first or the new leader's lock table is full.
 async fn follow_leaders<D: Domain>(holder: Weak<LockHolder<D>>) {
     loop {
         tokio::time::sleep(RELOCK_INTERVAL).await;

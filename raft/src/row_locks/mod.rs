@@ -1,8 +1,9 @@
 //! The row lock table of one shard.
 //!
-//! A row is an aggregate, or one part of an aggregate that holds many rows. Locks only make writers wait that would
-//! otherwise fail. Expected versions, not locks, prevent lost updates. Locks therefore live only in the leader's memory
-//! and end with its leadership. Their holders reacquire them from the next leader ([`held_rows`]).
+//! A row is an aggregate, or one item in an aggregate that holds many rows. Expected versions, not locks, prevent lost
+//! updates. A lock only makes a concurrent writer wait, where one of the two transactions would otherwise fail its
+//! version check. Locks therefore live only in the leader's memory and end with its leadership. Their holders reacquire
+//! them from the next leader ([`held_rows`]).
 //!
 //! Requests are granted atomically and in arrival order. A transaction that already holds locks in the shard skips the
 //! queue, because the waiters may be waiting for it.

@@ -95,7 +95,7 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) wake: Arc<Notify>,
     /// Coordinates batches across the shards that have no other replicas.
     pub(crate) batching: Arc<Batching>,
-    /// The number of multi-shard statement parts that the leader task holds.
+    /// The number of multi-shard statement parts and unfinished two-phase commits that the leader task holds.
     pub(crate) parts: AtomicUsize,
     /// The prepared attempts without a coordinator, with their deciding shards. [`crate::transactions::resolve`]
     /// resolves them.
@@ -131,9 +131,10 @@ impl<D: Domain> Shard<D> {
         }
     }
 
-    /// Discards a write's part and releases its aggregates.
+    /// Discards a write's part and releases its aggregates. Prepared entries keep them reserved until their outcome is
+    /// logged.
     pub(crate) fn abort(&self, write: WriteId) {
-        // The leader task releases them after it has discarded the part or logged its abort.
+        // A running leader task releases the aggregates itself, after it has discarded the part or logged its outcome.
         if self.part_orders.lock().abort(write) {
             self.wake.notify_one();
         } else {

@@ -9,7 +9,8 @@ use rotabase_engine::position::{ShardId, Version};
 
 use crate::storage::shard_log::ShardLog;
 
-/// A size-limited cache of one shard's aggregates. Their states include all events whose index update was submitted.
+/// A size-limited cache of one shard's aggregates. Their states include all events whose update of the event index
+/// was submitted to the log writer.
 pub trait AggregateSource<D: Domain>: Debug + Send + 'static {
     /// Returns an aggregate's state and version. May read from disk.
     fn load(&mut self, id: &D::Id) -> Result<(&D::State, Version), StoreError>;

@@ -61,7 +61,7 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     /// Returns the saved commit index.
     fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError>;
 
-    /// Returns the last entry that the index covers.
+    /// Returns the last applied entry, which is the last one that the event index covers.
     fn applied(&self, shard: ShardId) -> Option<IndexProgress>;
 
     /// Returns an indexer that continues after the last indexed entry.
@@ -70,7 +70,8 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     /// Returns the indexes of the void entries, whose events have no effect.
     fn void_entries(&self, shard: ShardId) -> Result<Vec<LogIndex>, StoreError>;
 
-    /// Returns the prepares without an outcome. It reflects only the written index, so call it when the log is opened.
+    /// Returns the prepares without an outcome. The result omits index updates that are submitted but not yet written,
+    /// so it is exact only when the log has just been opened.
     fn prepared(&self, shard: ShardId) -> Result<Vec<Prepared>, StoreError>;
 
     /// Returns the index of the applied entry that holds an attempt's decision.

@@ -12,7 +12,8 @@
 //!
 //! A commit continues even if its caller stops waiting. If a leader change interrupts it,
 //! [`crate::transactions::resolve`] completes it. Any failure before the decision is logged means that nothing was
-//! stored. If the decision's outcome is unknown, the coordinator queries the deciding shard until it responds.
+//! stored. If the decision's outcome is unknown, the coordinator queries the deciding shard until it responds or this
+//! node closes.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -37,7 +38,7 @@ use crate::transactions::orders::{
 };
 use crate::transactions::reservation::WriteId;
 
-/// The delay before retrying a shard that has lost its leader.
+/// The delay before retrying a shard that has lost its leader, or checking again whether it has applied an outcome.
 const RETRY: Duration = Duration::from_millis(20);
 
 /// A statement that is being committed.
@@ -127,7 +128,8 @@ impl<D: Domain> Commit<D> {
                 Err(error)
             }
         };
-        // Later changes to the aggregates that were read must get later timestamps.
+        // Release the shards that were only read. They log nothing for this abort, but adopt its timestamp, so that
+        // later changes to the aggregates that were read get later timestamps than this statement.
         let stored = result.as_ref().map_or(Timestamp::default(), |outcome| outcome.timestamp);
         let verdict = CommitDecision::abort(self.node.inner.clock.tick_after(stored));
         self.conclude_in(&readers, attempt, &verdict).await;
@@ -149,7 +151,8 @@ impl<D: Domain> Commit<D> {
             Ok(prepared) => prepared,
             Err(error) => return Err(self.give_up(&others, attempt, deciding, error).await),
         };
-        // The deciding node's clock may be behind the clocks of the nodes that prepared.
+        // Require a commit timestamp after the latest prepare, because the deciding node's clock may be behind the
+        // clocks of the nodes that prepared.
         let (write, after) = (self.write, prepared_at);
         let if_undecided = IfUndecided::Commit { write, after, parts, own_part };
         let decided = self.decide(attempt, deciding, if_undecided).await?;
@@ -163,8 +166,10 @@ impl<D: Domain> Commit<D> {
         }
         let mut positions = Positions::default();
         positions.advance(deciding, position);
-        // The next holder of an aggregate that was only read must find the events of this statement in the logs. A decision
-        // with events leads it to the other parts; after one without, those aggregates are released last.
+        // The next write that reserves an aggregate which this statement only read must find this statement's events in
+        // the logs. A decision entry with events (`own_part`) leads it to the other parts, so all shards conclude
+        // together. Otherwise, the shards that were only read conclude last, which keeps their aggregates reserved
+        // until then.
         let (writers, readers): (Vec<ShardId>, Vec<ShardId>) =
             others.iter().partition(|shard| own_part || self.entries[shard] > 0);
         for shards in [writers, readers] {
@@ -280,7 +285,7 @@ impl<D: Domain> Commit<D> {
     }
 
     /// Waits until this node's replica of a shard has applied the prepares up to `prepared` and the outcomes that
-    /// recovery logs for them.
+    /// recovery logs for them. Returns [`WriteError::OutcomeUnknown`] if the node closes first.
     async fn wait_until_concluded(
         &self,
         shard: ShardId,

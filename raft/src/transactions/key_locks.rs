@@ -1,7 +1,7 @@
 //! Locks for keys that must be unique across all shards.
 //!
 //! No aggregate can enforce such a key, because two writes may add it to different aggregates. A write that introduces keys
-//! therefore takes one more step between its last decision and its commit:
+//! therefore takes one more step between deciding its last command and committing:
 //!
 //! ```text
 //! decide all commands ──▶ queue ──▶ fence own shards ──▶ probe all shards ──▶ caller looks the keys up ──▶ commit
@@ -90,7 +90,8 @@ impl<D: Domain> Write<D> {
         }
         let node = self.node();
         let queue = following_leader(node, || async {
-            // The queue has its own write id. A write that holds aggregates may overtake waiters, which would starve bulk loads.
+            // Queue under a separate write id. This write already holds reservations, so under its own id it could
+            // overtake waiters, which would starve bulk loads.
             let mut queue = node.begin(Metadata::default());
             queue.reserve_only(QUEUE_SHARD, locks.queue.clone()).await.map(|()| queue)
         });
@@ -118,7 +119,8 @@ impl<D: Domain> Write<D> {
     }
 }
 
-/// Repeats a request while its shard changes leader. If the write has lost commands there, its commit fails.
+/// Repeats a request after leader changes, until the [`RetryBudget`] is spent. If such a change discarded commands of
+/// the write, its commit fails later.
 async fn following_leader<D: Domain, T, F>(
     node: &Node<D>,
     request: impl Fn() -> F,

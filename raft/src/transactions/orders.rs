@@ -132,7 +132,7 @@ pub(crate) struct CommitDecision {
     pub(crate) commit: bool,
     /// The timestamp of the transaction's events.
     pub(crate) timestamp: Timestamp,
-    /// The participating shards, with their entry counts.
+    /// The shards in which the transaction has entries, with their entry counts. Empty for an abort.
     pub(crate) parts: EntryCounts,
 }
 

@@ -1,11 +1,12 @@
 //! Reservations: exclusive in-memory locks on the aggregates of one shard.
 //!
 //! A statement that spans shards or arrives in pieces reserves each aggregate before deciding on it. It keeps the
-//! reservation until its events are proposed in all shards or it aborts. Other statements wait. Three rules prevent
-//! deadlocks:
+//! reservation until the shard proposes the entry with which its events take effect, or until it aborts. Other
+//! statements wait. Three rules prevent deadlocks:
 //!
 //! - The aggregates of one request to a shard are granted atomically.
-//! - Shards are reserved in ascending order. A statement with reservations in a later shard may not wait.
+//! - Shards are reserved in ascending order. A statement with reservations in a later shard may not wait in an
+//!   earlier one.
 //! - A statement that reserves in one shard several times may not wait for a statement that waits for it.
 //!
 //! A single-shard statement is decided in one step and needs no reservation. If its aggregates are reserved, it still
@@ -63,7 +64,7 @@ pub(crate) struct Reservations<D: Domain> {
     table: Mutex<Table<D>>,
     /// The number of reserved aggregates. While it is zero, the leader skips the mutex.
     held: AtomicUsize,
-    /// The number of releases so far.
+    /// The number of releases so far, of reservations and of row locks.
     releases: AtomicU64,
     next_pending: AtomicU64,
 }
@@ -103,8 +104,8 @@ impl<D: Domain> Default for Reservations<D> {
 }
 
 impl<D: Domain> Reservations<D> {
-    /// Reserves aggregates for `write`, or queues the request if `may_wait` is set. Aggregates that it already holds do
-    /// not block it.
+    /// Reserves aggregates for `write`. If they are taken, queues the request, unless `may_wait` is unset, waiting
+    /// would deadlock or the queue is full. Aggregates that `write` already holds do not block it.
     pub(crate) fn reserve(&self, write: WriteId, mut ids: Vec<D::Id>, may_wait: bool) -> Reserved {
         ids.sort_unstable();
         ids.dedup();
@@ -305,7 +306,7 @@ impl<D: Domain> Table<D> {
 
     fn let_go(&mut self, id: D::Id, holder: WriteId) {
         if self.holders.get(&id) != Some(&holder) {
-            // `seize` took the aggregate.
+            // `Reservations::take_over` gave the aggregate to a recovered prepare.
             return;
         }
         if let Some(sharers) = self.sharers.get_mut(&id)

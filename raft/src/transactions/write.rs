@@ -48,7 +48,7 @@ pub struct Write<D: Domain> {
     held: Vec<D::Id>,
     /// The row locks taken by [`Write::hold`].
     rows: Option<HeldRows<D>>,
-    /// Its turn in the queue for unique keys ([`crate::transactions::key_locks`]).
+    /// The write's turn in the queue for unique keys ([`crate::transactions::key_locks`]), held as a separate write.
     key_queue: Option<Box<Self>>,
     /// Whether to fail instead of waiting for reserved aggregates.
     nowait: bool,
@@ -68,7 +68,7 @@ struct ShardProgress {
     prepared: bool,
 }
 
-/// How long a committing node may be cut off from the cluster before it reports an unknown outcome.
+/// How long a committing node may be unable to reach the leader of some shard before it reports an unknown outcome.
 const PARTITIONED_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,9 +183,9 @@ impl<D: Domain> Write<D> {
         Ok(())
     }
 
-    /// Reserves aggregates before any decision, so that no other write changes them until this one ends. Returns the
-    /// positions up to which the caller must read to see their current state. Waiters for one aggregate are served in
-    /// arrival order.
+    /// Reserves aggregates before any command is decided, so that no other write changes them until this one ends.
+    /// Returns the positions up to which the caller must read to see their current state. Waiters for one aggregate are
+    /// served in arrival order.
     ///
     /// The requested rows are locked first, because waiting for a row with its aggregate reserved would block all other
     /// rows of that aggregate.
@@ -248,7 +248,7 @@ impl<D: Domain> Write<D> {
         decided
     }
 
-    /// Decides the write's first requests, and retries them after leader changes.
+    /// Decides the write's first requests. Retries them after leader changes, for up to [`LEADER_WAIT_TIMEOUT`].
     async fn decide_where_it_is_led(
         &mut self,
         requests: Vec<Request<D>>,
@@ -418,7 +418,10 @@ impl<D: Domain> Write<D> {
     }
 
     /// Commits all decided requests atomically and waits until they are durable. The outcome contains no versions,
-    /// because [`Write::decide`] returned them. The commit continues if the caller stops waiting.
+    /// because [`Write::decide`] returned them.
+    ///
+    /// Returns [`WriteError::OutcomeUnknown`] after `deadline`, or if a shard's leader stays unreachable. The commit
+    /// continues in both cases, and also if the caller stops waiting.
     pub async fn commit(mut self, deadline: Duration) -> Result<Outcome, WriteError<D>> {
         if self.stage == Stage::Ended {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
@@ -428,7 +431,8 @@ impl<D: Domain> Write<D> {
             return Ok(Outcome { transaction: self.transaction, timestamp, ..Outcome::default() });
         };
         self.let_undecided_go();
-        // A former leader could only refuse, or shut down without a response, which would leave the outcome unknown.
+        // If a shard's leader has changed, fail now, while it is certain that nothing was stored. The former leader
+        // could only reject the commit, or shut down without a response, which would leave the outcome unknown.
         if let Some(shard) = self.shard_with_new_leader() {
             return Err(WriteError::Unavailable { shard });
         }

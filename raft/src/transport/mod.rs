@@ -87,8 +87,8 @@ pub trait Session: Send + Sync {
     fn call(&self, request: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
-/// Carries messages between nodes. Raft RPCs return within [`RPCOption::soft_ttl`], so a hung peer cannot block a
-/// replica.
+/// Carries messages between nodes. Single Raft RPCs return within [`RPCOption::soft_ttl`], so a hung peer cannot block
+/// a replica. Append streams and [`Transport::call`] have no such timeout, and fail when their connection is lost.
 pub trait Transport: Debug + Send + Sync + 'static {
     /// Registers a local replica, so that it receives messages.
     fn host(&self, shard: ShardId, replica: ReplicaId, raft: Replica);

@@ -1,8 +1,8 @@
 //! The cluster state as an event-sourced domain with a single aggregate.
 //!
-//! It holds the members and their addresses, the target voters of each shard ([`super::placing`]) and the database's
-//! catalog. It does not hold the shards' actual memberships. Each Raft group tracks its own, and its leader moves it
-//! toward the target ([`super::manager`]).
+//! It holds the members and their addresses, the target voters of each shard ([`super::voter_placement`]) and the
+//! database's catalog. It does not hold the shards' actual memberships. Each Raft group tracks its own, and its leader
+//! moves it toward the target ([`super::manager`]).
 
 mod codec;
 
