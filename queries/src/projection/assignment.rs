@@ -26,7 +26,7 @@ pub(crate) const OVERLAPS_REPORTED_MAX: usize = 10_000;
 pub struct Ends {
     /// The leg that departs first.
     pub first: RotationLeg,
-    /// The leg that arrives last.
+    /// The leg that departs last.
     pub last: RotationLeg,
 }
 

@@ -39,7 +39,7 @@ pub struct Changes {
 }
 
 impl Changes {
-    /// The number of transactions that are listed. A full list may be incomplete.
+    /// The maximum number of transactions that are listed. A list of this length may be incomplete.
     pub const TRANSACTIONS_MAX: usize = 10_000;
 
     fn add(&mut self, committed: &CommittedEntry) -> Result<()> {
@@ -138,7 +138,8 @@ impl Snapshot {
         Ok(Some(changes))
     }
 
-    /// Returns the changes to an aggregate after `version`. For a flight, only the given `legs` are checked.
+    /// Returns the changes to an aggregate after `version`. For a flight, the result includes only those of its legs
+    /// that are in `legs`. For other aggregates, `legs` is ignored.
     pub fn since(
         &self,
         aggregate: &AggregateId,

@@ -28,7 +28,8 @@ pub(crate) struct Limits {
     pub(crate) bytes: usize,
     /// The target number of rows per chunk. A chunk may have up to twice as many.
     pub(crate) chunk_rows: usize,
-    /// The maximum number of changed rows per chunk that are reread individually. A chunk with more is evicted.
+    /// The maximum length of a chunk's list of changed keys, whose rows are reread individually. A longer list is
+    /// deduplicated, and the chunk is evicted if more than half this number remain.
     pub(crate) changed: usize,
     /// The maximum number of recently changed keys to remember. A new chunk needs them to account for writes made
     /// between its snapshot and its insertion into the cache.
@@ -64,7 +65,7 @@ struct KeptChunks {
     begun: u64,
     /// Recently changed keys, each with its write number.
     recent: VecDeque<(u64, u128)>,
-    /// `recent` is complete for all writes after this one.
+    /// `recent` is complete for all writes with a higher number than this.
     recent_after: u64,
     chunks: BTreeMap<u128, Chunk>,
     bytes: usize,
@@ -305,8 +306,9 @@ impl KeptChunks {
         }
     }
 
-    /// Evicts least recently used chunks until at most `bytes_max` bytes remain. Recently used chunks always stay, so
-    /// that a table larger than the cache does not thrash it: the next scan uses the cached part and reads the rest.
+    /// Evicts the least recently used chunks until at most `bytes_max` bytes remain, or only chunks used in the last
+    /// [`UNUSED_SCANS`] scans. Those always stay, so that a table larger than the cache does not thrash it: the next
+    /// scan uses the cached part and reads the rest.
     fn forget(&mut self, bytes_max: usize, scan: u64) {
         let mut unused: Vec<(u64, u128)> = self
             .chunks

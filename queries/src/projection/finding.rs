@@ -19,7 +19,7 @@ use super::violation::{
 use crate::types::Datum;
 
 /// The identity of a violation. Two violations with equal subjects are the same violation, even if their storage keys
-/// differ.
+/// differ. This is unrelated to the subject of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     /// The registration is set if the second leg is in that airplane's next rotation.
@@ -163,8 +163,8 @@ impl Finding {
         }
     }
 
-    /// Returns the airplane that the violation concerns: the stored one, or else the first one assigned to the
-    /// rotation.
+    /// Returns the airplane that the violation concerns. If none is stored with the violation, returns the lowest
+    /// registration assigned to its rotation. A ground time violation always returns the stored value.
     fn registration(&self, context: &impl FindingContext) -> rows::Result<Option<Registration>> {
         let stored = match self {
             Self::Continuity(violation) => violation.registration,
@@ -188,7 +188,7 @@ impl Finding {
     }
 
     /// Returns `other_leg_id`: the next leg, another leg with the same designator, or the first leg of the overlapping
-    /// rotation.
+    /// rotation. It is `None` for a rotation that is assigned to several airplanes.
     fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
         match self {
             Self::Continuity(violation) => Ok(Some(violation.next_leg)),

@@ -10,11 +10,11 @@ use std::time::Duration;
 /// reader that accepts stale data may lag by this much; a reader that waits ends the delay.
 pub(super) const LINGER: Duration = Duration::from_millis(4);
 
-/// The delay while there are no readers.
+/// The longer delay that replaces [`LINGER`] after [`UNREAD_MIN`] steps without any read.
 pub(super) const LINGER_UNREAD: Duration = Duration::from_millis(100);
 
 /// Delays start when the running count of applied log entries reaches this number. The count is halved after each step.
-/// A single client that waits for each commit stays below this number.
+/// A single client that waits for each commit stays below this number, so only [`UNASKED_MIN`] can delay its steps.
 const ENTRIES_MIN: u64 = 4;
 
 /// The number of consecutive steps without a waiting reader after which even a slow writer's commits are batched. Each

@@ -5,8 +5,8 @@
 //!
 //! Their entries arrive one at a time, but a reader must see all of a transaction or none of it. The entries are
 //! therefore held back until all have arrived ([`WaitingEntries`]) and then applied in one batch. Independent entries
-//! continue meanwhile. A transaction too large to hold is applied over several batches, and no snapshot is published
-//! until it is complete ([`PartialTransactions`]).
+//! continue meanwhile. If the held entries exceed their memory limit, they are applied without waiting for the rest. No
+//! snapshot is then published until their transactions are complete ([`PartialTransactions`]).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -34,9 +34,10 @@ use super::snapshot::Snapshot;
 use super::store::{Store, read_newest, read_positions};
 use super::waiting_entries::WaitingEntries;
 
-/// The estimated memory, in bytes, at which a batch is written even if more entries are available. One entry may exceed
-/// it. The legs of a bulk load are scattered over the key space, so every batch reads about as much of the tables
-/// regardless of its size. Fewer batches are therefore faster.
+/// The estimated memory, in bytes, at which a batch is written even if more entries are available. The last read from
+/// the feed, and held entries that are released, may take a batch above it. The legs of a bulk load are scattered over
+/// the key space, so every batch reads about as much of the tables regardless of its size. Fewer batches are therefore
+/// faster.
 const BATCH_BYTES_MAX: usize = 480 << 20;
 
 /// The estimated memory of a decoded event and its row changes, in bytes, excluding the payload.
@@ -46,6 +47,7 @@ const EVENT_BYTES: usize = 384;
 const BULK_EVENTS_MIN: usize = 128;
 
 /// The maximum number of new violations buffered until their transaction is complete and listeners can be notified.
+/// Further ones are dropped without being counted.
 const BUFFERED_VIOLATIONS_MAX: usize = 10 * NEW_VIOLATIONS_MAX;
 
 /// A step that has gathered this many bytes is far behind, and starts to read ahead in all shards with one thread per
@@ -79,7 +81,7 @@ impl ShardRead {
     }
 }
 
-/// The shards with unread entries, each with the log index up to which this step reads.
+/// The shards with unread entries, each with the log index that was committed when this step began.
 type LaggingShards = SmallVec<[(ShardId, LogIndex); 16]>;
 
 /// Applies the feed's entries to a projection store.
@@ -177,8 +179,8 @@ impl Follower {
     /// Creates a follower for a new store that skips all events after `until`. It filters by timestamp, not position,
     /// because an entry may have an older timestamp than its predecessor.
     pub(crate) fn open_until(store: Store, feed: Arc<dyn Feed>, until: Timestamp) -> Result<Self> {
-        // This store holds a past state, and time travel never reverts changes from one. It therefore retains no
-        // changes.
+        // This store holds a past state, and time travel never reverts changes on top of such a store. The retention
+        // period can therefore be empty.
         let retention = Retention { after: Timestamp(u64::MAX), ..Retention::default() };
         Ok(Self { until: Some(until), ..Self::open(store, feed, retention)? })
     }
@@ -196,13 +198,14 @@ impl Follower {
         self.step_up_to(usize::MAX)
     }
 
-    /// Like [`Self::step`], but if more than `events_max` events were read, leaves them to the next step and returns
-    /// false.
+    /// Like [`Self::step`], but if more than `events_max` events were read, applies none of them and returns false. The
+    /// next step applies them.
     pub(crate) fn step_up_to(&mut self, events_max: usize) -> Result<bool> {
         if self.is_publishable() && !self.unwritten {
             self.oldest = Timestamp(u64::MAX);
         }
-        // Entries committed from now on are left to the next step.
+        // Stop reading a shard once its current commit index is reached, so that continuous writes cannot prolong the
+        // step.
         let mut behind: LaggingShards = (0..self.feed.shards())
             .map(ShardId)
             .map(|shard| (shard, self.feed.committed(shard)))

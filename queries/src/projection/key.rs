@@ -19,11 +19,11 @@
 //! | `03` counts | relation, one byte | number of rows, `u64` |
 //! | `04` versions | aggregate id in the domain's encoding | latest version, `u64` |
 //! | `05` partial transactions | attempt | for each shard with missing entries: shard `u16`, missing entries `u32` |
-//! | `06` held entries | shard `u16` | the index read, then the unapplied indexes up to it, `u64` each |
+//! | `06` held entries | shard `u16` | the last log index read, then the unapplied log indexes up to it, `u64` each |
 //! | `10` airports | code | minimum ground time, revision, time zone |
 //! | `11` airplanes | registration | aircraft type, minimum ground time, revision |
 //! | `12` airplanes of rotations | rotation, registration | minimum ground time of the airplane |
-//! | `13` rotations | id | number of legs, first departure, last arrival, name |
+//! | `13` rotations | id | number of legs, first departure, last arrival, revision, name |
 //! | `14` rotations by name | name, id | — |
 //! | `15` rotations of airplanes | registration, rotation | whether an airplane with a lower registration is also assigned; for the first and last leg: departure, leg, arrival, departure and arrival airport |
 //! | `20` legs | id | owner, claim, designator, remaining fields |
@@ -40,8 +40,8 @@
 //! | `40` to `44` history of legs, airports, airplanes, rotations, filings | id, timestamp, shard, event position | empty; for leg events in a rotation's history, the number of consecutive events, `u32` |
 //! | `45` former designators | designator, leg whose claim with that designator has ended | — |
 //! | `46` past assignments | rotation, registration of an airplane that was ever assigned to it | — |
-//! | `50` changes | timestamp, shard, log index of an entry | the large transaction that the whole entry belongs to |
-//! | `51` transactions that cannot be found through `50` | id | timestamp; for a large one, a summary of the affected rows and its metadata |
+//! | `50` changes | timestamp, shard, log index of an entry | the transaction id if the entry is large and has only one transaction, otherwise empty |
+//! | `51` transactions that are large or cannot be found through `50` | id | timestamp; for a large one, a summary of the affected rows and its metadata |
 //! | `52` undone transactions | id, timestamp and id of the undo | — |
 //!
 //! Unnamed rotations, unassigned airplanes and open legs have no row in `14`, `12` and `22` respectively. A *step* is

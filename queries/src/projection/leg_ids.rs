@@ -38,7 +38,7 @@ pub struct LegIdChanges {
     removed: Vec<u128>,
 }
 
-/// The ids that a write adds without also removing them, in ascending order. A moved leg is not among them.
+/// The ids that a write adds more often than it removes them, in ascending order. A moved leg is not among them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewLegIds(Vec<u128>);
 

@@ -9,7 +9,8 @@
 //!
 //! 1. The follower ([`Projections`]) reads committed entries from the feed, shard by shard.
 //! 2. The [`fold`] turns each event into row changes. It is pure and generic over [`rows`], and reads its own unwritten
-//!    changes through an [`overlay`]. Large batches take a faster path that produces the same rows (`fold/bulk/`).
+//!    changes from the [`batch`], or from an [`overlay`] in an open transaction. Large batches take a faster path
+//!    that produces the same rows (`fold/bulk/`).
 //! 3. The [`store`] writes the batch atomically: rows, violations, counts and the log position of each shard. Each
 //!    event therefore takes effect exactly once, even if it is delivered again.
 //! 4. When no transaction is partially applied ([`partial_transactions`]), a new [`Snapshot`] is published and the
@@ -22,7 +23,7 @@
 //! - The rows depend only on the set of applied entries, which the positions and the [waiting entries](waiting_entries)
 //!   identify. Crashes and the interleaving of shards have no effect. Rebuilding a store produces the same bytes.
 //! - A published snapshot contains all of a transaction or none of it.
-//! - After every event, the maintained violations equal those [recomputed](mod@recompute) from scratch.
+//! - After every batch, the maintained violations equal those [recomputed](mod@recompute) from scratch.
 
 pub(crate) mod apply;
 mod archive_wait;

@@ -1,6 +1,7 @@
 //! Tracks partially applied transactions, whose rows readers must not see yet.
 //!
-//! A transaction that is too large for one batch is *open* from its first applied entry until its last. The set of open
+//! A transaction is normally applied only once all its log entries have arrived. If the waiting entries need too much
+//! memory, they are applied earlier. Their transaction is then *open* until its last entry is applied. The set of open
 //! transactions is written in the same batch as their rows, so a partial transaction is still recognised after a crash.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -37,7 +37,8 @@ use super::waiters::{Ready, TooManyWaiters, WaitGuard, Waiters};
 /// The longest time that an idle thread waits before it checks for shutdown.
 const IDLE_WAIT: Duration = Duration::from_millis(100);
 
-/// The number of consecutive idle steps after which the memtable may be flushed: about a second.
+/// The number of consecutive idle steps after which the lower threshold for flushing the memtable applies: about a
+/// second.
 const IDLE_STEPS_BEFORE_FLUSH: u32 = 10;
 
 /// A callback for projection failures.
@@ -311,7 +312,8 @@ impl Projections {
     }
 
     /// Calls `ready` when `positions` are reached: immediately if they already are, otherwise on the thread that
-    /// applies them. The callback should therefore only wake the waiter. Dropping the guard cancels the wait.
+    /// applies them. The callback should therefore only wake the waiter. It receives an error if the projections stop
+    /// first. Dropping the guard cancels the wait.
     pub fn wait_for(
         &self,
         positions: &Positions,
@@ -445,7 +447,7 @@ impl ProjectionState {
     }
 
     /// Applies and publishes up to one batch, and returns whether it did. If more than `events_max` events are pending,
-    /// leaves them to the next step.
+    /// leaves all of them to the next step.
     fn step(&self, follower: &mut Follower, events_max: usize) -> Result<bool> {
         let replacement = self.replacement.lock().take();
         if let Some(replacement) = replacement {
@@ -596,7 +598,7 @@ fn open_newest(root: &Path, shards: u16, options: &DbOptions) -> Result<Store> {
         match Store::open(&path, shards, options) {
             Ok(store) if store.is_complete()? => return Ok(store),
             Ok(store) => newest = newest.or(Some(store)),
-            // The store belongs to a database with a different shard count and is unusable.
+            // Remove a store with another shard count or format version. It is unusable.
             Err(StoreError::Incompatible(_)) => remove(&path)?,
             Err(error) => return Err(error),
         }

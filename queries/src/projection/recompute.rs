@@ -137,8 +137,9 @@ impl PairViolations {
     }
 }
 
-/// Checks an airplane's rotations: every pair for overlap, and consecutive ones for continuity and ground time. Each
-/// item of `own` holds a rotation's first leg, its last leg, and whether it is also assigned to a lower registration.
+/// Checks an airplane's rotations: every pair for overlap, up to [`OVERLAPS_REPORTED_MAX`] overlaps, and consecutive
+/// ones that do not overlap for continuity and ground time. Each item of `own` holds a rotation's first leg, its last
+/// leg, and whether it is also assigned to a lower registration.
 fn check_airplane(
     registration: Registration,
     mut own: Vec<(RotationLeg, RotationLeg, bool)>,

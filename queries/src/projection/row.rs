@@ -52,7 +52,8 @@ pub struct RotationRow {
     pub id: RotationId,
     /// The name, which need not be unique.
     pub name: Option<String>,
-    /// The change counter, for optimistic locking. Only renames increase it.
+    /// The change counter, for optimistic locking. A rename increases it and a `Revised` event sets it. Changes to the
+    /// rotation's legs do not affect it.
     pub revision: i64,
     /// The number of legs.
     pub legs: u64,

@@ -186,7 +186,8 @@ impl Snapshot {
         self.0.as_of
     }
 
-    /// Returns the newest applied timestamp.
+    /// Returns the newest timestamp applied to the underlying store. In a past snapshot, it may be later than
+    /// [`Self::as_of`].
     pub fn newest(&self) -> Timestamp {
         self.0.newest
     }
@@ -196,7 +197,8 @@ impl Snapshot {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// Returns the positions up to which the snapshot contains every entry. It may also contain some later entries.
+    /// Returns the positions up to which the snapshot contains every entry. It may also contain some later entries. A
+    /// past snapshot omits the entries with a timestamp after [`Self::as_of`].
     pub fn positions(&self) -> &Positions {
         &self.0.positions
     }

@@ -147,7 +147,8 @@ impl Store {
         self.db().write(batch, Durability::NoWal)
     }
 
-    /// Writes a batch atomically. A large batch is ingested as SST files.
+    /// Writes a batch atomically. A large batch is ingested as SST files, unless compaction is behind or the database
+    /// is in memory.
     pub(crate) fn write_batch(&self, batch: &mut Batch) -> Result<()> {
         let is_large = batch.changes() >= self.ingested_from;
         let ingestion = if is_large { self.db().ingestion(self.family)? } else { None };

@@ -6,8 +6,9 @@
 //! one, because the fold needs only each aggregate's events in order. Transactions cannot deadlock here, because each
 //! reserves its aggregates from its first prepare to its last outcome.
 //!
-//! A transaction that is too large to hold ([`WAITING_BYTES_MAX`]) is *opened* ([`PartialTransactions`]). It is then
-//! applied entry by entry, and no snapshot is published until it is complete.
+//! If the held entries together exceed [`WAITING_BYTES_MAX`], all their incomplete transactions are *opened*
+//! ([`PartialTransactions`]). These are then applied entry by entry, and no snapshot is published until they are
+//! complete.
 //!
 //! The store records which entries were applied ahead of held ones, so that none is applied twice after a crash.
 
@@ -200,7 +201,8 @@ impl WaitingEntries {
         free
     }
 
-    /// Returns the index up to which all entries of a shard are applied, given that it is read up to `read_to`.
+    /// Returns the log index up to which all entries of a shard are applied, given that the shard is read up to
+    /// `read_to`.
     pub(crate) fn folded_to(&self, shard: ShardId, read_to: LogIndex) -> LogIndex {
         let first = self.queues.get(&shard).and_then(|queue| queue.front());
         first.map_or(read_to, |first| LogIndex(first.index.0.saturating_sub(1)))
@@ -230,7 +232,8 @@ impl WaitingEntries {
         missing
     }
 
-    /// Writes the read index and the held indexes of a shard to `rows`, or deletes the row if no entry is held.
+    /// Writes the last log index read in a shard, and the log indexes of its unapplied entries, to `rows`. Deletes the
+    /// row once no entry is held and the shard has been reread as far as before the last restart.
     pub(crate) fn store(&mut self, rows: &mut impl WriteRows, shard: ShardId, read_to: LogIndex) {
         let key = || Key::table(table::HELD).bytes(&shard.0.to_be_bytes());
         if self.before.get(&shard).is_some_and(|before| before.read_to <= read_to) {

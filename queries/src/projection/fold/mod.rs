@@ -40,7 +40,8 @@ use super::rows::{Result, WriteRows};
 use order::LegOrderCache;
 use steps::PendingRecomputation;
 
-/// The maximum number of rotations in each of the fold's caches.
+/// The maximum number of rotations in the fold's caches of rotation rows, airplanes and lookup counts.
+/// [`LegOrderCache`] has its own limits.
 const CACHED_ROTATIONS_MAX: usize = 1 << 16;
 
 /// The number of index rows read at a time while the rows that they refer to are updated.

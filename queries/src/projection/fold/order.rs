@@ -6,7 +6,8 @@ use rustc_hash::FxHashMap;
 
 use super::super::row::RotationLeg;
 
-/// The maximum number of cached legs over all rotations: 64 MB.
+/// The total number of cached legs at which no further rotation is cached: 64 MB. Rotations that are already cached can
+/// still grow.
 const CACHED_LEGS_MAX: usize = 1 << 20;
 
 /// The maximum number of legs in a cached rotation. Longer ones are too expensive to keep sorted.

@@ -113,7 +113,8 @@ impl<R: WriteRows> Fold<R> {
         }
         let mut broken = Range::prefix(Key::table(table::CONTINUITY));
         while !broken.is_empty() {
-            // A violation's key contains the leg's key in the index of legs by rotation.
+            // After the table prefix, a violation's key starts with rotation, departure and leg. These fields also form
+            // the leg's key in `ROTATION_LEGS`.
             let legs = self.rows.chunk(&mut broken, CHUNK_ROWS_MAX, |key, value| {
                 let violation = ContinuityViolation::decode(key, value)?;
                 let leg = Key::table(table::ROTATION_LEGS).bytes(&key[1..41]);

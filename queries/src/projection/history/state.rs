@@ -9,7 +9,8 @@ use super::super::row::{AirplaneRow, AirportRow, LegOwner};
 use super::super::rows::Range;
 use super::{Record, Subject};
 
-/// The aggregates that hold a leg, each with the time at which it acquired the leg and its version of the leg.
+/// The aggregates that hold a leg, each with the time at which it acquired the leg and the leg's fields in that
+/// aggregate.
 pub(crate) type Claims = BTreeMap<LegOwner, (Timestamp, Leg)>;
 
 /// A rotation's own fields, without its legs.

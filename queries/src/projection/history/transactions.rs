@@ -4,7 +4,7 @@
 //! transactions commit shortly after that time and need no row of their own: a lookup reads the few entries around it
 //! ([`super::change`]). Rows are written only for:
 //!
-//! - transactions that took longer, or whose id came from a skewed clock;
+//! - transactions that took longer, or whose id came from a skewed clock or contains no time;
 //! - large transactions, with their counts of affected rows, because counting requires reading all their events;
 //! - transactions that were undone.
 
@@ -28,8 +28,8 @@ pub(super) const LATE: i64 = 500_000;
 /// The number of events at which a transaction is large, and its counts of affected rows are stored.
 const LARGE_EVENTS: usize = 2048;
 
-/// The maximum number of leg ids per transaction that are deduplicated. Beyond it, a leg changed twice may be counted
-/// twice.
+/// The maximum number of leg ids per transaction that are kept for deduplication. If more than half this number are
+/// distinct when it is exceeded, they are counted and forgotten. A leg that is changed again is then counted twice.
 const DISTINCT_LEGS_MAX: usize = 1 << 22;
 
 /// The offset from the Unix epoch, which UUIDs use, to the year 2000 epoch of timestamps.

@@ -22,7 +22,8 @@ const CHANGES_MAX: usize = 1 << 18;
 /// The period for which time travel can revert recent changes instead of replaying the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Retention {
-    /// The length of the period in microseconds, counted back from the newest event. `None` means unlimited.
+    /// The length of the period in microseconds, counted back from the newest event, or from the wall clock if that is
+    /// earlier. `None` means unlimited.
     pub microseconds: Option<u64>,
     /// For a new store, the earliest point in time that can be reached by reverting changes.
     pub after: Timestamp,

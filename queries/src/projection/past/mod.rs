@@ -5,14 +5,15 @@
 //! its timestamp.
 //!
 //! - If no applied event is newer than the timestamp, the current snapshot is used.
-//! - If little has changed since, [`restore`](mod@restore) uses the histories to revert those changes on top of the
-//!   current snapshot. The cost depends on the changes, not on the size of the schedule.
+//! - If the timestamp is within the retention period and little has changed since, [`restore`](mod@restore) uses the
+//!   histories to revert those changes on top of the current snapshot. The cost depends on the changes, not on the
+//!   size of the schedule.
 //! - Otherwise the feed is replayed into a [`ReplayStore`], a projection store in its own directory. Clients often
 //!   query one timestamp repeatedly, so the most recently used stores are kept ([`PAST_STORES_MAX`]). A kept store
 //!   catches up before each use, because an event with an older timestamp may have arrived since.
 //!
 //! A replay takes time proportional to the log, so it must run on a thread that may block. It stops when the statement
-//! is cancelled, and the next request resumes from that point.
+//! is cancelled, and the next request for the same timestamp resumes it, unless its store was evicted.
 
 mod replay_store;
 mod restore;
@@ -119,7 +120,8 @@ impl Past {
         Self { reserve, ..self }
     }
 
-    /// Returns the state as of `at`, including every qualifying event applied before the call.
+    /// Returns the state as of `at`. It includes every event with a timestamp up to `at` that was applied before the
+    /// call.
     pub(crate) fn as_of(
         &self,
         at: Timestamp,
@@ -159,7 +161,8 @@ impl Past {
         self.restored.folded(oldest);
     }
 
-    /// Returns the state as of `at` from a replayed store, including every qualifying event committed before the call.
+    /// Returns the state as of `at` from a replayed store. It includes every event with a timestamp up to `at` that was
+    /// committed before the call.
     pub(crate) fn replayed(
         &self,
         at: Timestamp,
@@ -198,7 +201,8 @@ impl Past {
         }
     }
 
-    /// Records the size of the store for `at`, and evicts other stores to stay within the disk limits.
+    /// Records the size of the store for `at`, and evicts idle stores to stay within `bytes_max`. Fails if that is not
+    /// enough, or if free disk space has fallen to the reserve.
     fn grow(&self, at: Timestamp, bytes: u64) -> Result<(), PastError> {
         let mut slots = self.slots.lock();
         if let Some(slot) = slots.slots.iter_mut().find(|slot| slot.at == at) {

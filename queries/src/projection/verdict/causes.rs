@@ -64,7 +64,8 @@ impl Causes {
         Ok(Self { changes, _memory: memory })
     }
 
-    /// Returns the change that introduced a violation of the batch, or `None` if the open transaction introduced it.
+    /// Returns the change that introduced a violation of the batch. Returns `None` if the open transaction introduced
+    /// it, or events without a transaction id did.
     pub(crate) fn get(&self, finding: &Finding) -> Option<&HistoryChange> {
         self.changes.get(&Identity::of(finding)).map(Arc::as_ref)
     }

@@ -79,7 +79,7 @@ fn missing_event() -> rotabase_engine::db::StoreError {
 /// A callback that receives events grouped by subject, each subject's in chronological order.
 pub(super) type EventVisitor<'a> = dyn FnMut(Subject, HistoryEvent) -> Result<()> + 'a;
 
-/// A callback that receives the versions of legs, grouped by leg. `None` means that the leg does not exist.
+/// A callback that receives the successive states of legs, grouped by leg. `None` means that the leg does not exist.
 pub(super) type LegVisitor<'a> = dyn FnMut(LegId, Moment, Option<LegState>) -> Result<()> + 'a;
 
 /// The committed rows and histories of a snapshot.
@@ -176,7 +176,7 @@ impl Histories {
         self.scan(Range::prefix(Key::former_holders(designator)), leg, visit)
     }
 
-    /// Visits the versions of the given legs up to `self.to`.
+    /// Visits the successive states of the given legs up to `self.to`.
     pub(super) fn legs(
         &self,
         ids: impl Iterator<Item = LegId>,
@@ -194,7 +194,7 @@ impl Histories {
         })
     }
 
-    /// Visits the events of the given subjects up to `self.to`.
+    /// Visits the events of the given subjects up to `self.to`. For a rotation, visits only its leg events.
     pub(super) fn events(
         &self,
         subjects: impl Iterator<Item = Subject>,

@@ -60,7 +60,7 @@ impl<K: Ord, T: Copy + Default + PartialEq> Timelines<K, T> {
 #[derive(Debug)]
 pub(super) struct Inputs {
     pub(super) legs: Timelines<LegId, Option<LegState>>,
-    /// Whether several legs have a designator.
+    /// For each designator, whether several legs share it.
     pub(super) shared: Timelines<FlightDesignator, bool>,
     /// The successor of a leg within a rotation.
     pub(super) next_legs: Timelines<(RotationId, LegId), Option<LegId>>,
@@ -124,7 +124,7 @@ impl Inputs {
         self.legs.read(&id, probe)?.in_rotation(id)
     }
 
-    /// Counts the holders of each violated designator over time.
+    /// Records in `shared` when each violated designator was shared by several legs.
     fn load_designators(
         &mut self,
         histories: &Histories,

@@ -39,7 +39,8 @@ pub struct Verdict {
     pub appeared: usize,
     /// The number of violations that the change ended.
     pub ended: usize,
-    /// The first of these violations, each as its effect and its `detail` in `schedule_violations`.
+    /// Descriptions of a limited number of these violations, the introduced ones first. Each consists of the effect and
+    /// the `detail` column of `schedule_violations`.
     pub named: Vec<String>,
 }
 

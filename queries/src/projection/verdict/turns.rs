@@ -35,7 +35,8 @@ const ENDS_BYTES: usize = map_entry_bytes::<RotationId, Sides<Option<Ends>>>();
 /// The number of rows of the departures index to read at a time.
 const DEPARTURES_BATCH: usize = 1024;
 
-/// Returns the violations that exist only before, or only after, the change, ordered by kind, rotation and departure.
+/// Returns the continuity, ground time and airplane violations that exist only before, or only after, the change. They
+/// are ordered by kind, rotation and departure.
 pub(super) fn differences(
     change_view: &ChangeView,
     fleet: &mut Fleet,
@@ -300,7 +301,8 @@ fn add_rotations_at(
         }
         Ok(())
     })?;
-    // For a rotation that has changed since, the current rows do not show its earlier turns.
+    // Also add every rotation with events at or after the change, because the current rows do not show its earlier
+    // turns.
     histories.subjects(table::ROTATION_HISTORY, |subject| match subject {
         Subject::Rotation(id) if !histories.is_current(subject)? => rotations.insert(id),
         _ => Ok(()),

@@ -172,7 +172,8 @@ impl<'s> DesignatorRows<'s> {
     }
 }
 
-/// Reads the stored rows of the sorted `designators`, each with its index. Unused designators are omitted.
+/// Reads the stored rows of the sorted `designators`, each with its position in that slice. Unused designators are
+/// omitted.
 fn sharing_of(
     rows: &impl ReadRows,
     designators: &[DesignatorKey],

@@ -23,8 +23,8 @@ pub(super) struct LegMove {
 /// The number of rotations per work item.
 const ROTATIONS_AT_ONCE: usize = if cfg!(test) { 2 } else { 32 };
 
-/// The maximum number of changes for which the new leg orders are cached. Rotations from a bulk load rarely change
-/// again soon.
+/// The maximum number of leg insertions and removals in a batch whose new leg orders are cached. A larger batch is a
+/// bulk load, whose rotations rarely change again soon.
 const CACHED_CHANGES_MAX: usize = if cfg!(test) { 4 } else { 1 << 15 };
 
 /// The result of merging changes into one rotation. `ends` and `begins` are the removed and added pairs of consecutive
