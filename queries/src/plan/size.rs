@@ -25,14 +25,15 @@ pub(crate) fn of_expression(expr: &Expr) -> usize {
     size
 }
 
-/// The number of nodes in the expressions of one plan node, without its inputs.
+/// The size of one plan node without its inputs: the nodes of its expressions, plus [`OPERATOR_NODES`].
 pub(crate) fn of_node(node: &PlanNode) -> usize {
     let mut size = OPERATOR_NODES;
     walk::expressions(node, &mut |expr| size += of_expression(expr));
     size
 }
 
-/// The number of nodes in a plan.
+/// The size of a plan, measured in expression nodes: the nodes of all its expressions, plus [`OPERATOR_NODES`] for each
+/// plan node.
 pub(crate) fn of_plan(plan: &Plan) -> usize {
     let mut size = of_node(&plan.node);
     walk::inputs(&plan.node, &mut |input, _| size += of_plan(input));

@@ -53,7 +53,7 @@ pub struct GroundTimeViolation {
 pub enum RequiredBy {
     /// The airport's minimum, which also applies if both are equal.
     Airport,
-    /// The airplane's minimum.
+    /// The airplane's minimum ground time, which applies if it is longer than the airport's.
     Airplane,
 }
 

@@ -24,7 +24,8 @@ pub(in crate::tables) enum KeyPart {
     Uuid,
 }
 
-/// Appends the values of `prefix` to the key `start`. Returns `None` if no stored key can match them.
+/// Appends the values of `prefix` to the key `start`. Returns `None` if a string is too long to equal any stored code.
+/// Fails if a value is null or has the wrong type for its key part.
 pub(in crate::tables) fn key(
     start: Key,
     parts: &[KeyPart],

@@ -121,7 +121,8 @@ impl Table {
     }
 
     /// Adds a row. A row with a null key cannot match, and is kept only if `keep_all` is set for an outer join. Returns
-    /// `false` if the row does not fit in memory and `spills` is set.
+    /// `false` if the row does not fit in memory and `spills` is set, unless the table is empty: the first row is added
+    /// even then.
     fn add(&mut self, key: &[Datum], row: &[Datum], keep_all: bool, spills: bool) -> Result<bool> {
         let has_null = key.iter().any(Datum::is_null);
         if has_null && !keep_all {
