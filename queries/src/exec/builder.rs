@@ -13,8 +13,9 @@ use crate::exec::nesting::NESTING_MAX;
 use crate::exec::operators::{BoxOperator, SharedOperator, cte, measure};
 use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size};
 
-/// The maximum number of plan nodes that one statement compiles for columnar execution. Each operator that supports
-/// columnar execution compiles its inputs again, so the work is quadratic in a long chain of joins.
+/// The maximum total size of the plan nodes that one statement compiles for columnar execution. Each node counts with
+/// its weighted size ([`size::of_node`]) plus its number of output columns. Each operator that supports columnar
+/// execution compiles its inputs again, so the work is quadratic in a long chain of joins.
 const COLUMNAR_NODES_MAX: usize = 2_000_000;
 
 /// A function that builds the operator for any kind of plan node.
@@ -81,8 +82,8 @@ impl<'b> Builder<'b> {
         })
     }
 
-    /// Whether one more plan node may be compiled for columnar execution. If so, the node counts toward
-    /// [`COLUMNAR_NODES_MAX`].
+    /// Adds the size of `plan`'s root node to the statement's total, and returns whether the total is still within
+    /// [`COLUMNAR_NODES_MAX`]. If it is not, the node must not be compiled for columnar execution.
     pub(crate) fn allows_columnar(&mut self, plan: &Plan) -> bool {
         if self.columnar_nodes <= COLUMNAR_NODES_MAX {
             self.columnar_nodes += size::of_node(&plan.node) + plan.columns.len();
@@ -163,7 +164,8 @@ impl<'b> Builder<'b> {
         Ok((found.source.clone(), self.level - found.level))
     }
 
-    /// Returns whether `plan` reads the working table of an enclosing recursive CTE.
+    /// Returns whether `plan` reads a CTE whose rows can change during the statement: the working table of an enclosing
+    /// recursive CTE, or a CTE that depends on such a table or on outer rows.
     fn reads_working_table(&self, plan: &Plan) -> bool {
         let read = references::ctes_read(plan);
         self.ctes.iter().any(|cte| cte.source.changes() && read.contains(&cte.number))

@@ -24,9 +24,11 @@ pub struct Condition {
     pub(super) relation: Arc<dyn Relation>,
     /// The columns that were read.
     pub(super) columns: Vec<usize>,
-    /// The scan's filter. Its column references are positions in `columns`.
+    /// The conjuncts of the scan's filter that can be re-evaluated from the row alone. The others are dropped, so the
+    /// condition may match more rows than the scan returned. Column references are positions in `columns`.
     pub(super) filter: Option<Expr>,
-    /// Whether the filter reads a version column, which changes with any event of the row's aggregate.
+    /// Whether `filter` reads the `version` column of `legs` or `rotations`, which changes with any event of the row's
+    /// aggregate.
     pub(super) looks_at_version: bool,
     /// The index ranges that were scanned. `None` represents the whole relation.
     pub(super) accesses: Mutex<Option<Vec<Access>>>,
@@ -75,7 +77,8 @@ impl Condition {
         self.tracked
     }
 
-    /// Adds an index range or a full scan to the condition.
+    /// Adds an index range to the condition. A full scan, or a range beyond [`ACCESSES_MAX`], widens the condition to
+    /// the whole relation.
     pub(crate) fn add(&self, access: &Access) {
         let mut accesses = self.accesses.lock();
         let full = accesses.as_ref().is_some_and(|all| all.len() >= ACCESSES_MAX);

@@ -31,7 +31,8 @@ const ROWS_PER_BATCH: usize = 1024;
 /// The number of the `legs` index whose leading columns identify the flight.
 const LEGS_BY_FLIGHT: usize = 2;
 
-/// A changed row: its aggregate, old version and new version. `None` means that the row does not exist in that version.
+/// A changed row: the aggregate whose change affects it, and the row's values before and after the concurrent changes.
+/// `None` means that the row does not exist at that point.
 type ChangedRow = (AggregateId, Option<Vec<Datum>>, Option<Vec<Datum>>);
 
 /// The concurrent changes and snapshots that a transaction's conditions are validated against.
@@ -87,7 +88,9 @@ impl ConflictCheck<'_> {
 }
 
 impl Condition {
-    /// Returns the columns that the scan would read from `row`, or `None` if the row does not match the condition.
+    /// Returns the values that the scan would read from `row`, with a shared version column set to null. Returns `None`
+    /// if the row is absent or does not match the condition. A row for which the filter raises an error counts as
+    /// matching.
     fn read_image(
         &self,
         row: Option<&Vec<Datum>>,
@@ -143,7 +146,8 @@ impl Condition {
         above && below
     }
 
-    /// Returns the rotations whose violations were looked up, or `None` if any access was not a lookup by rotation.
+    /// Returns the rotations whose violations were looked up, or `None` if any access was not a lookup by rotation or
+    /// the condition covers the whole relation.
     fn rotations(&self) -> Option<BTreeSet<RotationId>> {
         let accesses = self.accesses.lock();
         let rotation = |access: &Access| match access {
@@ -233,10 +237,11 @@ pub fn touched(
 }
 
 /// Checks conditions on the `changes` relation, which gains a row for each concurrent transaction. Returns an aggregate
-/// of the first such transaction whose row matches a condition.
+/// of a transaction whose row matches a condition.
 ///
 /// Each row is tested individually, so that a transaction with a guard such as
-/// `NOT EXISTS (… WHERE correlation_id = 'x')` can commit concurrently with unrelated writers.
+/// `NOT EXISTS (… WHERE correlation_id = 'x')` can commit concurrently with unrelated writers. With
+/// [`Changes::TRANSACTIONS_MAX`] or more concurrent transactions, a conflict is reported without testing any row.
 fn conflict_in_changes(
     conditions: &[&Condition],
     judged: &ConflictCheck<'_>,
@@ -305,8 +310,8 @@ impl Condition {
 }
 
 impl Condition {
-    /// Returns the aggregates that share derived columns with the transaction's own changes. A concurrent change to one
-    /// of them produces combined values that neither snapshot shows.
+    /// Returns the aggregates that the transaction itself changed, and those that share derived columns with them. A
+    /// concurrent change to one of them produces combined values that neither snapshot shows.
     fn aggregates_related_to_own_changes(
         &self,
         judged: &ConflictCheck<'_>,
@@ -414,7 +419,7 @@ fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Resu
     Ok(legs.into_iter().filter_map(id).collect())
 }
 
-/// Reads the old and new version of the row for each key.
+/// Reads the row for each key from the transaction's snapshot and from the current snapshot.
 fn changed_rows(
     relation: &dyn Relation,
     context: &ExecContext,

@@ -15,8 +15,8 @@ use crate::types::size::bytes_of;
 /// The target number of rows per batch.
 pub const BATCH_ROWS: usize = 1024;
 
-/// The size of computed values, in bytes, at which a batch ends regardless of its row count. A single value can be this
-/// large.
+/// The size of computed values, in bytes, at which a batch ends regardless of its row count. The size is checked after
+/// each row, so the last row can take a batch beyond it.
 pub const BATCH_BYTES_MAX: usize = 16 << 20;
 
 /// The inputs of one statement execution, apart from its plan.
@@ -26,7 +26,7 @@ pub struct ExecContext {
     pub eval: EvalContext,
     /// The clock, random source, and memory and disk limits.
     pub resources: Arc<Resources>,
-    /// The values of `$1` …
+    /// The values of the statement's parameters. Index 0 holds `$1`.
     pub parameters: Arc<[Datum]>,
     /// The snapshot that relations are read from.
     pub snapshot: Snapshot,
@@ -46,7 +46,8 @@ pub struct Resources {
     pub clock: Arc<dyn Clock>,
     /// Randomness, for `random()` and `gen_random_uuid()`.
     pub random: Arc<dyn Random>,
-    /// The total memory for sorts, hash tables and materialised rows, in bytes. Operators spill to disk beyond it.
+    /// The statement's total memory for sorts, hash tables and materialised rows, in bytes. Operators that can spill to
+    /// disk do so to stay within it, and the others fail with 53200.
     pub memory_bytes_max: usize,
     /// The directory for spill files. Without one, an operator that exceeds the memory limit fails with 53200.
     pub spill_directory: Option<Arc<Path>>,

@@ -18,14 +18,15 @@ use crate::plan::{Expr, Plan, PlanNode, ScanAccess, Subquery, references, size, 
 use crate::types::Datum;
 use crate::types::size::heap_bytes;
 
-/// The maximum number of rows that a direct plan reads. Longer ranges need a [`crate::exec::Cursor`].
+/// The maximum number of rows that a direct plan reads from an index range or a `VALUES` list. More rows need a
+/// [`crate::exec::Cursor`].
 pub const DIRECT_ROWS_MAX: usize = 256;
 
 /// The maximum expression depth in a direct plan, which must fit the stack of any thread.
 const DIRECT_NESTING_MAX: usize = 32;
 
-/// The maximum number of nodes in a direct plan. Such a plan does not turn constant lists into hash sets, and it runs
-/// on the connection's thread.
+/// The maximum weighted size ([`size::of_plan`]) of a direct plan. The limit exists because such a plan does not turn
+/// constant lists into hash sets, and it runs on the connection's thread.
 const DIRECT_NODES_MAX: usize = 16 << 10;
 
 /// A plan that is cheap enough to run on the caller's thread.

@@ -21,7 +21,8 @@ pub(crate) struct Statement {
     disk: OnceLock<Arc<DiskBudget>>,
     /// Tracks the large values that the statement's expressions have computed.
     pub(crate) large_values: LargeValues,
-    /// The iteration counter for recursive CTEs. Cached results that depend on a working table expire when it changes.
+    /// A counter that advances with each iteration of a recursive CTE, and whenever a CTE that depends on outer rows or
+    /// on a working table is reset. Cached results of subqueries that read such a CTE expire when it changes.
     pub(crate) round: AtomicU64,
 }
 
@@ -83,9 +84,10 @@ pub(crate) struct Env<'a> {
     pub(crate) statement: &'a Statement,
     /// The outer rows, innermost first.
     pub(crate) outers: Option<&'a Outer<'a>>,
-    /// A hint for the number of rows that the caller needs. It is at least 1, and the caller may ask for more later.
+    /// A hint for the number of rows that the caller needs, from 1 to [`BATCH_ROWS`]. An operator may return more rows,
+    /// and the caller may ask for more later.
     pub(crate) rows: usize,
-    /// The operands in scope.
+    /// The operands of the innermost `Let` expression being evaluated, if any.
     pub(crate) operands: Option<&'a dyn Operands>,
 }
 
@@ -95,7 +97,7 @@ impl<'a> Env<'a> {
         Self { statement, outers: None, rows: BATCH_ROWS, operands: None }
     }
 
-    /// Returns a copy with the row hint set to `rows`.
+    /// Returns a copy with the row hint set to `rows`, clamped to the range from 1 to [`BATCH_ROWS`].
     pub(crate) fn with_row_hint(self, rows: usize) -> Self {
         Self { rows: rows.clamp(1, BATCH_ROWS), ..self }
     }

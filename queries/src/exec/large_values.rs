@@ -24,14 +24,15 @@ const HELD_BYTES_MAX: usize = VALUE_BYTES_MAX + (128 << 20);
 /// The maximum total size of a call's arguments, in bytes. A function may need twice that size to build its result.
 const ARGUMENT_BYTES_MAX: usize = VALUE_BYTES_MAX / 2;
 
-/// The argument size limit on a connection's own thread, where no timeout can interrupt a function that takes quadratic
-/// time.
+/// The maximum total size of a call's arguments on a connection's own thread, in bytes. No timeout can interrupt a
+/// function that takes quadratic time there.
 const BRIEF_ARGUMENT_BYTES_MAX: usize = 16 << 10;
 
 /// A `jsonb` tree takes up to this multiple of its estimated size while a function copies it.
 const JSONB_WEIGHT: usize = 3;
 
-/// The large values of one statement, each with its size.
+/// The large values of one statement, each with its size in bytes. A `jsonb` value counts [`JSONB_WEIGHT`] times its
+/// size.
 #[derive(Debug, Default)]
 pub(crate) struct LargeValues {
     held: Mutex<Vec<(Allocation, usize)>>,
@@ -63,7 +64,9 @@ impl LargeValues {
         self.is_outgrown.load(Ordering::Relaxed)
     }
 
-    /// Rejects a call whose arguments are too large to be combined, before the function allocates its result.
+    /// Rejects a call whose arguments are too large to be combined, before the function allocates its result. A call
+    /// with fewer than two arguments is never checked. Outside a connection's own thread, calls are checked only after
+    /// the statement has computed a large value.
     #[inline]
     pub(crate) fn check_arguments(&self, arguments: &[Datum]) -> Result<()> {
         if arguments.len() < 2 || !(self.is_brief || self.is_used.load(Ordering::Relaxed)) {
@@ -77,7 +80,8 @@ impl LargeValues {
         if bytes > ARGUMENT_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
     }
 
-    /// Counts a function's result toward the statement's large values. Fails with 54000 if a size limit is exceeded.
+    /// Counts a function's result toward the statement's large values if it has at least [`LARGE_BYTES_MIN`] bytes.
+    /// Fails with 54000 if a size limit is exceeded.
     #[inline]
     pub(crate) fn admit(&self, value: &Datum) -> Result<()> {
         match heap_bytes(value) {

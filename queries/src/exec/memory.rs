@@ -32,13 +32,13 @@ pub(crate) struct DiskBudget {
 }
 
 impl DiskBudget {
-    /// Creates a budget of `max` bytes.
+    /// Creates a budget of `max` bytes. Writes also fail once the disk's free space is down to `reserve`.
     pub(crate) fn new(max: u64, reserve: Option<Arc<DiskReserve>>) -> Arc<Self> {
         Arc::new(Self { used: AtomicU64::new(0), max, reserve })
     }
 }
 
-/// One temporary file's share of a [`DiskBudget`], released on drop.
+/// The part of a [`DiskBudget`] that one temporary file or the runs of one sort use, released on drop.
 #[derive(Debug)]
 pub(crate) struct DiskShare {
     budget: Arc<DiskBudget>,

@@ -24,7 +24,8 @@ use super::condition::Condition;
 /// missing legs.
 pub const READ_AGGREGATES_MAX: usize = 10_000;
 
-/// The maximum number of legs that a transaction tracks individually.
+/// The maximum number of [`Part::Leg`] reads that a transaction tracks individually: legs, and assignments of rotations
+/// to airplanes.
 pub const READ_ROWS_MAX: usize = 50_000;
 
 /// The maximum number of conditions that a SERIALIZABLE transaction tracks.
@@ -79,7 +80,8 @@ pub enum Part {
     Bare,
     /// The fact that a rotation has no legs.
     NoLegs,
-    /// One leg of the aggregate. For an airplane, the id is that of an assigned rotation.
+    /// One leg of a rotation or flight. For an airplane, it stands for one assignment, and the `LegId` holds the id of
+    /// the assigned rotation.
     Leg(LegId),
     /// The time zone of an airport.
     TimeZone,
@@ -99,7 +101,8 @@ pub struct PartsRead {
     pub itself: Option<Version>,
     /// Whether the transaction looked for the rotation's legs and found none.
     pub no_legs: bool,
-    /// The legs that were read, each with the oldest version at which it was read.
+    /// The legs that were read, each with the oldest aggregate version at which it was read. For an airplane, the ids
+    /// are those of assigned rotations (see [`Part::Leg`]).
     pub legs: BTreeMap<LegId, Version>,
     /// Whether the time zone of the airport was read.
     pub time_zone: bool,
@@ -119,7 +122,7 @@ pub struct Reads {
 #[derive(Clone, Debug, Default)]
 pub struct ReadSet {
     aggregates: BTreeMap<AggregateId, PartsRead>,
-    /// The total number of legs recorded in `aggregates`.
+    /// The total number of entries in the `legs` maps of `aggregates`.
     rows: usize,
     absent_legs: BTreeSet<LegId>,
     whole: [bool; KINDS],
@@ -153,7 +156,8 @@ impl Reads {
         }
     }
 
-    /// Records that a lookup found no leg with this id.
+    /// Records that a lookup found no leg with this id. Beyond [`READ_AGGREGATES_MAX`] such lookups, all rotations and
+    /// flights count as read instead.
     pub fn note_absent_leg(&self, id: LegId) {
         let mut set = self.set.lock();
         if set.absent_legs.len() >= READ_AGGREGATES_MAX {
@@ -171,7 +175,8 @@ impl Reads {
         self.set.lock().scanned_legs = true;
     }
 
-    /// Records a read predicate.
+    /// Records a read predicate. Beyond [`CONDITIONS_MAX`] predicates, discards them all, and everything counts as
+    /// read.
     pub(crate) fn note_condition(&self, condition: &Arc<Condition>) {
         let mut set = self.set.lock();
         if set.conditions.len() >= CONDITIONS_MAX {

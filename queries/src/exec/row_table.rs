@@ -52,7 +52,8 @@ impl RowTable {
         self.find_hashed(hash_row(row), row)
     }
 
-    /// Inserts `row` if it is absent. Returns its number and whether it was inserted.
+    /// Inserts `row` if it is absent. Returns its number and whether it was inserted. Fails with 53200 if a new row
+    /// does not fit in memory.
     pub(crate) fn insert(&mut self, row: &[Datum]) -> Result<(usize, bool)> {
         let hash = hash_row(row);
         if let Some(number) = self.find_hashed(hash, row) {

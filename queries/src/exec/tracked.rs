@@ -68,12 +68,12 @@ impl Tracked {
             Self::Airports => &[0, 2],
             Self::Airplanes => &[0, 4],
             Self::AirplaneRotations => &[0, 1],
-            // Id, number of legs, version.
+            // `id`, `legs` (the number of legs) and `version`.
             Self::Rotations => &[0, 2, 5],
-            // Id, rotation, carrier, flight number, suffix, version.
+            // `id`, `rotation_id`, `carrier`, `flight_number`, `suffix` and `version`.
             Self::Legs => &[0, 1, 2, 3, 4, 16],
             Self::ContinuityViolations => &[1, 2],
-            // Registration, and both legs.
+            // `registration`, `leg_id` and `next_leg_id`.
             Self::GroundTimeViolations => &[1, 2, 3],
             Self::DesignatorViolations => &[5],
             Self::ScheduleViolations => &[2, 3],
@@ -81,7 +81,7 @@ impl Tracked {
         }
     }
 
-    /// Returns whether the relation's rows are stored under a primary key, as opposed to derived from other rows.
+    /// Returns whether this is one of the five writable tables, whose changed rows can be compared by primary key.
     pub(crate) fn has_own_rows(self) -> bool {
         matches!(
             self,
@@ -181,8 +181,8 @@ impl Tracked {
         Ok(())
     }
 
-    /// Records rows that consist of [`Tracked::columns`]. `counts` is true if the statement reads a rotation's leg
-    /// count.
+    /// Records rows that consist of [`Tracked::columns`]. `counts` is true if the statement reads a column that is
+    /// derived from legs ([`Tracked::is_derived_from_legs`]), which reveals whether a rotation is empty.
     pub(crate) fn note_rows<'r>(
         self,
         rows: impl Iterator<Item = &'r [Datum]>,
@@ -262,7 +262,7 @@ fn note_held(
     Ok(())
 }
 
-/// Records that a rotation has no legs, if that is the case.
+/// Records [`Part::NoLegs`] for the rotation `id` if it has no legs or does not exist.
 fn note_legs_of(id: &Datum, snapshot: &Snapshot, reads: &Reads) -> Result<()> {
     let Some(AggregateId::Rotation(id)) = rotation(id) else { return Ok(()) };
     if snapshot.rotation(id)?.is_none_or(|row| row.legs == 0) {

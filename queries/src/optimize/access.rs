@@ -92,8 +92,9 @@ fn choose_index(
     }
 }
 
-/// Returns whether an index access beats a full scan. A range of a secondary index can cover most of the table, and
-/// fetching one row through it costs as much as scanning hundreds from cached columns.
+/// Returns whether an index access beats a full scan. Only a secondary index range without an equality prefix loses,
+/// and only if `columns` are cached: the range can cover most of the table, and fetching one row through it costs as
+/// much as scanning hundreds from cached columns.
 fn beats_full_scan(relation: &dyn Relation, columns: &[usize], access: &ScanAccess) -> bool {
     let ScanAccess::Index { index, .. } = access else { return true };
     let primary = relation.schema().indexes.get(*index).is_some_and(|index| index.primary);
@@ -113,8 +114,8 @@ fn mark_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAcces
     *noted
 }
 
-/// Turns a join into a lateral index lookup (an index nested loop) if its left input is small enough to make that
-/// cheaper than scanning the right table.
+/// Turns a join whose right input is a full table scan into a lateral index lookup (an index nested loop), if its left
+/// input is small enough to make that cheaper than the scan.
 fn prefer_lookups(plan: &mut Plan, budget: &PlanningBudget) {
     let PlanNode::Join { left, right, kind, on, lateral } = &mut plan.node else { return };
     if *lateral
@@ -343,7 +344,8 @@ fn direction(schema: &RelationSchema, index: usize, prefix: usize, keys: &[Key])
     (keys.peek().is_none() || index.unique).then_some(backward)
 }
 
-/// Replaces `count(*)` over a whole relation with its maintained row count.
+/// Replaces `count(*)` over a whole relation with a [`ScanAccess::Count`] scan. The same applies to `count` of a
+/// `NOT NULL` column or a non-null constant.
 fn use_maintained_count(plan: &mut Plan) {
     let PlanNode::Aggregate { input, group, grouping_sets, aggregates } = &mut plan.node else {
         return;
@@ -395,7 +397,8 @@ fn use_maintained_count(plan: &mut Plan) {
     };
 }
 
-/// Makes `min` or `max` of an indexed column read a single row in index order.
+/// Makes a single `min` or `max` of an indexed column read one row in index order, if the aggregation has no `GROUP BY`
+/// and its input is a scan without a filter.
 fn use_index_for_min_max(plan: &mut Plan) {
     let PlanNode::Aggregate { input, group, grouping_sets, aggregates } = &mut plan.node else {
         return;

@@ -4,13 +4,15 @@
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, references, size, walk};
 
-/// The most nodes that repeated uses of computed columns may add to one expression. Each use is evaluated separately, and
-/// without a bound the expression would double with each subquery that uses a column twice.
+/// The most that repeated uses of computed columns may add to the weighted size ([`size::of_expression`]) of one
+/// expression. Each use is evaluated separately, and without a bound the expression would double with each subquery
+/// that uses a column twice.
 const REPEATED_NODES_MAX: usize = 256;
 
 /// The expressions that compute the columns of a row.
 pub(super) struct Replacements<'a> {
-    /// Each column's expression and its size in nodes, or `None` if the column must not be inlined.
+    /// Each column's expression and its weighted size ([`size::of_expression`]), or `None` if the column must not be
+    /// inlined.
     columns: Vec<Option<(&'a Expr, usize)>>,
 }
 
@@ -27,8 +29,8 @@ impl<'a> Replacements<'a> {
         Self::new(columns.map(|it| it.filter(is_repeatable)))
     }
 
-    /// Replaces the columns of an expression. Returns false and leaves it unchanged if a column has no replacement or the
-    /// expression would grow too much.
+    /// Replaces each column reference in `expr` with the expression that computes the column. Returns `false` and
+    /// leaves `expr` unchanged if a column has no replacement or `expr` would grow too much.
     pub(super) fn substitute(&self, expr: &mut Expr, budget: &PlanningBudget) -> bool {
         let mut uses = Vec::new();
         walk::visit(expr, 0, &mut |expr, level| {
@@ -55,7 +57,8 @@ impl<'a> Replacements<'a> {
         true
     }
 
-    /// Splits conditions into those whose columns were replaced and the unchanged rest.
+    /// Applies [`Replacements::substitute`] to each condition. Returns the rewritten conditions, and then those that it
+    /// left unchanged.
     pub(super) fn split(
         &self,
         conditions: Vec<Expr>,
@@ -73,7 +76,7 @@ impl<'a> Replacements<'a> {
     }
 }
 
-/// Whether the budget allows one more copy of an expression.
+/// Charges one more copy of an expression to the planning budget, and returns whether the budget allows it.
 pub(super) fn may_copy(expr: &Expr, budget: &PlanningBudget) -> bool {
     budget.allows_copy(size::of_expression(expr))
 }

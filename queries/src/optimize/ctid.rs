@@ -77,7 +77,7 @@ fn place(expr: &Expr) -> Option<Ctid<'_>> {
 }
 
 /// Rewrites `ctid = value` into key equalities. Also drops range comparisons that hold for every `ctid`, which clients
-/// send when they read a table in chunks.
+/// send when they read a table in chunks. `turned` is true if `ctid` is the right operand.
 fn compared(
     function: &ScalarFunction,
     place: &Ctid<'_>,

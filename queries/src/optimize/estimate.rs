@@ -8,14 +8,14 @@ use crate::types::Datum;
 
 /// The assumed row count of CTEs, functions and other inputs of unknown size.
 const UNKNOWN_ROWS: f64 = 100.0;
-/// The selectivity of an equality on an unindexed column.
+/// The selectivity of an equality for which no index gives an estimate.
 const EQUALITY_SELECTIVITY: f64 = 0.1;
-/// The selectivity of any other predicate.
+/// The selectivity of a predicate that is not an equality, and of each bound of an index range.
 const DEFAULT_SELECTIVITY: f64 = 0.33;
-/// The selectivity of an equality on a non-unique index key.
+/// The selectivity of equalities on the leading columns of an index, unless they form a complete unique key.
 const NON_UNIQUE_KEY_SELECTIVITY: f64 = 0.001;
 
-/// Estimates the number of rows that a plan returns.
+/// Estimates the number of rows that a plan returns. The result is at least 1.
 pub(crate) fn rows(plan: &Plan) -> f64 {
     let estimate = match &plan.node {
         PlanNode::Scan { relation, columns, access, filter, .. } => {
@@ -71,12 +71,13 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
     estimate.max(1.0)
 }
 
-/// Returns the selectivity of a column's lower and upper bounds.
+/// Returns the selectivity of an index range that has a lower bound, an upper bound, both or neither.
 fn bounded([has_lower, has_upper]: [bool; 2]) -> f64 {
     DEFAULT_SELECTIVITY.powi(i32::from(has_lower) + i32::from(has_upper))
 }
 
-/// Returns the value of an integer literal, looking through casts.
+/// Returns the value of an integer literal. It looks through any call with one argument, assuming that the call is a
+/// cast.
 fn literal(expr: &Expr) -> Option<f64> {
     match expr {
         Expr::Literal(Datum::Int8(number), _) => Some(count(usize::try_from(*number).ok()?)),
@@ -98,9 +99,9 @@ pub(super) fn join(left: f64, right: f64, kind: JoinKind, on: Option<&Expr>, lat
     }
 }
 
-/// Returns an upper bound on the rows of an inner join whose condition covers a unique key of one input, or infinity
-/// otherwise. Each row of the other input then has at most one match, scaled by the selectivity of the keyed input's
-/// filter. Each input comes with its estimated row count.
+/// Estimates the rows of an inner join whose condition covers a unique key of a scanned input. Each row of the other
+/// input then has at most one match, scaled by the selectivity of the keyed input's filter. Returns infinity if there
+/// is no such key. Each input comes with its estimated row count.
 fn matched((left, left_rows): (&Plan, f64), (right, right_rows): (&Plan, f64), on: &Expr) -> f64 {
     let width = left.columns.len();
     let equal: Vec<(usize, usize)> = walk::conjuncts_of(on)

@@ -67,8 +67,11 @@ pub(super) fn is_range(access: &ScanAccess) -> bool {
     matches!(access, ScanAccess::Index { prefix, .. } if prefix.is_empty())
 }
 
-/// The rank of an access path, where higher is better: its class, how many columns and bounds it constrains, and a
-/// preference for earlier indexes.
+/// The rank of an access path, where higher is better. The fields are compared in order:
+///
+/// 1. The class: 4 for a complete unique key, 3 for an equality prefix, 2 for a key list and 1 for a plain range.
+/// 2. Two points for each column of the equality prefix, plus one for each bound.
+/// 3. The position of the index, with earlier indexes preferred.
 type Score = (u8, usize, std::cmp::Reverse<usize>);
 
 /// An access path with its score and the numbers of the predicates that it enforces.
@@ -186,8 +189,8 @@ fn bounds(
     [lower, upper]
 }
 
-/// Returns whether an index contains every row whose leading `first` index columns are not null. Rows with a null in a
-/// later index column may be missing from it.
+/// Returns whether an index contains every row that has no null in its leading `first` columns. An index omits rows
+/// with a null in any indexed column, so this requires all its later columns to be `NOT NULL`.
 pub(super) fn holds_all_rows(index: &Index, schema: &RelationSchema, first: usize) -> bool {
     let never_null =
         |column: &usize| schema.columns.get(*column).is_some_and(|column| column.not_null);
@@ -279,7 +282,7 @@ fn key(value: &Expr, ty: PgType) -> Option<Expr> {
     if value.ty() == ty || (is_text(value.ty()) && is_text(ty)) {
         return Some(value.clone());
     }
-    // Integer literals are int4 regardless of the column type.
+    // An integer literal need not have the column's integer type, so convert it if its value fits.
     let Expr::Literal(literal, _) = value else { return None };
     let number = match literal {
         Datum::Int2(number) => i64::from(*number),

@@ -26,7 +26,8 @@ struct Graph {
 /// One input or a join of several, with the graph column behind each of its output columns.
 struct Joined {
     plan: Plan,
-    /// The number of the graph input that this plan started from, before other inputs were joined to it.
+    /// The number of the graph input that this plan started from, before other inputs were joined to it. It is only
+    /// read while the plan is still that single input.
     input: usize,
     columns: Vec<usize>,
     rows: f64,
@@ -56,7 +57,7 @@ impl SharedConditions {
         self.conditions.push(Some((needs, condition)));
     }
 
-    /// Returns the predicates that can be evaluated once `input` is joined.
+    /// Returns the predicates that lack only `input`, and so can be evaluated once it is joined.
     fn connecting(&self, input: usize) -> Vec<&Expr> {
         let ready = self.ready[input].iter().filter_map(|number| self.conditions[*number].as_ref());
         ready.map(|(_, condition)| condition).collect()
@@ -78,7 +79,8 @@ impl SharedConditions {
     }
 }
 
-/// For each column of the graph, its position among `columns`.
+/// For each column of the graph, its position among `columns`. The entries of columns that are not listed are
+/// meaningless.
 fn positions(columns: &[usize]) -> Vec<usize> {
     let mut positions = vec![0; columns.iter().max().map_or(0, |last| last + 1)];
     for (position, column) in columns.iter().enumerate() {
@@ -282,7 +284,7 @@ fn best_next(joined: &Joined, waiting: &[Joined], shared: &SharedConditions) -> 
     best.map_or(0, |(place, _)| place)
 }
 
-/// Returns the columns of `input` that appear in equality predicates.
+/// Returns the positions in `input`'s output of the columns that appear in equality predicates.
 fn keys_of(input: &Joined, conditions: &[&Expr]) -> Vec<usize> {
     let mut keys = Vec::new();
     for condition in conditions {

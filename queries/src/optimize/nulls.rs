@@ -3,7 +3,8 @@
 
 use crate::plan::{Expr, references};
 
-/// Returns whether a predicate can never be true if all columns selected by `of_side` are null.
+/// Returns `true` if a predicate provably cannot be true when all columns selected by `of_side` are null. The check is
+/// conservative, so `false` proves nothing.
 pub(super) fn rejects_nulls(condition: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
     match condition {
         Expr::And(inputs) => inputs.iter().any(|input| rejects_nulls(input, of_side)),
@@ -19,7 +20,7 @@ pub(super) fn rejects_nulls(condition: &Expr, of_side: &dyn Fn(usize) -> bool) -
     }
 }
 
-/// Returns whether an expression must be null if all columns selected by `of_side` are null.
+/// Returns `true` if an expression is provably null when all columns selected by `of_side` are null.
 fn is_null(expr: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
     match expr {
         Expr::Column(column, _) => of_side(*column),
@@ -35,7 +36,7 @@ fn is_null(expr: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
     }
 }
 
-/// Whether a condition refers to columns of one side only.
+/// Whether `of_side` selects every column that a condition refers to. This holds for a condition without columns.
 pub(super) fn is_of(condition: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
     references::columns(condition).into_iter().all(of_side)
 }

@@ -11,7 +11,7 @@ use crate::plan::{
 /// Maps each column of a plan to its position after pruning, or to `None` if it was removed.
 type PrunedColumns = Vec<Option<usize>>;
 
-/// Prunes the inside of a plan while keeping all of its output columns.
+/// Prunes the intermediate results of a plan while keeping all of its output columns.
 pub(super) fn prune_root(plan: Plan) -> Plan {
     let all = all_columns(&plan);
     exactly(plan, &all)
@@ -193,7 +193,8 @@ fn project_set(
     (with_input(node, input, BTreeSet::new(), columns).0, places)
 }
 
-/// Attaches `input` to `node`, pruned to the columns that the node's expressions and its parent need.
+/// Attaches `input` to `node`, pruned to the `needed` columns and those that the node's expressions refer to. Returns
+/// the plan and the column mapping of `input`, not that of `node`.
 fn with_input(
     mut node: PlanNode,
     input: Plan,

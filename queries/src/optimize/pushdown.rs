@@ -79,7 +79,8 @@ fn project(
     filter(merge_projects(input, expressions, columns), up)
 }
 
-/// Merges two adjacent projections, unless that would evaluate an expression twice.
+/// Builds a projection of `expressions` over `input`. If `input` is also a projection, merges the two, unless that
+/// would move a volatile call or repeat an expression other than a column or constant.
 fn merge_projects(input: Plan, mut expressions: Vec<Expr>, columns: Arc<[OutputColumn]>) -> Plan {
     let PlanNode::Project { input: below, expressions: inner } = input.node else {
         return Plan { node: PlanNode::Project { input: Box::new(input), expressions }, columns };
@@ -124,7 +125,8 @@ fn set_operation(
     filter(Plan { node: PlanNode::SetOperation { kind, all, left, right }, columns }, up)
 }
 
-/// Handles all other node types. Predicates that cannot pass through the node stay in a filter above it.
+/// Pushes predicates into any node other than a filter, scan, projection, join or set operation. Predicates that cannot
+/// pass through the node stay in a filter above it.
 fn single_input(
     mut node: PlanNode,
     columns: Arc<[OutputColumn]>,
@@ -198,7 +200,8 @@ fn passing(
     }
 }
 
-/// Splits predicates into those whose columns can all be replaced, in rewritten form, and the rest.
+/// Splits predicates into those that refer to at least one column and whose columns can all be replaced, in rewritten
+/// form, and the rest.
 fn through(
     replacements: &Replacements<'_>,
     conditions: Vec<Expr>,

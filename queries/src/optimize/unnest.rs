@@ -70,8 +70,9 @@ fn joined(
     Ok(Plan { node, columns })
 }
 
-/// Decorrelates a subquery. Returns its plan without the correlated predicates, and those predicates as a join
-/// condition.
+/// Decorrelates a subquery. Returns its plan without the correlated predicates, and a join condition made of those
+/// predicates and, for `IN`, the equalities with the subquery's output. Returns `None` if the subquery cannot or should
+/// not become a join.
 fn pulled_up(
     subquery: &Subquery,
     left_width: usize,
@@ -192,7 +193,7 @@ fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Ex
     }
 }
 
-/// Inlines `columns` into the expressions. Returns `None` if any would grow too much.
+/// Inlines `columns` into the expressions. Returns `None` if any expression would grow too much.
 fn substituted(
     expressions: Vec<Expr>,
     columns: &[Expr],

@@ -68,7 +68,7 @@ pub enum Expr {
         input: Box<Expr>,
         /// The truth value to test for.
         value: bool,
-        /// `IS NOT`.
+        /// True for `IS NOT`.
         negated: bool,
     },
     /// `IS [NOT] DISTINCT FROM`, by the equality operator of the type.
@@ -77,16 +77,16 @@ pub enum Expr {
         left: Box<Expr>,
         /// The right operand, of the same type.
         right: Box<Expr>,
-        /// `IS NOT DISTINCT FROM`.
+        /// True for `IS NOT DISTINCT FROM`.
         negated: bool,
     },
-    /// `CASE WHEN`; the simple form is bound to comparisons.
+    /// `CASE WHEN`. The binder rewrites the simple form, `CASE x WHEN v`, into equality conditions.
     Case {
         /// Conditions and results, in order.
         branches: Vec<(Expr, Expr)>,
         /// The `ELSE` result, or a null literal if there is none.
         otherwise: Box<Expr>,
-        /// The common type.
+        /// The result type, common to all branches.
         ty: PgType,
     },
     /// `COALESCE`.
@@ -144,7 +144,7 @@ pub enum Expr {
         operator: &'static ScalarFunction,
         /// The array.
         array: Box<Expr>,
-        /// `ALL`.
+        /// True for `ALL`, false for `ANY`.
         all: bool,
     },
     /// `input [NOT] IN (..)` with items of the input's type, compared by the type's equality.
@@ -153,13 +153,15 @@ pub enum Expr {
         input: Box<Expr>,
         /// The list items.
         items: Vec<Expr>,
-        /// `NOT IN`.
+        /// True for `NOT IN`.
         negated: bool,
     },
     /// A subquery as a value.
     Subquery(Box<Subquery>),
-    /// `GROUPING(..)`: the bit mask for the given group expressions. It occurs only above a [`PlanNode::Aggregate`]
-    /// with several grouping sets, whose last output column identifies each row's set.
+    /// `GROUPING(..)`: a bit mask of the given group expressions that the row's grouping set omits. The numbers are
+    /// positions in the `group` of the [`PlanNode::Aggregate`] below. With several grouping sets, that node's last
+    /// output column identifies each row's set. The optimiser replaces this expression, so the executor never evaluates
+    /// it.
     Grouping(Vec<usize>),
     /// An expression that uses some operands several times. Each is evaluated at most once, when first needed.
     Let {
@@ -211,7 +213,7 @@ pub enum SubqueryKind {
         left: Vec<Expr>,
         /// The operators, one for each column; several columns only with `=` or `<>`.
         operators: Vec<&'static ScalarFunction>,
-        /// `ALL`.
+        /// True for `ALL`, false for `ANY`.
         all: bool,
     },
     /// `ARRAY(subquery)`.
@@ -250,7 +252,7 @@ pub enum PlanNode {
     Project {
         /// The input.
         input: Box<Plan>,
-        /// One for each output column.
+        /// The expression of each output column.
         expressions: Vec<Expr>,
     },
     /// Like `Project`, but some items are set-returning functions. They advance in lockstep and shorter results are
@@ -258,7 +260,7 @@ pub enum PlanNode {
     ProjectSet {
         /// The input.
         input: Box<Plan>,
-        /// One for each output column.
+        /// The expression or set-returning call of each output column.
         items: Vec<ProjectSetItem>,
     },
     /// The input rows for which the predicate is true.
@@ -325,22 +327,23 @@ pub enum PlanNode {
     Distinct {
         /// The input.
         input: Box<Plan>,
-        /// `DISTINCT ON`.
+        /// The `DISTINCT ON` expressions, or `None` to compare whole rows.
         on: Option<Vec<Expr>>,
     },
     /// `UNION`, `INTERSECT`, `EXCEPT` of inputs with the same types.
     SetOperation {
         /// The operation.
         kind: SetOperationKind,
-        /// `ALL`.
+        /// True for `ALL`, which keeps duplicate rows.
         all: bool,
         /// The left input.
         left: Box<Plan>,
         /// The right input.
         right: Box<Plan>,
     },
-    /// A query with common table expressions (CTEs), listed in order of definition. Each CTE runs at most once, when it
-    /// is first read.
+    /// A query with common table expressions (CTEs), listed in order of definition. Each CTE runs when it is first
+    /// read, and all its scans share the rows. It runs again only if it depends on outer rows or on a recursive working
+    /// table.
     With {
         /// The number and plan of each CTE. Numbers are unique within the statement.
         ctes: Vec<(usize, Arc<Plan>)>,
@@ -407,15 +410,16 @@ pub enum ScanAccess {
         lower: Option<(Expr, bool)>,
         /// Upper bound of the second column, and whether it is included.
         upper: Option<(Expr, bool)>,
-        /// See [`ScanAccess::Index`].
+        /// Whether the keys may match most rows, as for `broad` in [`ScanAccess::Index`].
         broad: bool,
     },
-    /// Reads the relation's maintained row count. Returns one row with one `int8`.
+    /// Returns the relation's row count as one row with one `int8`. It reads the maintained count if there is one, and
+    /// otherwise counts the rows with a scan.
     Count,
 }
 
 impl ScanAccess {
-    /// Whether the whole relation may be read.
+    /// Whether the executor may answer this access with a full scan: it is a full scan or a `broad` index access.
     pub(crate) fn may_be_whole(&self) -> bool {
         match self {
             Self::Full => true,
@@ -476,9 +480,9 @@ pub enum SetOperationKind {
 pub struct SortKey {
     /// The expression to sort by.
     pub expression: Expr,
-    /// `DESC`.
+    /// True for `DESC`.
     pub descending: bool,
-    /// `NULLS FIRST`; PostgreSQL's default is last, and first with `DESC`.
+    /// Whether nulls sort first. Without a `NULLS` clause, PostgreSQL sorts them first only with `DESC`.
     pub nulls_first: bool,
 }
 
@@ -490,11 +494,11 @@ pub struct AggregateCall {
     /// The arguments, over the input row. Empty for `count(*)`. For an ordered-set aggregate, these are the direct
     /// arguments.
     pub arguments: Vec<Expr>,
-    /// `DISTINCT`.
+    /// Whether the call has `DISTINCT`.
     pub distinct: bool,
     /// `ORDER BY` within the call, or `WITHIN GROUP`.
     pub order: Vec<SortKey>,
-    /// `FILTER`.
+    /// The condition of the `FILTER` clause, if any.
     pub filter: Option<Expr>,
     /// The result type.
     pub ty: PgType,

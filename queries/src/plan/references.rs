@@ -70,7 +70,8 @@ fn is_volatile_call(expr: &Expr) -> bool {
     matches!(expr, Expr::Call(call) if call.function.volatility == Volatility::Volatile)
 }
 
-/// Whether an expression is a constant or a column, so that a copy of it costs nothing to evaluate.
+/// Whether an expression is a literal, a parameter or a column reference, so that a copy of it costs nothing to
+/// evaluate.
 pub(crate) fn is_leaf(expr: &Expr) -> bool {
     matches!(expr, Expr::Column(..) | Expr::Outer { .. } | Expr::Literal(..) | Expr::Parameter(..))
 }

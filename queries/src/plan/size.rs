@@ -11,10 +11,11 @@ const OPERATOR_NODES: usize = 4;
 /// A text literal counts as one more node per this many bytes, because each coercion of a literal reads the whole text.
 const LITERAL_BYTES_PER_NODE: usize = 64;
 
-/// The maximum number of nodes in a [quick](is_quick_expression) expression.
+/// The maximum weighted size ([`of_expression`]) of a [quick](is_quick_expression) expression.
 const QUICK_NODES_MAX: usize = 1024;
 
-/// The number of nodes in an expression, including the plans of its subqueries.
+/// The weighted size of an expression: 1 for each expression node, 1 more per [`LITERAL_BYTES_PER_NODE`] bytes of a
+/// text literal, and the size of each subquery's plan.
 pub(crate) fn of_expression(expr: &Expr) -> usize {
     let mut size = 1 + match expr {
         Expr::Literal(Datum::Text(text), _) => text.len() / LITERAL_BYTES_PER_NODE,
@@ -25,15 +26,14 @@ pub(crate) fn of_expression(expr: &Expr) -> usize {
     size
 }
 
-/// The size of one plan node without its inputs: the nodes of its expressions, plus [`OPERATOR_NODES`].
+/// The weighted size of one plan node without its inputs: the sizes of its expressions, plus [`OPERATOR_NODES`].
 pub(crate) fn of_node(node: &PlanNode) -> usize {
     let mut size = OPERATOR_NODES;
     walk::expressions(node, &mut |expr| size += of_expression(expr));
     size
 }
 
-/// The size of a plan, measured in expression nodes: the nodes of all its expressions, plus [`OPERATOR_NODES`] for each
-/// plan node.
+/// The weighted size of a plan, in units of one expression node: the sum of [`of_node`] over all its plan nodes.
 pub(crate) fn of_plan(plan: &Plan) -> usize {
     let mut size = of_node(&plan.node);
     walk::inputs(&plan.node, &mut |input, _| size += of_plan(input));

@@ -384,7 +384,7 @@ pub(crate) fn transform_plan(plan: &mut Plan, level: usize, f: &mut dyn FnMut(&m
     inputs_mut(&mut plan.node, &mut |input, deeper| transform_plan(input, level + deeper, f));
 }
 
-/// Calls `f` for a plan, all its inputs and all its subqueries.
+/// Calls `f` for a plan and, recursively, for all its inputs and the plans of all its subqueries.
 pub(crate) fn each_plan<'a>(plan: &'a Plan, f: &mut dyn FnMut(&'a Plan)) {
     f(plan);
     inputs(&plan.node, &mut |input, _| each_plan(input, f));

@@ -159,8 +159,8 @@ pub fn key_of(row: &InsertRow) -> Result<(Registration, RotationId)> {
     Ok((row.parse(REGISTRATION)?, RotationId(row.required_uuid(ROTATION_ID)?)))
 }
 
-/// Fills in the name and times of a new row from its rotation. Does nothing if the key is invalid or the rotation does
-/// not exist.
+/// Fills in the name and times of a new row from its rotation, and normalises its registration. Does nothing if the key
+/// is invalid or the rotation does not exist.
 pub fn complete(row: &mut InsertRow, snapshot: &Snapshot) -> Result<()> {
     let Ok((registration, rotation)) = key_of(row) else { return Ok(()) };
     let Some(rotation) = snapshot.rotation(rotation)? else { return Ok(()) };

@@ -158,8 +158,8 @@ pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
         .then_some(Command::ChangeAirportMinimumGroundTime(airport.minimum_ground_time));
     let time_zone = (airport.time_zone != before.time_zone)
         .then_some(Command::SetAirportTimeZone(airport.time_zone));
-    // An UPDATE must increment the revision exactly once, but each field's command increments it. Set the revision
-    // explicitly if both fields change, or if neither does.
+    // An UPDATE that changes the row must increment the revision exactly once, but each field's command increments it.
+    // Set the revision explicitly if both the minimum ground time and the time zone change, or if only `revision` does.
     let revise = (minimum.is_some() == time_zone.is_some()).then_some(Command::Revise(revision));
     let id = AggregateId::Airport(airport.code);
     let commands = minimum.into_iter().chain(time_zone).chain(revise);

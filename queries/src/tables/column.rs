@@ -25,9 +25,10 @@ pub(crate) enum Missing {
 pub(crate) enum Written {
     /// INSERT, UPDATE and COPY.
     Always,
-    /// Only INSERT and COPY, because the column identifies the row. The text describes its role in the error message.
+    /// Only INSERT and COPY, because the column identifies the row. The string completes "The column is …" in the error
+    /// for an UPDATE.
     Once(&'static str),
-    /// None, because the database maintains the column.
+    /// No statement, because the database maintains the column.
     Never,
 }
 
@@ -75,7 +76,7 @@ pub(crate) const fn defaulted(
 }
 
 impl Definition {
-    /// Marks the column as immutable after insertion. `what` describes it in the error message.
+    /// Marks the column as immutable after insertion. `what` completes "The column is …" in the error for an UPDATE.
     pub(crate) const fn once(self, what: &'static str) -> Self {
         Self { written: Written::Once(what), ..self }
     }

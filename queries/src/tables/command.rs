@@ -36,7 +36,8 @@ pub struct RowChange {
     pub requests: CommandRequests,
     /// The index of the command whose outcome gives the row's `version`. It is unused if there are no commands.
     pub versioned_by: usize,
-    /// The resulting row, with all columns of the table. The caller fills in `version` from the outcome.
+    /// The resulting row, with all columns of the table, or the old row for a DELETE. The caller fills in `version`
+    /// from the outcome. It is empty for an inserted leg if the caller of [`insert`] did not ask for it.
     pub row: Vec<Datum>,
 }
 
@@ -90,7 +91,7 @@ impl Target {
         }
     }
 
-    /// The names of its columns, in order.
+    /// The names of the table's columns, in order.
     pub fn columns(self) -> &'static [&'static str] {
         match self {
             Self::Airports => &const { names(&airports::COLUMNS) },
@@ -155,8 +156,8 @@ impl Target {
     }
 }
 
-/// Translates an inserted row into commands. `new_id` generates the id of a rotation or leg that has none. If
-/// `is_looked_at` is false, [`RowChange::row`] is left empty for legs.
+/// Translates an inserted row into commands. `new_id` generates the id of a rotation or leg that has none.
+/// `is_looked_at` is whether the caller reads [`RowChange::row`]. If it is false, that row is left empty for legs.
 pub fn insert(
     target: Target,
     row: &InsertRow,
@@ -224,8 +225,8 @@ fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Res
     Ok(())
 }
 
-/// Translates a deleted row into commands. For a rotation, the caller passes its legs, which become open legs, and the
-/// airplanes that it is assigned to.
+/// Translates a deleted row into commands. `expected` is the version from the statement's `WHERE version = n`, if any.
+/// For a rotation, the caller passes its legs, which become open legs, and the airplanes that it is assigned to.
 pub fn delete(
     target: Target,
     old: &[Datum],

@@ -23,7 +23,8 @@ use crate::projection::rows::{self, Direction};
 use crate::projection::snapshot::Snapshot;
 use crate::projection::waiting_entries::{PartlyFolded, partly_folded};
 
-/// The maximum number of log entries per read in a backward scan. Large entries shrink the window.
+/// The maximum number of log entries per read in a backward scan. The scan requests fewer if the feed cannot return
+/// that many in one read.
 const WINDOW_ENTRIES_MAX: u64 = 1024;
 
 /// The `shard` value of a heartbeat row.
@@ -399,8 +400,9 @@ pub(crate) fn event_row(
     Ok(())
 }
 
-/// Appends a heartbeat row, which reports a position and a time instead of an event. Its `shard` is -1 and its
-/// `event_type` is `heartbeat`. `metadata` holds the position and `recorded_at` the time. All other columns are null.
+/// Appends a heartbeat row, which reports log positions and a time instead of an event. Its `shard` is -1 and its
+/// `event_type` is `heartbeat`. `metadata` holds `positions` as a position token, and `recorded_at` holds `now`. All
+/// other columns are null.
 pub(crate) fn heartbeat_row(positions: &Positions, now: i64, out: &mut Vec<Datum>) {
     let mut metadata = vec![("position".to_owned(), Jsonb::from(positions.to_string()))];
     out.extend(COLUMNS.iter().map(|column| match column.name {

@@ -111,7 +111,7 @@ struct Scan {
 }
 
 impl RowScan for Scan {
-    /// Returns one flight per call and ignores the row limit, because a flight has few legs.
+    /// Returns all filed legs of one flight per call, even if they exceed the row limit.
     fn next(&mut self, _rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
         let Some(left) = &mut self.left else { return Ok(false) };
         let mut flight = None;

@@ -29,7 +29,8 @@ use crate::types::PgType::{self, Jsonb, Text, TimestampTz, Uuid};
 use crate::types::functions::define::{RowIterator, rows};
 use crate::types::functions::{FunctionTable, SetFunction};
 
-/// The number of legs that `changes_since` compares per batch.
+/// The number of legs that `changes_since` compares per batch, and the number of log entries that it looks up per read
+/// of the time index.
 const LEGS_TOGETHER: usize = 4096;
 
 /// The entries of these functions in the function registry.
@@ -245,7 +246,7 @@ fn causes_of(
     }
 }
 
-/// Orders violations by rotation, with those of open legs last.
+/// Orders one batch of violations by rotation, with those of open legs last.
 fn by_rotation(
     snapshot: &Snapshot,
     findings: Vec<Finding>,

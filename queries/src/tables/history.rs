@@ -1,7 +1,8 @@
 //! The relations `leg_history`, `rotation_history`, `airplane_history` and `airport_history`.
 //!
-//! Each row is one event of a subject (a leg, rotation, airplane or airport), with its role, its time, and the
-//! subject's state before and after it.
+//! A row describes one event of a subject (a leg, rotation, airplane or airport), with the role that caused it, its
+//! time, and the subject's state before and after it. [`super::history_walk`] merges the two events of a moved leg into
+//! one row, and omits events that only set the revision.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,11 +30,11 @@ use crate::projection::row::{AirplaneRow, AirportRow, Fields, corrupted};
 use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::projection::snapshot::Snapshot;
 
-/// The number of history rows in a scan's first read.
+/// The number of events that a scan loads in its first read.
 const ROWS_MIN: usize = 64;
 
-/// The maximum number of history rows per read. Each read may pass over the whole log, so large reads keep a full scan
-/// fast. An event takes about 400 bytes of memory.
+/// The maximum number of events that a scan loads per read. Each read may pass over the whole log, so large reads keep
+/// a full scan fast. An event takes about 400 bytes of memory.
 const ROWS_MAX: usize = 1 << 15;
 
 /// The type of subject that a history relation covers.
@@ -231,7 +232,7 @@ struct HistoryScan {
     direction: Direction,
     // The unread key range of the current subject's history.
     left: Option<Range>,
-    // The size of the next read, in rows.
+    // The number of events to load in the next read.
     rows_max: usize,
     events: std::vec::IntoIter<(Subject, Record)>,
     walk: Option<Walk>,
@@ -320,7 +321,8 @@ impl HistoryScan {
     }
 }
 
-/// Returns the state that a history row shows for a subject. If several aggregates hold a leg, the newest claim wins.
+/// Returns the state that a history row shows for a subject, or `None` if the subject does not exist at that point.
+/// During a move, two aggregates may both hold a leg, and the one that received it last is shown.
 pub(super) fn shown(then: &HistoricalState) -> Option<SubjectState> {
     match then {
         HistoricalState::Leg(claims) => state::newest(claims)
@@ -407,7 +409,7 @@ impl SubjectState {
             Self::Airplane(AirplaneWithRotations { row, rotations }) => {
                 let AirplaneRow { aircraft_type, minimum_ground_time, .. } = *row;
                 let event = Event::AirplaneRegistered { aircraft_type, minimum_ground_time };
-                // Show the airplane's oldest assignment as its rotation, so that assigning another rotation does not
+                // Show the airplane's oldest assignment as `rotation_id`, so that assigning another rotation does not
                 // change that field.
                 (event, Some(rotation_of(&rotations.first().copied())))
             }

@@ -89,7 +89,8 @@ impl Walk {
         }
     }
 
-    /// Emits a row, or buffers it behind earlier buffered rows.
+    /// Emits a row, or buffers it in `held` if a leg's removal is waiting to be merged or earlier rows are still
+    /// buffered.
     fn give(&mut self, fact: Fact, facts: &mut VecDeque<Fact>) {
         if self.left.is_empty() && self.held.is_empty() {
             facts.push_back(fact);
@@ -121,7 +122,8 @@ impl Walk {
         self.give(Fact { subject: self.subject, record, leg: Some(id), before, after }, facts);
     }
 
-    /// Emits the buffered rows, unless `next` belongs to the same transaction and the buffer has capacity.
+    /// Emits the buffered rows, unless the event `next` belongs to the same transaction as they do and fewer than
+    /// [`HELD_MAX`] rows are buffered.
     fn release(&mut self, next: Option<&Record>, facts: &mut VecDeque<Fact>) {
         let last = self.held.iter().rev().flatten().next();
         let together = last.zip(next).is_some_and(|(last, next)| of_one(&last.record, next));
@@ -137,7 +139,8 @@ fn gives_up(event: &Event) -> bool {
     matches!(event, Event::LegRemoved { .. } | Event::OpenLegCancelled { .. })
 }
 
-/// Returns whether two events belong to the same transaction.
+/// Returns whether two events belong to the same transaction. Events without a transaction id are compared by
+/// timestamp.
 fn of_one(one: &Record, other: &Record) -> bool {
     let id = |record: &Record| -> (Option<Uuid>, Option<Timestamp>) {
         let id = record.metadata.transaction;

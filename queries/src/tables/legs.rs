@@ -29,8 +29,9 @@ use crate::types::PgType::{Date, Int4, Int8, Text, TimestampTz, Uuid};
 /// Extracts a column's value from a leg and its rotation, which is `None` for an open leg.
 pub(super) type LegValue = fn(&Leg, Option<RotationId>) -> Datum;
 
-/// The UTC offset at an airport without a time zone. It is an expression, because ORMs such as Prisma send a constant
-/// default themselves, which would override the time zone. It must also be valid in a dump for PostgreSQL.
+/// The default of the two UTC offset columns. It evaluates to 0, which applies at an airport without a time zone. It is
+/// an expression, because ORMs such as Prisma send a constant default themselves, which would override the time zone.
+/// It must also be valid in a dump for PostgreSQL.
 const UTC_OFFSET_DEFAULT: &str = "COALESCE(NULL::integer, 0)";
 
 pub(super) static COLUMNS: [Column<LegValue>; 19] = [

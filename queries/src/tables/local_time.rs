@@ -48,7 +48,8 @@ pub fn leaves_out_offsets(target: Target, columns: &[usize]) -> bool {
     target == Target::Legs && ENDS.iter().any(|end| !columns.contains(&end.offset))
 }
 
-/// Derives the UTC offsets that an inserted row omits.
+/// Derives the UTC offsets that an inserted row of `legs` omits. An offset stays omitted if its airport has no time
+/// zone.
 pub fn fill_in_offsets(
     target: Target,
     row: &mut [Option<Datum>],
@@ -64,8 +65,9 @@ pub fn fill_in_offsets(
     Ok(())
 }
 
-/// Recomputes the UTC offsets of an updated row whose times or airports changed. `defaulted` lists the columns set to
-/// `DEFAULT`, whose offsets are always recomputed.
+/// Recomputes the UTC offset of an updated leg's departure or arrival if its time or airport changed, unless the UPDATE
+/// also changed that offset. `defaulted` lists the columns set to `DEFAULT`, whose offsets are recomputed in any case.
+/// The offset in `new` is kept if its airport has no time zone.
 pub fn follow_clocks(
     target: Target,
     old: &[Datum],
@@ -89,7 +91,8 @@ pub fn follow_clocks(
     Ok(())
 }
 
-/// Recomputes the UTC offsets of a leg whose times changed from those of `before`.
+/// Recomputes the UTC offset of a leg's departure or arrival if its time differs from that in `before` and its airport
+/// has a time zone.
 pub(crate) fn follow_clocks_of_leg(
     before: &Leg,
     leg: &mut Leg,

@@ -18,7 +18,8 @@ use super::command::{CommandRequests, request};
 /// The position of a command: the index of its row, and its index among that row's commands.
 pub type Place = (usize, usize);
 
-/// A command that adds, reschedules or removes a leg in one rotation.
+/// A command that adds, reschedules or removes a leg in one rotation. A leg's *slot* is the time from its departure to
+/// its arrival.
 #[derive(Clone, Copy, Debug)]
 struct LegCommand {
     place: Place,
@@ -28,7 +29,7 @@ struct LegCommand {
     new: Option<BlockTime>,
 }
 
-/// An operation on the leg with the given index.
+/// An operation on one leg, given as an index into the rotation's list of [`LegCommand`]s.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LegMove {
     /// Moves the leg directly to its new slot.
@@ -116,8 +117,8 @@ fn split_into_remove_and_add(requests: &mut CommandRequests) {
     requests.push(back);
 }
 
-/// Returns the dependencies as (blocked, blocker) pairs of indexes, in time order. The new slot of the first overlaps
-/// the old slot of the second.
+/// Returns the dependencies as (blocked, blocker) pairs of indexes into `steps`, in time order. The new slot of the
+/// blocked leg overlaps the old slot of the blocker.
 fn blocked(steps: &[LegCommand]) -> Vec<(usize, usize)> {
     let in_order = |time: fn(&LegCommand) -> Option<BlockTime>| {
         let timed = steps.iter().enumerate();

@@ -212,7 +212,7 @@ impl RowScan for RotationScan {
 /// per leg of the rotation, scanning them all is cheaper than one lookup per leg.
 const SHARED_A_LEG: u64 = 16;
 
-/// Returns the violations that involve the legs of a rotation.
+/// Returns the violations of a rotation: those stored under its id, and the designator violations of its legs.
 pub(super) fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for table in [table::CONTINUITY, table::GROUND_TIME, table::AIRPLANE] {

@@ -70,7 +70,7 @@ struct ReaderGroups<const K: usize> {
 /// A source that returns the finished groups, one row each.
 struct AggregateSource<const K: usize> {
     parts: Vec<PartialAggregate<K>>,
-    /// The partition and number of each group, in output order.
+    /// The index in `parts` and the group number of each group, in output order.
     order: Vec<(u32, u32)>,
     columns: Vec<FlowColumn>,
     wanted: Vec<bool>,
@@ -214,7 +214,8 @@ impl<const K: usize> ReaderGroups<K> {
     }
 }
 
-/// Merges the results of all readers into partitions with disjoint groups.
+/// Merges the results of all readers into partitions with disjoint groups. If no reader has flushed its table, the
+/// result is a single partition. `rows` is the estimated input size, which decides whether to merge in parallel.
 fn merge_readers<const K: usize>(
     work: &AggregationSpec,
     rows: u64,

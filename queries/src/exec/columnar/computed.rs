@@ -25,8 +25,8 @@ pub(super) struct Expressions {
 
 impl Expressions {
     /// Returns the position and type of the column that will hold `expression`, adding a computed column unless it is a
-    /// plain column reference. Returns `None` if its type has no fixed width or it depends on more than the current
-    /// row.
+    /// plain column reference. Returns `None` if a computed column is needed, but its type has no fixed width or the
+    /// expression depends on more than the current row.
     pub(super) fn column(
         &mut self,
         expression: &Expr,

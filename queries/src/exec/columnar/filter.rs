@@ -323,7 +323,8 @@ fn compare_value(
     true
 }
 
-/// Packs the leading bytes of a string into a code, and returns whether the string is longer than the code.
+/// Packs the leading bytes of a string into a code. Also returns `true` if the code does not represent the whole
+/// string, for example because the string is too long.
 fn code_of(text: &str) -> (u32, bool) {
     if let Some(code) = code(text) {
         return (code, false);

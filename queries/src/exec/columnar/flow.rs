@@ -32,7 +32,8 @@ pub(super) struct Chunk {
     /// The chunk's position within its source, assigned by [`Pieces`]. Rows are ordered by this position and then by
     /// row number.
     pub(super) place: u64,
-    /// The primary keys of the rows, if the chunk comes from a table.
+    /// The primary keys of the rows of the table scan that this chunk comes from, or `None` if it comes from an
+    /// aggregation or a window. They no longer line up with the rows after a join has repeated rows.
     pub(super) keys: Option<Arc<Column>>,
     /// The columns. Unused ones may be empty.
     pub(super) columns: Vec<Arc<Column>>,
@@ -57,8 +58,9 @@ pub(super) trait Stage: Send {
     /// Specifies which output columns are used, so that the stage can skip the others.
     fn narrow(&mut self, wanted: &[bool]);
 
-    /// Starts execution. If `ordered` is set, the output keeps the order of the input rows. Returns `None` if the plan
-    /// must fall back to row-based execution. Opening the stage again restarts it.
+    /// Starts execution. If `ordered` is set, the output must be in the order that the row-based operator would
+    /// produce, and otherwise it may be in any order. Returns `None` if the plan must fall back to row-based execution.
+    /// Opening the stage again restarts it.
     fn open(&mut self, ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>>;
 }
 
@@ -308,7 +310,7 @@ impl<'s> Pieces<'s> {
     }
 }
 
-/// Returns the reader thread pool if `rows` is large enough to benefit from parallelism.
+/// Returns the reader thread pool if there is one and `rows` is large enough to benefit from parallelism.
 pub(super) fn readers_for(rows: u64) -> Option<&'static ThreadPool> {
     if rows >= PARALLEL_ROWS_MIN { readers() } else { None }
 }

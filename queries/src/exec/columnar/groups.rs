@@ -22,7 +22,7 @@ const ENTRY_BYTES: usize = 24;
 /// The layout of a packed key: its columns and their offsets, in 32-bit half-words.
 #[derive(Clone, Debug)]
 pub(super) struct KeyShape {
-    /// The number, kind and half-word offset of each key column.
+    /// For each key column: its position in the chunk, its kind, and its offset in the key in 32-bit half-words.
     columns: Vec<(usize, ColumnKind, usize)>,
     /// The offset of the null bitmap, which has one bit per column. `None` if no column is nullable.
     nulls: Option<usize>,
@@ -30,8 +30,8 @@ pub(super) struct KeyShape {
 }
 
 impl KeyShape {
-    /// Lays out a key over the given numbered columns. Returns `None` if the key is too long or a column has no fixed
-    /// width.
+    /// Lays out a key over `columns`, each given as its position in the chunk and its type. Returns `None` if the key
+    /// is too long or a column has no fixed width.
     pub(super) fn of(columns: &[(usize, FlowColumn)]) -> Option<Self> {
         let mut halves = 0;
         let mut placed = Vec::with_capacity(columns.len());
@@ -56,7 +56,7 @@ impl KeyShape {
         self.halves.div_ceil(2)
     }
 
-    /// Returns the numbers of the key columns.
+    /// Returns the positions of the key columns in the chunk.
     pub(super) fn columns(&self) -> impl Iterator<Item = usize> + '_ {
         self.columns.iter().map(|(column, ..)| *column)
     }
@@ -316,7 +316,8 @@ impl<const K: usize> Groups<K> {
         self.first[index(number)]
     }
 
-    /// Returns the value of a group's key column at position `column`.
+    /// Returns one value of the key of group `number`. `column` is an index into the key columns, not a position in the
+    /// chunk.
     pub(super) fn value(&self, number: u32, column: usize) -> Datum {
         let dictionary = self.dictionaries[column].as_deref();
         self.shape.value(&self.keys[index(number)], column, dictionary)

@@ -1,8 +1,8 @@
 //! The columnar hash join. The small right side is read through its row-based operator and converted to columns in
 //! memory. Each chunk of the left side then probes it.
 //!
-//! If the right keys are unique, a chunk keeps its columns and the right columns are appended. Joins with many matches
-//! per row fall back to row-based execution.
+//! If the right keys are unique, a chunk keeps its columns and the right columns are appended. Inner and left joins
+//! with more than [`MATCHES_PER_KEY_MAX`] right rows for one key fall back to row-based execution.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,7 +24,8 @@ use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, placeholder_column, wa
 use super::groups::{Groups, KeyShape};
 use crate::column::index;
 
-/// The maximum number of right rows per key, which bounds the factor by which a chunk can grow.
+/// The maximum number of right rows per key in an inner or left join, which bounds the factor by which a chunk can
+/// grow. Semi and anti joins have no such limit.
 const MATCHES_PER_KEY_MAX: usize = 16;
 
 struct Join {
@@ -123,8 +124,8 @@ fn right_column(ty: PgType) -> FlowColumn {
 }
 
 impl Keys {
-    /// Lays out the join keys. Returns `None` unless the left keys are plain fixed-width columns that fit in a packed
-    /// key.
+    /// Lays out the join keys. Returns `None` unless there is at least one key, each left key is a plain fixed-width
+    /// column with the type of its right key, and all of them fit in a packed key.
     fn of(left: &[Expr], right: &[Expr], columns: &[FlowColumn]) -> Option<Self> {
         if left.is_empty() {
             return None;
@@ -233,7 +234,7 @@ fn fits(column: &Column, value: &Datum) -> bool {
 }
 
 impl Join {
-    /// Loads the right side. Returns `None` if it does not fit in memory.
+    /// Loads the right side. Returns `None` if it does not fit in memory or its row numbers do not fit in 32 bits.
     fn gather(&mut self, env: &Env<'_>) -> Result<Option<BuildSide>> {
         let right = self.wanted.iter().skip(self.left_width);
         let columns = self.columns.iter().zip(right);

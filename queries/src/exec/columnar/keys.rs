@@ -29,8 +29,8 @@ pub(super) struct KeyColumn {
 }
 
 impl KeyColumn {
-    /// Creates the key column for `expression` with the direction of `order`. Returns `None` unless the expression is a
-    /// plain fixed-width column.
+    /// Creates the key column for `expression` with the direction of `order`, or ascending with nulls last if `order`
+    /// is `None`. Returns `None` unless the expression is a plain fixed-width column.
     pub(super) fn of(
         expression: &Expr,
         order: Option<&SortKey>,

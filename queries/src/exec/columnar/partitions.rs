@@ -62,7 +62,8 @@ impl Order {
         self.partition.iter().chain(&self.order).map(|key| key.column)
     }
 
-    /// Sorts `rows` rows, which must be fewer than 2^32. Returns `None` if their keys do not fit in memory.
+    /// Sorts the first `rows` rows of `columns`, where `rows` must be below 2^32. Returns `None` if their keys do not
+    /// fit in memory.
     pub(super) fn sort(
         &self,
         columns: &[Arc<Column>],

@@ -38,7 +38,8 @@ struct OpenFlow {
     pool: Option<&'static ThreadPool>,
     pieces: VecDeque<Piece>,
     reading: VecDeque<Receiver<Read>>,
-    /// The number of pieces to read concurrently. It starts at 1 and doubles, in case the caller needs only a few rows.
+    /// The number of pieces to read concurrently. It starts at 1, in case the caller needs only a few rows, and doubles
+    /// with each read up to [`AHEAD_MAX`] or the number of reader threads plus one, whichever is less.
     ahead: usize,
 }
 

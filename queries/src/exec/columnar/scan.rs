@@ -15,17 +15,18 @@ use crate::types::PgType;
 use super::filter::Filter;
 use super::flow::{Chunk, Flow, FlowColumn, Source, Stage};
 
-/// A columnar scan replaces an index scan that matches more than the table's row count divided by this number. A
-/// columnar scan would also be faster for fewer matches, but the column cache may have to be built first.
+/// A columnar scan replaces a broad index scan if one of the index ranges has more entries than the table's estimated
+/// row count divided by this number. A columnar scan would also be faster for fewer matches, but the column cache may
+/// have to be built first.
 const INDEX_SELECTIVITY_DIVISOR: u64 = 100;
 
-/// Some cached columns of a relation, to be read in full.
+/// A selection of a relation's cached columns, to be read for all rows.
 #[derive(Debug)]
 pub(super) struct CachedColumns {
     relation: Arc<dyn Relation>,
     columns: Vec<usize>,
-    /// The index access that the optimiser chose. It is used instead of the cached columns unless it matches many rows
-    /// (see [`INDEX_SELECTIVITY_DIVISOR`]).
+    /// The index access that the optimiser chose, if any. Unless it matches many rows (see
+    /// [`INDEX_SELECTIVITY_DIVISOR`]), the cached columns are not opened and the row-based scan uses the index.
     index: Option<scan::Source>,
 }
 

@@ -43,11 +43,12 @@ enum AggregateOp {
 #[derive(Debug)]
 pub(super) struct States {
     plain: ColumnarAggregate,
-    /// The number of values aggregated in each group.
+    /// The number of values aggregated in each group. `count(*)` counts rows, and `count(DISTINCT ..)` distinct values.
     counts: Vec<i64>,
     /// The running sum, minimum or maximum of each group. It is meaningless if the group's count is 0.
     values: Vec<i64>,
-    /// The distinct (group, value) pairs for `count(DISTINCT ..)`. `places` is a hash index into this list.
+    /// The distinct (group, value) pairs for `count(DISTINCT ..)`. The field `places` below is a hash index into this
+    /// list.
     seen: Vec<(u32, u128)>,
     places: HashTable<u32>,
 }
@@ -275,7 +276,7 @@ impl States {
         }
     }
 
-    /// Combines a partial result over `count` values into a group's state.
+    /// Combines `value`, the sum, minimum or maximum of `count` input values, into a group's state.
     #[inline]
     fn fold(&mut self, kind: AggregateOp, group: usize, value: i64, count: i64) {
         let state = &mut self.values[group];

@@ -218,8 +218,8 @@ impl MaterialisedColumns {
 }
 
 impl WindowSource {
-    /// Returns the previous or next row within the partition for each sorted position in `places`, or [`NO_ROW`] at a
-    /// partition boundary.
+    /// For each sorted position in `places`, returns the input row number of the next row in the same partition if
+    /// `after` is set, and otherwise that of the previous row. Returns [`NO_ROW`] where the partition has no such row.
     fn neighbours(&self, places: std::ops::Range<usize>, after: bool) -> Vec<u32> {
         let (rows, starts) = (&self.ordered.rows, &self.ordered.starts);
         let bound = |at: usize| starts.partition_point(|start| index(*start) <= at);

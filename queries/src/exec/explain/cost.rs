@@ -19,11 +19,11 @@ pub(super) struct Estimate {
     pub(super) width: u32,
 }
 
-/// The CPU cost per row, per index entry and per operator call.
+/// The CPU cost per row. The next two constants are the costs per index entry and per operator call.
 const ROW: f64 = 0.01;
 const INDEX_ROW: f64 = 0.005;
 const OPERATOR: f64 = 0.0025;
-/// The cost of a random page read, and the page size in bytes.
+/// The cost of a random page read.
 const RANDOM_PAGE: f64 = 4.0;
 const PAGE_BYTES: f64 = 8192.0;
 /// The assumed width of a variable-length value, in bytes.

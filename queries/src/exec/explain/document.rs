@@ -89,7 +89,7 @@ impl Value {
         let _ = write!(text, "</{tag}>");
     }
 
-    /// Writes the child elements of this value. Array items are all named `item`.
+    /// Writes the child elements of this value. The parameter `item` is the element name for the items of an array.
     fn xml_members(&self, item: &str, indent: usize, text: &mut String) {
         match self {
             Self::Array(items) => items.iter().for_each(|it| it.xml(item, indent, text)),

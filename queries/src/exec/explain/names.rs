@@ -43,7 +43,7 @@ impl Aliases {
         aliases
     }
 
-    /// Returns the alias of a relation node.
+    /// Returns the alias of a relation node, or an empty string for any other node.
     pub(super) fn get(&self, plan: &Plan) -> &str {
         self.names.get(&std::ptr::from_ref(plan).addr()).map_or("", String::as_str)
     }

@@ -37,7 +37,7 @@ pub(super) struct ExplainNode {
 pub(super) struct Actual {
     pub(super) loops: u64,
     pub(super) rows: u64,
-    /// The startup time and total time per loop.
+    /// The average startup time and total time per loop, or `None` if `TIMING` is off or the node was not instrumented.
     pub(super) milliseconds: Option<(f64, f64)>,
 }
 
@@ -54,7 +54,8 @@ struct Describer<'a> {
 }
 
 impl ExplainNode {
-    /// Describes a plan.
+    /// Describes a plan. For `EXPLAIN ANALYZE`, `run` holds the operators' statistics and the execution time in
+    /// microseconds.
     pub(super) fn new(
         plan: &Plan,
         context: Option<&ExecContext>,
@@ -198,7 +199,8 @@ impl Describer<'_> {
         }
     }
 
-    /// Describes the input of a filter or projection, with the estimate and statistics of that filter or projection.
+    /// Describes the filter or projection `plan` by merging it into the node of its `input`. That node gets the
+    /// estimate and statistics of `plan`.
     fn over(&mut self, plan: &Plan, input: &Plan) -> ExplainNode {
         let mut described = self.describe(input);
         described.estimate = Estimate::of(plan, &[described.estimate]);

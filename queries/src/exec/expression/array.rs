@@ -8,13 +8,13 @@ use crate::exec::expression::Compiled;
 use crate::types::text::{ELEMENTS_MAX, too_large};
 use crate::types::{ArrayValue, Datum, PgType};
 
-/// Builds a one-dimensional array.
+/// Builds a one-dimensional array with a lower bound of 1. As in PostgreSQL, an empty array has no dimensions.
 pub(crate) fn vector(element: PgType, elements: Vec<Datum>) -> Datum {
     let dimensions = if elements.is_empty() { Vec::new() } else { vec![(elements.len(), 1)] };
     Datum::Array(Arc::new(ArrayValue { element, dimensions, elements }))
 }
 
-/// `ARRAY[..]`.
+/// Evaluates `ARRAY[..]`. If `nested` is set, the elements are arrays, which [`nest`] stacks.
 pub(super) fn construct(
     elements: &[Compiled],
     element: PgType,
@@ -76,8 +76,8 @@ fn mismatched_dimensions() -> SqlError {
     )
 }
 
-/// Evaluates `array[i]..`. The result is null if a subscript is out of bounds or the number of subscripts differs from
-/// the number of dimensions.
+/// Evaluates `array[i]..`. The result is null if a subscript is null or out of bounds, or the number of subscripts
+/// differs from the number of dimensions. A subscript of a `name` value selects one byte ([`letter`]).
 pub(super) fn subscript(
     array: &Compiled,
     indexes: &[Compiled],

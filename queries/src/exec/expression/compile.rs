@@ -148,8 +148,8 @@ fn call(call: &Call, host: &mut dyn Host, depth: usize) -> Result<Compiled> {
     Ok(if foldable { fold(compiled, host) } else { compiled })
 }
 
-/// Folds an expression with constant arguments. If evaluation fails, the expression is kept, because execution may
-/// never reach it.
+/// Folds an expression with constant arguments into a constant. The expression is kept if the host has no statement. It
+/// is also kept if evaluation fails, because execution may never reach it.
 fn fold(compiled: Compiled, host: &dyn Host) -> Compiled {
     let Some(statement) = host.statement() else { return compiled };
     let folded = compiled.eval(&[], &Env::new(statement)).map(std::borrow::Cow::into_owned);
@@ -184,8 +184,9 @@ fn junction(
     })
 }
 
-/// Replaces `x = 1 OR x = 2 OR ..` by one lookup in a set, and likewise `x <> 1 AND x <> 2 AND ..`. The lookup takes the
-/// position of the first comparison of its column.
+/// Replaces `x = 1 OR x = 2 OR ..` by one lookup in a set, and likewise `x <> 1 AND x <> 2 AND ..`, for each column
+/// with at least [`SET_ITEMS_MIN`] such comparisons. The lookup takes the position of the first comparison of its
+/// column.
 fn hash_comparisons(
     inputs: Vec<Compiled>,
     is_disjunction: bool,

@@ -93,7 +93,7 @@ pub(crate) enum Compiled {
         items: Box<[Compiled]>,
         negated: bool,
     },
-    /// `IN` a list of constants.
+    /// `[NOT] IN` with a list of constants that is held in a hash set.
     InSet(Box<CompiledSet>),
     Subquery(Box<SubqueryValue>),
     Let {
@@ -103,7 +103,7 @@ pub(crate) enum Compiled {
     Operand(usize),
 }
 
-/// A call through the function table.
+/// A function call, made through the function's entry in the registry.
 #[derive(Debug)]
 pub(crate) struct CompiledCall {
     function: &'static ScalarFunction,
@@ -129,7 +129,7 @@ pub(crate) struct CompiledQuantified {
     all: bool,
 }
 
-/// `input [NOT] IN (constants)`.
+/// `input [NOT] IN (constants)`, evaluated by a lookup in a hash set of the non-null constants.
 #[derive(Debug)]
 pub(crate) struct CompiledSet {
     input: Compiled,

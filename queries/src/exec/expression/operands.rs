@@ -9,7 +9,7 @@ use crate::exec::environment::{Env, Operands};
 use crate::exec::expression::Compiled;
 use crate::types::Datum;
 
-/// The operands of one evaluation of a body.
+/// The operands of a `Let` for one row. Each is evaluated on first use and then cached.
 #[derive(Debug)]
 struct LazyOperands<'a> {
     expressions: &'a [Compiled],

@@ -1,5 +1,8 @@
-//! Evaluates subqueries in expressions. An uncorrelated subquery runs once. A correlated one runs once per distinct
-//! combination of the outer values that it references, with the results memoised.
+//! Evaluates subqueries in expressions and caches their results.
+//!
+//! An uncorrelated subquery runs once. A correlated one is memoised by the outer values that it references, unless it
+//! calls a volatile function. A subquery runs again after its cache has been cleared, which happens when the cache is
+//! full or a CTE that the subquery reads has changed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -28,9 +31,11 @@ pub(crate) struct SubqueryValue {
     kind: Kind,
     /// The referenced outer columns, as (depth, column). Depth 1 is the row over which the subquery is evaluated.
     references: Box<[(usize, usize)]>,
-    /// Whether equal outer values always give the same result, so that it can be cached.
+    /// Whether the subquery calls no volatile function, so that its result can be cached by outer values. An
+    /// uncorrelated subquery is cached in either case.
     repeatable: bool,
-    /// Whether the subquery reads the working table of a recursive CTE.
+    /// Whether the subquery reads a CTE whose rows can change during the statement, such as the working table of a
+    /// recursive CTE. Its cache then expires whenever [`Statement::round`] advances.
     recursive: bool,
     state: Mutex<SubqueryState>,
 }

@@ -44,7 +44,8 @@ pub(crate) struct Materialised {
 }
 
 impl CteSource {
-    /// Returns whether the rows can change during the statement.
+    /// Returns whether the CTE's rows can change during the statement, because it is a working table or has
+    /// [`Lifetime::Rewind`].
     pub(crate) fn changes(&self) -> bool {
         !matches!(self, Self::Materialised(_, Lifetime::Statement))
     }

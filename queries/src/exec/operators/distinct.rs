@@ -60,7 +60,8 @@ impl Distinct {
         self.part.as_ref().map_or(0, |part| part.depth)
     }
 
-    /// Returns whether a row should be output now. A spilled row returns `false` and is examined later.
+    /// Records a row as seen and returns whether it should be output now. Returns `false` for a duplicate, and for a
+    /// row that is spilled to be examined later.
     fn is_new(&mut self, row: &[Datum], env: &Env<'_>) -> Result<bool> {
         let depth = self.depth();
         if !can_spill(env, depth) {

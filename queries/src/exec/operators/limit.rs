@@ -22,7 +22,8 @@ struct Limit {
 struct Progress {
     skip: usize,
     give: Option<usize>,
-    /// The key of the last row within the limit.
+    /// For `WITH TIES`, the sort key of the last row within the limit. `None` before the limit is reached, and again
+    /// once a row with a different key has ended the output.
     last: Option<Vec<Datum>>,
 }
 

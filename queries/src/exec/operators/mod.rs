@@ -42,17 +42,19 @@ pub(crate) trait Operator: Send {
 /// An operator of any kind.
 pub(crate) type BoxOperator = Box<dyn Operator>;
 
-/// A builder for an output batch with row and size limits.
+/// A builder for an output batch, which reports when the batch has reached its row or size limit.
 #[derive(Debug)]
 pub(crate) struct Output {
     batch: Batch,
     rows_max: usize,
-    /// The heap size of the newly allocated rows, in bytes.
+    /// The heap size in bytes of the rows added with [`Output::finish_new_row`]. Other rows do not count toward the
+    /// size limit.
     bytes: usize,
 }
 
 impl Output {
-    /// Creates an empty batch that is limited to the number of rows that `env` requests.
+    /// Creates an empty batch that counts as full at the number of rows that `env` requests. The limit is not enforced:
+    /// the caller checks [`Output::is_full`].
     pub(crate) fn new(width: usize, env: &Env<'_>) -> Self {
         Self { batch: Batch { width, rows: 0, values: Vec::new() }, rows_max: env.rows, bytes: 0 }
     }

@@ -17,7 +17,7 @@ struct Project {
     /// The input columns, if all expressions are distinct column references. Their values are then moved instead of
     /// cloned.
     moved: Option<Vec<usize>>,
-    /// The output positions of computed variable-length values.
+    /// The output positions of computed variable-length values. Only their sizes count toward [`BATCH_BYTES_MAX`].
     long: Vec<usize>,
     /// An input batch and its first unprocessed row, if the previous output batch reached its size limit.
     rest: Option<(Batch, usize)>,

@@ -26,7 +26,8 @@ struct Scan {
     condition: Option<Arc<Condition>>,
     filter: Option<Compiled>,
     state: Progress,
-    /// The number of rows that the next read requests. It doubles whenever the filter rejects a whole batch.
+    /// The number of rows that the next read requests. It doubles whenever the filter rejects a whole batch, up to
+    /// [`BATCH_ROWS`].
     chunk: usize,
 }
 
@@ -34,7 +35,7 @@ struct Scan {
 #[derive(Debug)]
 pub(crate) struct Source {
     pub(crate) relation: Arc<dyn Relation>,
-    /// The columns read.
+    /// The relation's columns to read. If `rows_only` is set, this is just column 0.
     pub(crate) columns: Vec<usize>,
     /// Whether the scan has no output columns. One column is then read to count the rows, and dropped.
     pub(crate) rows_only: bool,
@@ -166,13 +167,14 @@ impl Source {
         (!reads.keeps_conditions()).then_some((self.tracked?, reads))
     }
 
-    /// Returns the number of columns read: the requested ones, followed by those needed for read tracking.
+    /// Returns the number of columns read: those in `columns`, followed by those needed for read tracking.
     pub(crate) fn read_width(&self, env: &Env<'_>) -> usize {
         let told = self.tracking(env).map_or(0, |(tracked, _)| tracked.columns().len());
         self.columns.len() + told
     }
 
-    /// Records rows in the transaction's read set. They must still have all [`Source::read_width`] columns.
+    /// Records rows in the transaction's read set, if it tracks individual rows of this relation. The rows must still
+    /// have all [`Source::read_width`] columns.
     pub(crate) fn note(&self, rows: &[Datum], env: &Env<'_>) -> Result<()> {
         let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
         let (width, wanted) = (self.read_width(env), self.columns.len());
@@ -319,7 +321,7 @@ fn bound(bound: Option<&(Compiled, bool)>, env: &Env<'_>) -> Result<Option<Bound
 }
 
 impl Scan {
-    /// Opens a scan of one range and adds the range to the read predicate.
+    /// Opens a scan of one range. In a SERIALIZABLE transaction, also adds the range to the read predicate.
     fn open(&self, access: &Access, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
         self.note_condition(access, env)?;
         self.source.open(access, env)
@@ -338,7 +340,7 @@ impl Scan {
         Ok(())
     }
 
-    /// Reads the next chunk into a batch; `None` at the end.
+    /// Reads about `self.chunk` rows, continuing across ranges, without applying the filter. Returns `None` at the end.
     fn read(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         let width = self.source.read_width(env);
         let mut values = Vec::with_capacity(width * self.chunk.min(FILTERED_ROWS_MIN));

@@ -32,11 +32,11 @@ struct HashSetOperation {
     right_read: bool,
     /// The distinct right rows.
     rows: RowTable,
-    /// For each right row, the number of its occurrences that are still unmatched.
+    /// For each distinct right row, the number of its occurrences that are still unmatched. Only used with `ALL`.
     counts: Vec<usize>,
-    /// For each right row, whether it was already returned. Only used without `ALL`.
+    /// For each distinct right row, whether it was already returned. Only used by `INTERSECT` without `ALL`.
     given: Vec<bool>,
-    /// The left rows without a match that `EXCEPT` has already returned.
+    /// The left rows without a match that have already been returned. Only used by `EXCEPT` without `ALL`.
     unmatched: RowTable,
     depth: usize,
     /// A stack of spilled (left, right) partition pairs that remain to be processed.
@@ -46,7 +46,8 @@ struct HashSetOperation {
 /// One input of a set operation, with its spilled rows.
 struct Side {
     input: BoxOperator,
-    /// The spilled partition being read, once the input has ended.
+    /// The spilled partition being read in place of `input`. It is `None` while `input` is read, and `Some(None)` if
+    /// this side has no rows in the current pair of partitions.
     #[expect(
         clippy::option_option,
         reason = "distinguishes an unopened partition from an empty one"

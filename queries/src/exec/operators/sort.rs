@@ -47,7 +47,8 @@ impl Sorter {
         Self { width, buffer: SortBuffer::new(width, statement), runs: None }
     }
 
-    /// Adds a row. If it does not fit in memory, the buffered rows are first spilled as a sorted run.
+    /// Adds a row. If it does not fit in memory, the buffered rows are first spilled as a sorted run, and the row is
+    /// then added regardless of the budget. Without a spill directory, such a row fails with 53200.
     pub(crate) fn push(&mut self, row: &[Datum], order: &RowOrder, env: &Env<'_>) -> Result<()> {
         if !can_spill(env, 0) {
             return self.buffer.push(row, order, env);
@@ -127,7 +128,8 @@ pub(crate) fn build(
 impl Sort {
     fn gather(&mut self, env: Env<'_>) -> Result<Sorted> {
         let env = env.with_full_batches();
-        // The key of the last row within the limit so far. Rows that do not sort before it are skipped.
+        // The key of the last row that the most recent `cut` kept. Rows that do not sort before it cannot be within the
+        // limit, and are skipped.
         let mut worst: Option<Vec<Datum>> = None;
         let mut key = Vec::new();
         while let Some(batch) = self.input.next(env)? {
@@ -152,7 +154,7 @@ impl Sort {
         self.sorter.finish(&self.order, &env)
     }
 
-    /// Keeps only the first `bound` rows, and returns the key of the last one.
+    /// Keeps only the `bound` buffered rows that sort first, and returns the key of the last one, if any.
     fn cut(&mut self, bound: usize) -> Result<Option<Vec<Datum>>> {
         let mut rows = self.sorter.buffer.sorted(&self.order)?;
         rows.truncate(bound);

@@ -165,7 +165,8 @@ impl SortBuffer {
         }
     }
 
-    /// Returns whether two rows are equal in the sort keys numbered `keys`.
+    /// Returns whether the rows numbered `left` and `right` are equal in all sort keys whose positions lie in the range
+    /// `keys`.
     pub(crate) fn same_key(
         &self,
         order: &RowOrder,

@@ -159,7 +159,8 @@ impl BatchStore {
         self.kept.len() + self.stored.as_ref().map_or(0, |stored| stored.places.len())
     }
 
-    /// Appends a batch. `fits` is true if the caller has reserved memory for it.
+    /// Appends a batch. `fits` is true if the caller has reserved memory for it. Once one batch has gone to the file,
+    /// later ones go there regardless of `fits`.
     pub(crate) fn push(&mut self, batch: Batch, fits: bool, env: &Env<'_>) -> Result<()> {
         if fits && self.stored.is_none() {
             self.kept.push(batch);

@@ -38,8 +38,8 @@ struct Gathering {
 }
 
 impl<T: Table> TableColumns<T> {
-    /// Opens `columns`, which must all be columns that the table supports in the cache. Returns `None` if the snapshot
-    /// has no stored rows behind it.
+    /// Opens `columns`, which must all be columns that the table supports in the cache. `rows` is the table's estimated
+    /// row count. Returns `None` if the snapshot has no stored rows behind it.
     pub(super) fn of(snapshot: &Snapshot, columns: &[usize], rows: u64) -> Option<Self> {
         let stored = snapshot.stored()?.clone();
         let scan = stored.leg_columns().scan();
@@ -248,8 +248,8 @@ fn known(rows: &ChunkRows, column: usize) -> rows::Result<&Arc<Column>> {
     column.ok_or_else(|| corrupted("a requested column is missing"))
 }
 
-/// Replaces the rows with the ascending ids `changed` by their versions in `found`. Ids missing from `found` are
-/// deleted.
+/// Returns `rows` with the changes applied. `changed` lists the ids of the changed rows in ascending order, and `found`
+/// holds their current values. A changed row is inserted if `rows` lacks it, and deleted if `found` lacks it.
 fn merged(rows: &ChunkRows, changed: &[u128], found: &ChunkRows) -> ChunkRows {
     let (old, new) = (rows.ids(), found.ids());
     let mut places = Vec::with_capacity(old.len() + new.len());

@@ -36,7 +36,7 @@ use columns::TableColumns;
 use parts::Parts;
 use range::{KeyPart, key, range};
 
-/// The minimum row count for using the column cache. Smaller tables gain nothing from it.
+/// The minimum estimated row count for using the column cache. Smaller tables gain nothing from it.
 const COLUMNS_ROWS_MIN: u64 = 2048;
 
 /// The maximum number of aggregate versions that a scan caches. The cache helps because rows of one aggregate are often
@@ -373,7 +373,8 @@ enum Rest {
     /// A single row, read with a point lookup instead of an iterator.
     Row(Key),
     Range(Range),
-    /// A large table that may be read in any order. The scan switches to parallel reads once a full batch is requested.
+    /// A large table that may be read in any order. The scan switches to parallel reads once the caller requests a full
+    /// batch. From then on, each call returns a whole part, regardless of the requested row count.
     Whole(&'static ThreadPool, Range),
     Parts(Parts),
 }
@@ -423,7 +424,8 @@ impl<T: Table> TableScan<T> {
         read_row::<T>(snapshot, key, columns, versions, out)
     }
 
-    /// Saves the part of `range` after `last` for the next call, and returns whether more rows may follow.
+    /// Saves the part of `range` after the key `last` for the next call, and returns whether more rows may follow.
+    /// `last` is `None` if the range is exhausted.
     fn go_on(
         &mut self,
         mut range: Range,
@@ -436,7 +438,7 @@ impl<T: Table> TableScan<T> {
         true
     }
 
-    /// Reads up to `rows_max` rows. Returns the last key if more may follow.
+    /// Reads up to `rows_max` rows, or one row if `rows_max` is 0. Returns the last key if more may follow.
     fn read_rows(
         &mut self,
         range: &Range,
@@ -466,7 +468,8 @@ impl<T: Table> TableScan<T> {
         Ok(more)
     }
 
-    /// Reads secondary index entries and fetches their rows. Returns the last entry's key if more may follow.
+    /// Reads secondary index entries until they refer to at least `rows_max` rows, and fetches those rows. One entry
+    /// can refer to several rows, so the limit may be exceeded. Returns the last entry's key if more may follow.
     fn read_entries(
         &mut self,
         range: &Range,
@@ -517,7 +520,7 @@ fn read_row<T: Table>(
     Ok(snapshot.get(key, row)?.is_some())
 }
 
-/// Reads up to `rows_max` rows. Returns the last key if more may follow.
+/// Reads up to `rows_max` rows, or one row if `rows_max` is 0. Returns the last key if more may follow.
 fn read_rows<T: Table>(
     snapshot: &Snapshot,
     range: &Range,
@@ -548,7 +551,8 @@ fn read_rows<T: Table>(
 #[derive(Debug)]
 pub(super) struct Versions {
     pub(super) snapshot: Snapshot,
-    // The current time from the statement's point of view.
+    // The time that determines an airplane's current rotation: the statement's start, or the timestamp of a time-travel
+    // snapshot.
     instant: UtcTime,
     known: FxHashMap<AggregateId, i64>,
     // The most recent airplane-to-rotation and rotation-to-airplane lookups.
@@ -582,7 +586,7 @@ impl Versions {
         Ok(rotation)
     }
 
-    /// The name of a rotation.
+    /// Returns the name of a rotation, or null if it has no name or does not exist.
     pub(super) fn name_of(&self, rotation: RotationId) -> rows::Result<Datum> {
         let name = self.snapshot.rotation(rotation)?.and_then(|row| row.name);
         Ok(name.map_or(Datum::Null, Datum::text))

@@ -49,8 +49,8 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// Prepares a scan of `range` with `read`. The range's keys start with a table's prefix byte, and `rows` is its
-    /// estimated size.
+    /// Prepares a scan of `range` with `read`. The range's keys start with a table's prefix byte, and `rows` is the
+    /// table's estimated row count.
     pub(super) fn new(
         readers: &'static ThreadPool,
         range: Range,

@@ -35,7 +35,8 @@ struct Aggregate {
     part: Option<(usize, SpillPartition)>,
     /// A stack of spilled partitions that remain to be processed.
     waiting: Vec<(usize, SpillPartition)>,
-    /// The next grouping set and group to output, once the input has been consumed.
+    /// The next grouping set and group to output, as their numbers. `None` until the input or the current spilled
+    /// partition has been consumed.
     output: Option<(usize, usize)>,
 }
 
@@ -94,8 +95,9 @@ pub(crate) fn build(
 }
 
 impl GroupingSet {
-    /// Returns the number of the group for `key`, creating it if needed. Returns `None` if a new group does not fit in
-    /// memory and `spills` is set.
+    /// Returns the number of the group for `key`, creating it if needed. If a new group does not fit in memory, returns
+    /// `None` if `spills` is set, and otherwise fails with 53200. With `spills`, the set's first group is created even
+    /// if it does not fit.
     fn group(
         &mut self,
         key: &[Datum],

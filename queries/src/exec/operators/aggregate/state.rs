@@ -130,7 +130,7 @@ impl CompiledAggregate {
         Ok(())
     }
 
-    /// Returns the final value for a group.
+    /// Returns the final value for a group. This consumes a buffered state's rows, so call it only once per group.
     pub(crate) fn value(&self, state: &mut GroupState, env: &Env<'_>) -> Result<Datum> {
         match state {
             GroupState::Count(count) => Ok(Datum::Int8(*count)),

@@ -50,9 +50,9 @@ struct Table {
     values: Vec<Datum>,
     rows: usize,
     keys: RowTable,
-    /// The first and the last row of each key.
+    /// For each key in `keys`, the numbers of the first and the last row with that key.
     chains: Vec<(usize, usize)>,
-    /// The next row with the same key as a row's.
+    /// For each row, the number of the next row with the same key, or [`NONE`].
     next: Vec<usize>,
     /// Whether each row has matched. Only filled for right and full joins.
     matched: Vec<bool>,
@@ -64,7 +64,8 @@ struct Table {
 struct Probe {
     batch: Batch,
     row: usize,
-    /// The right row to try next for the current left row.
+    /// The right row to try next for the current left row. It is `None` before the left row's key has been looked up,
+    /// and `Some(NONE)` once no candidate remains.
     candidate: Option<usize>,
     /// Whether the current left row has matched.
     found: bool,
@@ -268,7 +269,8 @@ impl HashJoin {
         self.unmatched = 0;
     }
 
-    /// Returns whether probing can be skipped because an empty right side makes the result empty.
+    /// Returns whether probing can be skipped because an empty right side makes the result empty. Always `false` if
+    /// `always_probes` is set.
     fn has_empty_result(&self) -> bool {
         self.table.rows == 0
             && !self.always_probes

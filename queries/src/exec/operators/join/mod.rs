@@ -22,7 +22,8 @@ pub(crate) struct JoinCondition {
 }
 
 impl JoinCondition {
-    /// Finds the equalities between the two sides.
+    /// Splits the condition `on` into equalities between the two sides and the remaining conjuncts. The first
+    /// `left_width` columns belong to the left side.
     pub(crate) fn split(on: Option<&Expr>, left_width: usize) -> Self {
         let mut condition = Self::default();
         for conjunct in on.cloned().map(walk::conjuncts).unwrap_or_default() {
@@ -38,8 +39,8 @@ impl JoinCondition {
     }
 }
 
-/// Returns the left and right operands if `conjunct` equates expressions of the two inputs. The right one is renumbered
-/// to refer to the right row alone.
+/// Returns the left and right operands if `conjunct` equates a non-volatile expression over the left input with one
+/// over the right input. The right one is renumbered to refer to the right row alone.
 fn equality(conjunct: &Expr, left_width: usize) -> Option<(Expr, Expr)> {
     let Expr::Call(call) = conjunct else { return None };
     if comparison(call.function) != Some(Comparison::Equal) {

@@ -188,8 +188,8 @@ impl Call {
         Ok(())
     }
 
-    /// Evaluates the aggregate's arguments for each row of the partition, and marks the rows that `FILTER` or
-    /// strictness excludes.
+    /// Evaluates the aggregate's arguments for each row of the partition. `counts` in the result is `false` for the
+    /// rows to skip: those that fail `FILTER`, and those with a null argument if the aggregate is strict.
     fn inputs(
         &self,
         function: &AggregateFunction,

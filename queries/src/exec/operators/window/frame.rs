@@ -265,7 +265,8 @@ impl FrameRows {
         self.ranges.last().map(|range| range.end - 1)
     }
 
-    /// Returns whether this frame consists of `other` followed by zero or more rows.
+    /// Returns `true` only if this frame consists of `other` followed by zero or more rows. Unless `other` is empty, it
+    /// returns `false` whenever either frame has a gap from `EXCLUDE`.
     pub(super) fn extends(&self, other: &Self) -> bool {
         match (&*self.ranges, &*other.ranges) {
             (_, []) => true,

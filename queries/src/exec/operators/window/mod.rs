@@ -72,7 +72,7 @@ pub(super) struct Partition<'a> {
     pub(super) rows: &'a [u32],
     /// The sort keys, indexed by input row number.
     pub(super) keys: &'a SortBuffer,
-    /// The order that `keys` was sorted by.
+    /// The order to pass when looking up or comparing values in `keys`. It also holds the sort directions.
     pub(super) order: &'a RowOrder,
     /// The number of leading keys that belong to `PARTITION BY`.
     pub(super) own_keys: usize,

@@ -166,7 +166,8 @@ fn is_nan(value: &Datum) -> bool {
         || float(value).is_some_and(f64::is_nan)
 }
 
-/// Moves a timestamp as `+` and `-` do. A result outside the range lies between all finite values and infinity.
+/// Adds `offset` to a timestamp if `up` is set, and otherwise subtracts it, as SQL's `+` and `-` do. On overflow,
+/// returns a value between all finite timestamps and the infinity in that direction.
 fn move_timestamp(time: i64, offset: Interval, up: bool, zone: Option<&TimeZone>) -> i64 {
     let offset = if up { Ok(offset) } else { negate(offset) };
     let moved = offset.and_then(|offset| match zone {
