@@ -37,8 +37,8 @@ impl Instant {
     }
 }
 
-/// Returns the last log timestamp within a microsecond, counted from 2000-01-01 UTC. `infinity` maps to the maximum
-/// timestamp and `-infinity` to the minimum.
+/// Returns the last log timestamp within a microsecond, counted from 2000-01-01 UTC. Earlier times, including
+/// `-infinity`, map to the minimum timestamp. Times too late to represent, including `infinity`, map to the maximum.
 pub fn last_timestamp(microseconds: i64) -> Timestamp {
     const MOST: i64 = i64::MAX >> LOGICAL_BITS;
     match microseconds {

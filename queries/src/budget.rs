@@ -9,8 +9,8 @@ use std::cell::Cell;
 use crate::error::{Result, SqlError, SqlState};
 use crate::types::context::Cancel;
 
-/// The most nodes that binding one statement may create, views included. An expression, a column of a `FROM` item and a
-/// column of a join are one node each.
+/// The most nodes that binding one statement may create, views included. Nodes measure weighted size: an expression, a
+/// column of a `FROM` item and a column of a join are one node each, and queries and grouping sets cost extra.
 pub const PLAN_NODES_MAX: usize = 4_000_000;
 
 /// The most view references that one statement may expand, counting references inside views.
@@ -19,7 +19,8 @@ pub const VIEW_EXPANSIONS_MAX: usize = 10_000;
 /// The most bytes of view definitions that one statement may expand.
 pub const VIEW_BYTES_MAX: usize = 16 << 20;
 
-/// The most nodes that the optimiser may add to one plan by copying expressions.
+/// The most that the optimiser may add to one plan by copying expressions, in the weighted nodes of
+/// [`crate::plan::size`].
 const COPIED_NODES_MAX: usize = 1_000_000;
 
 /// The maximum bytes of text, and the maximum nodes, that a [brief](PlanningBudget::brief) budget allows.
@@ -91,7 +92,7 @@ impl PlanningBudget {
         if self.is_brief { work.min(BRIEF_WORK_MAX + 1) } else { work }
     }
 
-    /// The nodes counted so far.
+    /// The number of nodes counted toward [`PLAN_NODES_MAX`] so far.
     pub(crate) fn nodes(&self) -> usize {
         self.nodes.get()
     }
@@ -116,7 +117,8 @@ impl PlanningBudget {
         self.check_interrupt()
     }
 
-    /// Counts one expansion of a view whose definition has `bytes` bytes.
+    /// Counts one expansion of a view whose definition has `bytes` bytes. Fails beyond [`VIEW_EXPANSIONS_MAX`] or
+    /// [`VIEW_BYTES_MAX`], or if the statement is [interrupted](Self::is_interrupted).
     pub(crate) fn expand_view(&self, bytes: usize) -> Result<()> {
         let (expansions, bytes) = (add(&self.view_expansions, 1), add(&self.view_bytes, bytes));
         self.note_work(bytes);

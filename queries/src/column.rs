@@ -32,7 +32,7 @@ pub enum ColumnKind {
     /// `text` of at most [`CODE_BYTES_MAX`] bytes, none of them zero.
     Code,
     /// Dictionary-encoded values of a type whose equal values are identical. The dictionary has no duplicates and all
-    /// batches of a source share it, so comparing dictionary indexes tests equality.
+    /// batches of a source share it, so two values are equal exactly if their positions in the dictionary are.
     Dictionary,
     /// Values of any type.
     Any,
@@ -289,7 +289,8 @@ impl Column {
         }
     }
 
-    /// Builds a column by picking each of `rows` from `left` or `right`, which must have the same kind.
+    /// Builds a column by picking each of `rows` from `left` or `right`, which must have the same kind. Panics for the
+    /// kinds `Dictionary` and `Any`.
     pub fn gather(left: &Self, right: &Self, rows: &[GatheredRow]) -> Self {
         fn of<T: Copy>(left: &[T], right: &[T], rows: &[GatheredRow]) -> Vec<T> {
             let value = |place: &GatheredRow| match *place {

@@ -121,7 +121,7 @@ impl ForeignKey {
     }
 }
 
-/// The kind of a relation, which determines `pg_class.relkind` and whether the relation is writable.
+/// Whether a relation is writable. A read-only relation can still appear as a table in `pg_class.relkind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelationKind {
     /// A writable table.
@@ -139,7 +139,7 @@ pub struct RelationSchema {
     pub schema: &'static str,
     /// The relation name.
     pub name: &'static str,
-    /// Whether the relation is a writable table or a view.
+    /// Whether the relation is writable or read-only.
     pub kind: RelationKind,
     /// The columns.
     pub columns: Vec<Column>,

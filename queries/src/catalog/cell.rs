@@ -59,7 +59,7 @@ pub(crate) fn int8(value: i64) -> Datum {
     Datum::Int8(value)
 }
 
-/// A `timestamptz`, or null.
+/// A `timestamptz` from microseconds since 2000-01-01 UTC, or null.
 pub(crate) fn time(value: Option<i64>) -> Datum {
     value.map_or(Datum::Null, Datum::TimestampTz)
 }

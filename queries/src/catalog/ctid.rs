@@ -15,7 +15,8 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::types::compare::{any, hash_any};
 use crate::types::{Datum, PgType};
 
-/// The maximum number of rows that keep their numbers, which takes about 150 MB. The oldest are evicted first.
+/// The maximum number of rows that keep their numbers, which takes about 150 MB. Rows are evicted in the order in which
+/// they were numbered, even if they were read again since.
 const ROWS_MAX: usize = 1 << 20;
 
 /// The rows per `ctid` block. Offsets within a block start at 1, as in PostgreSQL.

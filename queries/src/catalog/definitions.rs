@@ -69,7 +69,8 @@ fn shown_name(class: &Class, searched: &[String]) -> String {
     }
 }
 
-/// Returns a view's query. A projection that appears as a view has no query, so it gets a `SELECT` of its own columns.
+/// Returns a view's query. A projection or virtual table that appears as a view has no query, so it gets a `SELECT` of
+/// its own columns.
 pub(crate) fn view(objects: &Objects, class: &Class, searched: &[String]) -> String {
     if let Some(view) = class.view() {
         let query = objects.view_query(view, searched);

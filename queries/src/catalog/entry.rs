@@ -77,7 +77,7 @@ impl Catalog {
         self
     }
 
-    /// Removes a view, if it exists.
+    /// Removes a view, if it exists. A built-in object that the view shadowed is not restored.
     #[must_use]
     pub fn without_view(mut self, schema: &str, name: &str) -> Self {
         if let Some(entries) = self.schemas.get_mut(schema)
@@ -127,7 +127,8 @@ impl Catalog {
 }
 
 impl Catalog {
-    /// Like `find`, but returns the built-in object if a user's view shadows it.
+    /// Like `find`, but if a user's view shadows a built-in object named `name`, returns that object, whatever `schema`
+    /// is.
     pub(crate) fn find_built_in(
         &self,
         schema: Option<&str>,

@@ -163,7 +163,8 @@ fn function(schema: Option<&str>, name: &str) -> Result<Option<u32>> {
     }
 }
 
-/// Splits `name(type, type)` into the name and the type names, with PostgreSQL's errors for missing parentheses.
+/// Splits `name(type, type)` into the name and the type names. Fails with PostgreSQL's error if a parenthesis is
+/// missing.
 fn signature(text: &str) -> Result<(&str, Vec<&str>)> {
     let invalid = |message: &str| SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message);
     let (name, rest) =

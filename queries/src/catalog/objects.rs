@@ -179,8 +179,8 @@ const ROW_ARRAY_TYPE: u32 = 1 << 29;
 /// The lowest OID that is not reserved for system objects.
 pub(crate) const FIRST_USER_OID: u32 = 16384;
 
-/// Returns a relation's `relkind`. A read-only relation appears as a table if it has a primary key, and otherwise as a
-/// view.
+/// Returns a relation's `relkind`. A virtual relation has the kind that its definition file specifies. Any other
+/// read-only relation appears as a table if it has a primary key, and otherwise as a view.
 fn relation_kind(relation: &Arc<dyn Relation>) -> u8 {
     let schema = relation.schema();
     let keyed = schema.indexes.first().is_some_and(|index| index.primary);
@@ -261,7 +261,8 @@ impl Objects {
         sql::qualified(&self.catalog, &view.query, &path, searched)
     }
 
-    /// Returns the cached rows of the virtual relation at index `place`, calling `make` on first use.
+    /// Returns the cached rows of the virtual relation at position `place` in `shapes::all()`, calling `make` on first
+    /// use.
     pub(crate) fn table(&self, place: usize, make: impl FnOnce() -> Table) -> Arc<Table> {
         Arc::clone(self.tables[place].get_or_init(|| Arc::new(make())))
     }

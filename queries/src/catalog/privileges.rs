@@ -59,7 +59,9 @@ impl VisibleSessions {
     }
 }
 
-/// Whether `user` has `privilege` on a relation, as a superuser, as its owner or through a grant.
+/// Whether `user` has `privilege` on a relation: as a superuser, or because `user` or a role that it inherits from owns
+/// the relation or has a grant. SELECT on `legs` also covers some built-in relations. Every role may select from
+/// relations outside `public`.
 pub(crate) fn allows(
     state: &dyn SystemState,
     objects: &Objects,

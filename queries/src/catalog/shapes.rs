@@ -86,7 +86,8 @@ fn column(text: &'static str) -> Column {
     Column { not_null, ..Column::required(name, ty) }
 }
 
-/// Parses `OID name primary|unique|plain columns`. Returns `None` if a column is nullable or has no ordering.
+/// Parses an index definition of the form `OID name primary|unique|plain columns`. Returns `None` if an indexed column
+/// is nullable or its type has no ordering.
 fn read_index(columns: &[Column], text: &'static str) -> Option<Index> {
     let mut words = text.splitn(4, ' ');
     let mut word = || words.next().expect("a line has an OID, a name, a kind and columns");

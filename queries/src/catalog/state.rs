@@ -67,7 +67,7 @@ pub struct SessionRow {
     pub user: String,
     /// The database name that the client connected to.
     pub database: String,
-    /// `application_name`.
+    /// The session's `application_name` setting.
     pub application_name: String,
     /// The client's address, without its port.
     pub client_address: Option<String>,
@@ -75,7 +75,7 @@ pub struct SessionRow {
     pub client_port: Option<i32>,
     /// Whether the connection uses TLS.
     pub tls: bool,
-    /// `active`, `idle`, `idle in transaction`, `idle in transaction (aborted)`.
+    /// The session's state: `active`, `idle`, `idle in transaction` or `idle in transaction (aborted)`.
     pub state: String,
     /// The time at which the client connected.
     pub connected_at: i64,
@@ -139,7 +139,7 @@ pub struct SettingRow {
     pub name: String,
     /// The description for users.
     pub description: String,
-    /// `bool`, `integer`, `real`, `enum` or `string`.
+    /// The value type: `bool`, `integer`, `real`, `enum` or `string`.
     pub kind: &'static str,
     /// The base unit of a numeric setting.
     pub unit: Option<SettingUnit>,
@@ -357,7 +357,7 @@ pub trait SystemState: Debug + Send + Sync {
     fn nodes(&self) -> Vec<NodeRow> {
         Vec::new()
     }
-    /// All projections.
+    /// Returns the progress of each projection in each shard.
     fn projections(&self) -> Vec<ProjectionRow> {
         Vec::new()
     }

@@ -110,7 +110,7 @@ impl Table {
         &self.values[row * width..(row + 1) * width]
     }
 
-    /// Returns the row numbers in the order of index `place`, sorting them on first use.
+    /// Returns the row numbers in the sort order of `schema.indexes[place]`, sorting them on first use.
     fn order(&self, place: usize) -> &[usize] {
         self.orders[place].get_or_init(|| {
             let index = &self.schema.indexes[place];

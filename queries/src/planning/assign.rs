@@ -1,8 +1,9 @@
 //! Assigns airplanes to unassigned rotations with a greedy algorithm.
 //!
-//! An airplane qualifies if it has the aircraft type of the rotation's legs, is free for the whole rotation, and
-//! connects at the right airports with its previous and next rotation. Rotations are processed in departure order.
-//! Among the qualifying airplanes, the one that has been ready longest is chosen.
+//! An airplane qualifies if it has the aircraft type of the rotation's legs, is free for the whole rotation and the
+//! minimum ground times around it, and connects at the right airports with its previous and next rotation. Rotations
+//! are processed in departure order. Among the qualifying airplanes, the one that has been ready longest is chosen. An
+//! airplane without an earlier rotation is the last choice.
 
 use std::ops::ControlFlow;
 
@@ -25,11 +26,11 @@ const LOOKUP_BATCH: usize = 1 << 14;
 /// The reason why a rotation remains unassigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeftBecause {
-    /// The rotation's legs have no aircraft type, or different ones.
+    /// At least one of the rotation's legs has no aircraft type, or the legs have different types.
     NoType,
     /// No airplane has this type.
     NoAirplane(AircraftType),
-    /// All airplanes of this type are busy at that time.
+    /// Every airplane of this type has another rotation that overlaps this one or leaves too little ground time.
     NoneFree(AircraftType),
     /// No free airplane of this type connects with the rotation's first and last airport. The code is that of the first
     /// airport.
@@ -41,7 +42,7 @@ pub enum LeftBecause {
 pub struct Assigned {
     /// The new assignments.
     pub airplanes: Vec<(Registration, RotationId)>,
-    /// The name of each rotation that remains unassigned, with the reason.
+    /// The name of each rotation that remains unassigned, or its id if it has no name, with the reason.
     pub left: Vec<(String, LeftBecause)>,
 }
 
@@ -58,7 +59,7 @@ impl Assigned {
     }
 }
 
-/// Chooses airplanes for all rotations that have legs but no airplane.
+/// Tries to choose an airplane for each rotation that has legs but no airplane.
 pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
     let mut flown: FxHashMap<Registration, Vec<Ends>> = FxHashMap::default();
     let mut taken: FxHashSet<RotationId> = FxHashSet::default();
@@ -161,7 +162,8 @@ struct Airplane {
 /// How well an airplane suits a rotation, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
-    /// The airplane qualifies, and has been ready since this time.
+    /// The airplane qualifies. The value is the time at which its minimum ground time after the previous rotation ends,
+    /// in microseconds since 2000-01-01 UTC.
     Ready(i64),
     /// The airplane qualifies, and has no earlier rotation.
     New,

@@ -1,9 +1,9 @@
 //! Chains open legs into rotations.
 //!
-//! A leg can follow another if it departs from that leg's arrival airport, has the same aircraft type, and leaves the
-//! minimum ground time. Onward flights from SSIM files are linked first. The remaining legs are linked first in, first
-//! out at each airport. Because a ready airplane stays ready, this links as many of them as possible, and each link
-//! saves one rotation.
+//! A leg can follow another if it departs from that leg's arrival airport, has the same aircraft type, and departs at
+//! least the airport's minimum ground time after that leg arrives. Onward flights from SSIM files are linked first. The
+//! remaining legs are linked first in, first out at each airport. Because a ready airplane stays ready, this links as
+//! many of them as possible, and each link saves one rotation.
 
 use std::ops::{ControlFlow, RangeInclusive};
 
@@ -70,7 +70,8 @@ pub struct ChainedLegs {
 /// The aircraft type and airport, which must both match for one leg to follow another.
 type TypeAndAirport = (Option<AircraftType>, AirportCode);
 
-/// An arrival or departure: its type and airport, its ready time or departure time, and the leg's index.
+/// An arrival or departure: its aircraft type and airport, its time, and the leg's index. The time of an arrival is its
+/// ready time, when the minimum ground time ends.
 type Event = (TypeAndAirport, i64, usize);
 
 /// Chains legs into rotations. `minimum` returns an airport's minimum ground time in microseconds. `onward` returns the
@@ -156,7 +157,7 @@ impl Links {
         departures.sort_unstable();
         let mut arrivals = arrivals.into_iter().peekable();
         for (place, departure, next) in departures {
-            // Skip arrivals at airports that have no departures left.
+            // Skip arrivals whose aircraft type and airport have no departures left.
             while arrivals.next_if(|(other, ..)| *other < place).is_some() {}
             let is_ready = |(other, ready, _): &Event| *other == place && *ready <= departure;
             if let Some((.., leg)) = arrivals.next_if(is_ready) {

@@ -37,7 +37,8 @@ impl Delayed {
         self.legs.iter().map(|(before, after)| (&before.leg, after))
     }
 
-    /// Returns the reschedule commands, last leg first, so that no intermediate state has overlapping legs.
+    /// Returns the reschedule commands, last leg first, so that a delayed leg never overlaps a following leg that has
+    /// yet to move.
     pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
         self.legs.iter().rev().map(|(before, after)| {
             let (leg, expected) = (Box::new(*after), Some(Box::new(before.leg)));
@@ -83,7 +84,7 @@ struct Propagation<'s> {
 impl Propagation<'_> {
     fn run(&mut self, first: LegId, departure: i64) -> Result<Vec<(LegRow, Leg)>> {
         let mut moved = Vec::new();
-        // The legs to examine, each with its earliest possible departure.
+        // The legs to examine, each with its earliest allowed departure.
         let mut waiting: BTreeMap<Planned, i64> = BTreeMap::new();
         waiting.insert((UtcTime(i64::MIN), first), departure);
         while let Some(((_, id), earliest)) = waiting.pop_first() {

@@ -1,7 +1,7 @@
 //! Bound statements: the binder's output, with all names resolved, which a session executes.
 //!
-//! A [`Bound`] is immutable. It depends on the catalog and on the settings `search_path`, `TimeZone` and `DateStyle`,
-//! so a plan cache must discard it when any of these changes.
+//! A [`Bound`] is immutable. It depends on the catalog and on the settings `search_path`, `TimeZone`, `DateStyle` and
+//! `IntervalStyle`, so a plan cache must discard it when any of these changes.
 
 use std::sync::Arc;
 
@@ -52,7 +52,8 @@ pub enum Bound {
     Truncate(Truncate),
     /// `CALL procedure(..)`.
     Call(CallProcedure),
-    /// `CREATE .. IF NOT EXISTS` of an existing object, or `DROP .. IF EXISTS` of a missing one.
+    /// A statement whose objects the binder has looked up: `DROP VIEW`, a view's rename or comment, or a `CREATE` or
+    /// `DROP` that `IF [NOT] EXISTS` makes a no-op.
     Skipped(Skipped),
     /// A statement that needs no binding.
     Utility(Utility),
@@ -65,9 +66,10 @@ pub struct BoundQuery {
     pub plan: Plan,
     /// The types of the parameters `$1`, `$2` and so on.
     pub parameters: Vec<PgType>,
-    /// The keywords of the locking clause, such as `FOR UPDATE`, if there is one.
+    /// The keywords of a locking clause in the query or one of its subqueries: `FOR UPDATE` or `FOR SHARE`.
     pub locks: Option<&'static str>,
-    /// How to identify and lock the result rows, or `None` if the query can lock no rows.
+    /// How to identify and lock the result rows, if the whole statement is one query that locks rows. Other locking
+    /// queries, such as subqueries, are marked in the plan instead (see [`Bound::next_locking_query`]).
     pub locking: Option<Arc<RowLocking>>,
 }
 
@@ -113,7 +115,8 @@ pub struct Insert {
     pub columns: Vec<usize>,
     /// The rows to insert, already coerced to the column types.
     pub source: Plan,
-    /// The `(row, column)` positions of `DEFAULT` keywords in columns for which other rows give a value.
+    /// The `DEFAULT` keywords of a `VALUES` source, in columns for which other rows give a value. Each is a 0-based row
+    /// number and the column's position in the table.
     pub defaulted: Vec<(usize, usize)>,
     /// `ON CONFLICT`.
     pub on_conflict: Option<OnConflict>,
@@ -356,7 +359,9 @@ pub struct CallProcedure {
     pub parameters: Vec<PgType>,
 }
 
-/// A statement with `IF EXISTS` or `IF NOT EXISTS` that skips some or all of its objects.
+/// The result of looking up the objects of a definition statement: notices for those that `IF EXISTS` or
+/// `IF NOT EXISTS` skips, and a utility statement for the rest. `DROP VIEW` and a view's rename or comment take this
+/// form even if nothing is skipped.
 #[derive(Clone, Debug)]
 pub struct Skipped {
     /// The command tag.

@@ -119,7 +119,8 @@ pub(super) struct AlterViewNode {
     pub(super) name: ast::ObjectName,
     pub(super) if_exists: bool,
     pub(super) change: ViewChange,
-    /// The error for a built-in relation, if PostgreSQL also accepts the statement for a table.
+    /// The error to return if the name is not a user's view. It is set only for the forms that PostgreSQL also accepts
+    /// for a table: `ALTER TABLE` and `COMMENT ON COLUMN`.
     pub(super) refusal: Option<SqlError>,
 }
 
@@ -134,7 +135,7 @@ pub(super) struct TruncateNode {
 #[derive(Clone, Debug)]
 pub(super) struct DefinitionNode {
     pub(super) kind: &'static ObjectKind,
-    /// `IF EXISTS`, `IF NOT EXISTS`.
+    /// Whether the statement has `IF EXISTS` or `IF NOT EXISTS`.
     pub(super) conditional: bool,
     pub(super) definition: Definition,
     /// The error to return if the statement would have to create or drop an object.
@@ -252,7 +253,8 @@ impl Statement {
         }
     }
 
-    /// Classifies the statement for the `log_statement` setting.
+    /// Classifies the statement for the `log_statement` setting. A SELECT is [`Effect::None`] even if its `WITH` clause
+    /// modifies data, and so is `EXECUTE` (see [`Self::executes`]).
     pub fn effect(&self) -> Effect {
         effect(&self.node)
     }

@@ -118,8 +118,8 @@ pub enum Utility {
         /// `CASCADE`.
         cascade: bool,
     },
-    /// A statement that is accepted as a no-op: `VACUUM`, `ANALYZE`, `CHECKPOINT` or `SET CONSTRAINTS`. Holds the
-    /// command tag.
+    /// A statement that is accepted as a no-op: `VACUUM`, `ANALYZE`, `CHECKPOINT`, `SET CONSTRAINTS` or `LOCK TABLE` in
+    /// `ACCESS SHARE` mode. Holds the command tag.
     Nothing(&'static str),
 }
 
@@ -150,7 +150,7 @@ pub enum BeginWord {
 pub struct TransactionModes {
     /// `ISOLATION LEVEL`.
     pub isolation: Option<Isolation>,
-    /// `READ ONLY` or `READ WRITE`.
+    /// `Some(true)` for `READ ONLY`, `Some(false)` for `READ WRITE`.
     pub read_only: Option<bool>,
     /// `[NOT] DEFERRABLE`.
     pub deferrable: Option<bool>,
@@ -287,7 +287,7 @@ pub struct Grant {
     pub objects: GrantObjects,
     /// The roles that gain or lose the privileges.
     pub roles: Vec<RoleName>,
-    /// `WITH GRANT OPTION`, `GRANT OPTION FOR`.
+    /// Whether a `GRANT` has `WITH GRANT OPTION`, or a `REVOKE` has `GRANT OPTION FOR`.
     pub grant_option: bool,
     /// `CASCADE`.
     pub cascade: bool,
@@ -329,11 +329,11 @@ pub enum GrantObjects {
 pub struct GrantRole {
     /// True for `GRANT`, false for `REVOKE`.
     pub grant: bool,
-    /// The roles granted.
+    /// The roles in which membership is granted or revoked.
     pub granted: Vec<String>,
     /// The roles that gain or lose membership.
     pub roles: Vec<RoleName>,
-    /// `WITH ADMIN OPTION`, `ADMIN OPTION FOR`.
+    /// Whether a `GRANT` has `WITH ADMIN OPTION`, or a `REVOKE` has `ADMIN OPTION FOR`.
     pub admin_option: bool,
     /// `CASCADE`.
     pub cascade: bool,

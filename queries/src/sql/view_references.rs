@@ -19,8 +19,9 @@ pub fn reads_view(catalog: &Catalog, query: &str, name: &str) -> bool {
     !references(catalog, query, name).is_empty()
 }
 
-/// Returns the query of a user-defined view with its references to the view `old` changed to `new`. The old name
-/// becomes an alias, so the query's column references stay valid.
+/// Returns the query of a user-defined view with its references to the view `old` changed to `new`. A reference without
+/// an alias gets the old name as one, so the query's column references stay valid. `TABLE old` accepts no alias and
+/// gets none.
 pub fn rename_view_in(catalog: &Catalog, query: &str, old: &str, new: &str) -> Result<String> {
     let references = references(catalog, query, old);
     if references.is_empty() {

@@ -21,7 +21,8 @@ use crate::tables::legs::{add_leg, change_leg, remove_leg};
 use crate::tables::order::arrange;
 use crate::tables::{CommandRequest, Target};
 
-/// Builds the commands for `works`, or returns the first obstacle to executing them.
+/// Builds the commands that take each subject in `works` to its target state, or returns the first obstacle to
+/// executing them.
 pub(super) fn commands(
     snapshot: &Snapshot,
     works: &SubjectUndos,
@@ -291,8 +292,9 @@ fn missing(
     Ok(Some(Changed { what: format!("The {rotation} of {what} was deleted"), by }))
 }
 
-/// Returns a conflict if restored legs would overlap another leg of the rotation. `staying` holds the target times of
-/// the rotation's legs that the undone changes touched.
+/// Returns a conflict if any two legs of the rotation would overlap after the undo. `legs` are the legs that are
+/// restored into the rotation or retimed within it. `staying` holds the target times of the rotation's legs that the
+/// undone changes touched.
 fn overlap_conflict(
     snapshot: &Snapshot,
     works: &SubjectUndos,

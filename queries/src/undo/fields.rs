@@ -51,8 +51,8 @@ pub(super) struct Rotation {
 pub(super) struct Field<T> {
     pub(super) name: &'static str,
     pub(super) is_same: fn(&T, &T) -> bool,
-    /// Reverts this field in the row passed as the second argument. Returns false if a later change has modified the
-    /// field again.
+    /// Reverts this field in the row passed as the second argument. Returns false if the field no longer has the value
+    /// that the change gave it.
     revert: fn(&RowVersions<'_, T>, &mut T) -> bool,
 }
 
@@ -150,7 +150,8 @@ pub(super) enum Conflict {
 }
 
 /// Undoes the change from `found` to `left` on the current state `now`. Fields that the change did not set keep their
-/// current values. `None` means that the row does not exist.
+/// current values. Undoing a creation deletes the row, and conflicts if any field has changed since. `None` means that
+/// the row does not exist.
 pub(super) fn revert<T: Fields>(
     found: Option<&T>,
     left: Option<&T>,

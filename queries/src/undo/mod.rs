@@ -8,6 +8,8 @@
 //! target state ──checked for overlaps and references──▶ commands, or an obstacle
 //! ```
 //!
+//! A *subject* is one airport, airplane, rotation or leg, or a flight's filing.
+//!
 //! Conflicts are detected per field, not per version. Each field that a change set must still have that value, and all
 //! other fields keep their current values. Several changes are undone on a working copy, so that each sees the result
 //! of undoing the newer ones.

@@ -92,8 +92,8 @@ pub(super) fn name(subject: Subject, states: &[&State]) -> String {
     })
 }
 
-/// Returns the change of the latest event in a subject's history for which `counts` is true. `counts` receives the
-/// state before the event, the state after it, and the event.
+/// Returns the author, time and change id of the latest event in a subject's history for which `counts` is true, or
+/// `None` if there is no such event. `counts` receives the state before the event, the state after it, and the event.
 pub(super) fn culprit(
     snapshot: &Snapshot,
     subject: Subject,

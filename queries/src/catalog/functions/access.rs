@@ -208,7 +208,7 @@ fn on_table(context: &EvalContext, request: &Request<'_>) -> Result<Datum> {
     Ok(Datum::Bool(request.privileges.iter().any(allowed)))
 }
 
-/// Whether the requested role is a superuser, or one of the requested privileges is in `everyone`. `everyone` lists the
+/// Whether the requested role is a superuser, or one of the requested privileges is in `everyone`, which lists the
 /// privileges that PUBLIC has.
 fn everyone_may(context: &EvalContext, request: &Request<'_>, everyone: &[&str]) -> Datum {
     let superuser = privileges::is_superuser(system(context).state(), &request.user);

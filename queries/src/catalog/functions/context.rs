@@ -18,7 +18,8 @@ pub(super) fn objects(context: &EvalContext) -> Arc<Objects> {
     system(context).objects_for(&context.settings)
 }
 
-/// Returns the OID of the named relation, or fails with 42P01.
+/// Returns the OID of the named relation. Fails if the name is malformed, or if its schema or the relation does not
+/// exist.
 pub(super) fn relation(context: &EvalContext, name: &str) -> Result<u32> {
     ObjectNames::oid(&*objects(context), PgType::Regclass, name)
 }

@@ -55,7 +55,8 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3034, "pg_relation_filepath", &[Regclass], Text, |_, _| Ok(Datum::Null)).stable(),
 ];
 
-/// Returns the OID of the named object, or null if it does not exist.
+/// Returns the OID of the named object. Returns null if the lookup fails or the text is a number, but a malformed name
+/// is an error.
 fn find(context: &EvalContext, a: &[Datum], ty: PgType) -> Result<Datum> {
     let text = a.text(0)?.trim();
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {

@@ -1,7 +1,7 @@
 //! The system information functions, and the registry that combines them with all other functions.
 //!
-//! They reach the catalog and the server's state through the session's settings (see [`context`]). As in PostgreSQL, an
-//! unknown OID gives null rather than an error.
+//! They reach the catalog and the server's state through the session's settings (see [`context`]). As in PostgreSQL,
+//! most of them return null rather than an error for an unknown OID.
 
 mod access;
 mod acl;

@@ -157,7 +157,8 @@ fn reload(context: &EvalContext) -> Result<Datum> {
     Ok(Datum::Bool(state.reload()))
 }
 
-/// Cancels or terminates a session. The caller must be a superuser or have the privileges of the session's user.
+/// Cancels a session's statement or terminates the session. Returns false if the session does not exist. The current
+/// role must be a superuser or have the privileges of the session's user.
 fn stop(context: &EvalContext, pid: i32, how: Stop) -> Result<Datum> {
     let (state, user) = (system(context).state(), &context.settings.user);
     let sessions = state.sessions();

@@ -57,8 +57,8 @@ fn known(context: &EvalContext, oid: u32, bytes: fn((i64, i64)) -> i64) -> Resul
     Ok(Datum::Int8(bytes(sizes(system(context).state(), &found))))
 }
 
-/// Returns the sizes in bytes of a relation and of its indexes. A primary key has its table's size, and the secondary
-/// indexes share the index size equally.
+/// Returns the sizes in bytes of a relation and of its indexes. For an index, the second size is 0. A primary key has
+/// its table's size, and the secondary indexes share the table's total index size equally.
 pub(crate) fn sizes(state: &dyn SystemState, found: &ClassOrIndex<'_>) -> (i64, i64) {
     let of_class = |class: &Class| {
         let relation = Some(class).filter(|class| !class.is_system() && class.view().is_none());

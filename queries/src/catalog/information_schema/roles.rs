@@ -103,7 +103,7 @@ const COLUMN_PRIVILEGE: &[&str] = &[
 ];
 
 /// Returns the (grantee, privilege, grantable) entries on a relation that the current user may see. The owner has every
-/// applicable privilege. `everyone` includes grants to PUBLIC.
+/// applicable privilege. Grants to PUBLIC are included only if `everyone` is true.
 fn privileges_on(
     scope: &Scope<'_>,
     class: &Class,

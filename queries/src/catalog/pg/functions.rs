@@ -79,7 +79,7 @@ fn functions(objects: &Objects, rows: &mut TableBuilder<'_>) {
     }
 }
 
-/// The `pg_proc` columns of a function other than its name and input types.
+/// The `pg_proc` columns of a function other than its OID, name, schema and input types.
 struct Details {
     kind: u8,
     strict: bool,

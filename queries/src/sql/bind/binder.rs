@@ -37,7 +37,7 @@ pub(crate) struct Binder<'a> {
     pub(crate) with: WithQueries,
     /// The view being expanded, if any.
     pub(crate) view: ViewContext,
-    /// The keywords of the most recently bound locking clause.
+    /// The keywords of the most recently bound locking clause: `FOR UPDATE` or `FOR SHARE`.
     pub(crate) locks: Option<&'static str>,
     /// Details about the output columns of the most recently bound query.
     pub(crate) last_columns: QueryColumns,

@@ -85,7 +85,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Returns the pseudo-table that `name` denotes, unless a real relation has that name.
+    /// Returns the pseudo-table that an unqualified `name` denotes, unless a relation on the search path has that name.
     fn pseudo_table(&self, name: &ast::ObjectName) -> Option<PseudoTable> {
         let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else { return None };
         let special = match ident.value.as_str() {

@@ -57,7 +57,8 @@ impl Binder<'_> {
         Ok(Bound::Skipped(Skipped { tag, notices, rest: None }))
     }
 
-    /// Binds `DROP VIEW`. Missing views become notices or errors, and the result drops the remaining ones.
+    /// Binds `DROP VIEW`. A missing view is a notice with `IF EXISTS` and otherwise an error. A built-in view is an
+    /// error. The result drops the remaining views.
     pub(super) fn bind_drop_view(
         &self,
         views: &[(Option<String>, String)],
@@ -90,7 +91,8 @@ impl Binder<'_> {
         Ok(Bound::Skipped(Skipped { tag: VIEW.drop, notices, rest }))
     }
 
-    /// Returns the "already exists" error for an object to be created, or `None` if the object does not exist.
+    /// Returns the "already exists" error for an object to be created, or `None` if the object does not exist. Fails
+    /// for errors that `IF NOT EXISTS` does not suppress, such as a missing schema or a reserved name.
     fn existing(
         &self,
         kind: &ObjectKind,
@@ -137,7 +139,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Returns the "does not exist" error for an object to be dropped, or `None` if the object exists.
+    /// Returns the "does not exist" error for an object to be dropped, or `None` if the object exists. Fails for errors
+    /// that `IF EXISTS` does not suppress: the relation is of another kind, or the type is built in or a row type.
     fn missing(&self, kind: &ObjectKind, (schema, own): Name<'_>) -> Result<Option<SqlError>> {
         let missing = || {
             let message = format!("{} \"{own}\" does not exist", kind.noun);
@@ -177,7 +180,8 @@ impl Binder<'_> {
         })
     }
 
-    /// Returns "table", "view" or "index" for the relation with this name, or `None` if there is none.
+    /// Returns "table", "view" or "index" for the relation with this name, or `None` if there is none. Every read-only
+    /// relation counts as a view here, even one that `pg_class` shows as a table.
     pub(super) fn relation_kind(&self, (schema, name): Name<'_>) -> Option<&'static str> {
         let path = &self.settings.search_path;
         if let Some(entry) = self.catalog.find(schema, name, path) {
@@ -239,7 +243,8 @@ impl Binder<'_> {
         )
     }
 
-    /// Returns the "does not exist" error for a function to be dropped. Fails if the function is built in.
+    /// Returns the "does not exist" error for a function to be dropped, or for its schema or an argument type if that
+    /// is missing. Fails if a built-in function has this name, whatever its arguments.
     fn missing_function(
         &self,
         kind: &ObjectKind,

@@ -58,7 +58,8 @@ const COLUMNS: &[(&[&str], &str)] = &[
 const LEG_NAMES: &str = "Flights are identified by columns of \"legs\": \"carrier\", \"flight_number\", \"suffix\" and \"day_of_origin\".";
 const ROTATION_NAMES: &str = "Rotation names are in the column \"name\" of \"rotations\".";
 
-/// Returns a hint for an unknown relation name: the likely intended relation, or else a list of the main tables.
+/// Returns a hint for an unknown relation name: the pgbench hint, the likely intended relation, or else a list of the
+/// main tables. The list is not offered for a name qualified with a schema other than `public`.
 pub(super) fn relation_hint(
     catalog: &Catalog,
     schema: Option<&str>,

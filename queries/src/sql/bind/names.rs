@@ -86,7 +86,8 @@ impl Binder<'_> {
         Err(SqlError::unsupported(message).at(self.text.at_ident(database)))
     }
 
-    /// Converts `expr`, which is over the row of scope `level`, into a reference from the innermost scope.
+    /// Converts `expr`, which is over the row of the level at stack index `level`, into a reference from the innermost
+    /// level.
     pub(crate) fn refer(&mut self, level: usize, expr: Expr, at: &ast::Ident) -> Expr {
         let position = self.text.at_ident(at);
         self.budget.count(crate::plan::size::of_expression(&expr) - 1);

@@ -50,7 +50,8 @@ impl RequiredPrivileges {
         &self.of_caller
     }
 
-    /// The requirements for the owner of a user-defined view that the statement reads, directly or through other views.
+    /// The requirements for the owner of the user-defined view `name`. Empty unless the statement reads that view,
+    /// directly or through other views.
     pub fn of_view(&self, name: &str) -> &[Requirement] {
         self.of_views.get(name).map_or(&[], Vec::as_slice)
     }
@@ -106,7 +107,8 @@ pub(crate) struct PrivilegeRecorder {
 }
 
 impl PrivilegeRecorder {
-    /// Records a read of a built-in relation. Every role can read the relations outside schema `public`.
+    /// Records a read of a built-in relation. Nothing is recorded for a relation outside schema `public`, which every
+    /// role can read, unless its `read_as` names a table.
     pub(crate) fn read(&self, relation: &Arc<dyn Relation>) {
         let schema = relation.schema();
         if schema.schema == PUBLIC || schema.read_as.is_some() {
@@ -114,7 +116,8 @@ impl PrivilegeRecorder {
         }
     }
 
-    /// Records that a locking clause locks rows of a table. For a clause inside a view, the view's owner needs the privilege.
+    /// Records that a locking clause locks rows of a table, which requires UPDATE. For a clause inside a view, the
+    /// view's owner needs that privilege.
     pub(crate) fn lock(&self, table: &Arc<dyn Relation>) {
         self.record(Requirement::Relation(Privilege::Update, Arc::clone(table.schema())));
     }

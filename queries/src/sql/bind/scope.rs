@@ -41,15 +41,16 @@ pub(crate) struct NamedColumn {
 #[derive(Clone, Debug)]
 pub(crate) struct NamedRelation {
     pub(crate) name: String,
-    /// The schema and real name, if this is a table. An alias hides the real name.
+    /// The schema and real name, if this is a table or view. An alias hides the real name.
     pub(crate) table: Option<TableName>,
     pub(crate) columns: Vec<NamedColumn>,
     /// The underlying relation, for system columns and for functional dependencies on its primary key.
     pub(crate) relation: Option<Arc<dyn Relation>>,
-    /// Whether this is a function with one unnamed column. The relation's name then denotes that value instead of a
-    /// row.
+    /// Whether this is a function that returns a single column. The relation's name then denotes that value instead of
+    /// a row.
     pub(crate) scalar: bool,
-    /// On the nullable side of an outer join, a column that is null exactly when the row is null-extended.
+    /// On the nullable side of an outer join, a column that is null exactly when the row is null-extended. For a join's
+    /// alias, it is a constant that is never null.
     pub(crate) presence: Option<Expr>,
 }
 
@@ -336,7 +337,8 @@ impl Scopes {
     }
 
     /// Finds the innermost visible level with a relation that satisfies the predicate, and returns its stack index and
-    /// that relation. Fails if the level has several. With `within`, searches only the levels above that stack index.
+    /// that relation. Fails if the level has several. With `within`, searches only the levels nested inside the level
+    /// at that stack index.
     pub(crate) fn find_only(
         &self,
         within: Option<usize>,

@@ -45,7 +45,8 @@ impl StatementText {
         self.at(name.span().start)
     }
 
-    /// Returns the position of the operator after `left`. This tokenises the text again, so call it only for an error.
+    /// Returns the position of the first token after `left` that has one of the operator's `spellings`. This tokenises
+    /// the text again, so call it only for an error.
     pub(crate) fn at_operator(&self, left: &ast::Expr, spellings: &[&str]) -> Option<usize> {
         let positions = self.positions.as_ref()?;
         let start = left.span().end;

@@ -51,7 +51,8 @@ impl RotabaseDialect {
         self.steps_left.get() == 0
     }
 
-    /// Counts one step. Fails with `RecursionLimitExceeded`, the only error from which `sqlparser` does not backtrack.
+    /// Counts one step. Once no step is left or the statement is cancelled, fails with `RecursionLimitExceeded`, the
+    /// only error from which `sqlparser` does not backtrack.
     fn step(&self) -> Result<(), ParserError> {
         let is_cancelled = self.cancel.as_ref().is_some_and(|cancel| cancel.check().is_err());
         self.steps_left.set(if is_cancelled { 0 } else { self.steps_left.get().saturating_sub(1) });

@@ -22,15 +22,15 @@ pub const LIST_ITEMS_MAX: usize = 1_000_000;
 /// The most memory, in bytes, that the tokens and syntax trees of one text may take, as estimated from its tokens.
 pub const PARSE_BYTES_MAX: usize = 3 << 29;
 
-/// The memory of a token, which is stored once as written and once as rewritten.
+/// The estimated memory, in bytes, of a token, which is stored once as written and once as rewritten.
 const TOKEN_BYTES: usize = 176;
-/// The memory of the syntax node of a name, a value or an operator.
+/// The estimated memory, in bytes, of the syntax node of a name, a value or an operator.
 const EXPRESSION_BYTES: usize = 400;
 /// The memory, in bytes, of the spare capacity in the list that a bracket opens.
 const LIST_BYTES: usize = 700;
-/// The memory of the argument list of a call.
+/// The estimated memory, in bytes, of the argument list of a call.
 const CALL_BYTES: usize = 3000;
-/// The memory of the syntax nodes of a query, a join or a statement.
+/// The estimated memory, in bytes, of the syntax nodes of a query, a join or a statement.
 const QUERY_BYTES: usize = 6000;
 
 /// The token counts for one level of nesting.
@@ -97,7 +97,7 @@ impl Level {
 }
 
 impl TokenLimits {
-    /// Counts the next token that is not whitespace.
+    /// Counts the next token that is not whitespace. Fails if the text now exceeds a limit.
     pub(super) fn count(&mut self, token: &Token) -> Result<()> {
         let previous = std::mem::take(&mut self.previous);
         self.bytes += TOKEN_BYTES + node_bytes(token, previous);

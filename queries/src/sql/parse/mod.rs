@@ -132,8 +132,9 @@ pub(crate) fn parse_statement(mut cursor: TokenCursor<'_>, source: &Source) -> R
     }
 }
 
-/// Dispatches `CREATE`, `ALTER` and `DROP`. Views and roles are fully supported. Other objects are parsed only far
-/// enough to check whether they exist.
+/// Dispatches `CREATE`, `ALTER` and `DROP`. Views, roles and a database's session defaults have their own parsers.
+/// `CREATE` and `DROP` of other objects are parsed only far enough to check whether the object exists, and any other
+/// `ALTER` is rejected.
 fn definition(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     let second = cursor.word_nth(1).unwrap_or_default();
     let verb = cursor.word().unwrap_or_default();

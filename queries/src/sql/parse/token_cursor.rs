@@ -164,7 +164,7 @@ impl<'a> TokenCursor<'a> {
         Ok((schema, name))
     }
 
-    /// Returns all names of three parts among the remaining tokens.
+    /// Returns all names of three or more parts, such as `database.schema.table`, among the remaining tokens.
     pub(crate) fn three_part_names(mut self) -> Vec<Vec<Ident>> {
         let mut names = Vec::new();
         while !self.at_end() {

@@ -67,8 +67,8 @@ const CONSTRUCTS: &[(&str, &str, Option<&str>)] = &[
     ("alter ^large object", "ALTER LARGE OBJECT", None),
 ];
 
-/// Replaces a syntax error with "feature not supported" (SQLSTATE 0A000) if it occurs at a construct that PostgreSQL
-/// accepts.
+/// Replaces a syntax error with "feature not supported" (SQLSTATE 0A000) if it occurs at one of the [`CONSTRUCTS`],
+/// which PostgreSQL accepts.
 pub(super) fn reclassify(
     error: SqlError,
     tokens: &[TokenWithSpan],

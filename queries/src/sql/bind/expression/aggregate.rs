@@ -188,7 +188,8 @@ impl Binder<'_> {
         Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message).at(position))
     }
 
-    /// Adds an aggregate to the innermost query level that its arguments refer to, and returns its placeholder column.
+    /// Adds an aggregate to the innermost query level that the call refers to, or to the current level if it refers to
+    /// no column. Returns its placeholder column.
     fn place_aggregate(
         &mut self,
         mut call: AggregateCall,

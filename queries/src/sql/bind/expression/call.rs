@@ -394,7 +394,8 @@ impl Binder<'_> {
         .map_err(|error| error.at(name.position))
     }
 
-    /// Coerces the arguments to the resolved function's argument types.
+    /// Coerces the arguments to the resolved function's argument types, and appends the extra constant argument that
+    /// resolution may have added.
     pub(crate) fn convert_arguments(
         &mut self,
         resolved: &ResolvedFunction,
@@ -448,7 +449,8 @@ impl Binder<'_> {
                 let columns =
                     resolved.columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
                 let arguments = self.convert_arguments(resolved, arguments)?;
-                // Equal calls share one column, so that ORDER BY and DISTINCT ON find their target.
+                // Equal calls share one column, so that ORDER BY and DISTINCT ON find their target. Calls with a
+                // volatile argument are not shared.
                 let call = SetCall { function, arguments, columns };
                 let sets = &mut self.scopes.level().sets;
                 let known = sets.iter().position(|it| same_set_call(it, &call));

@@ -184,7 +184,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Parses an untyped literal as a value of type `to`.
+    /// Parses an untyped literal as a value of type `to`. A literal that depends on the current time, such as
+    /// `'today'`, is validated now but becomes a cast that runs at execution.
     pub(crate) fn read_literal(
         &mut self,
         literal: &str,
@@ -269,7 +270,8 @@ pub(crate) fn apply_step(expr: Expr, step: CoercionStep) -> Expr {
     Expr::Call(Call { function: step.function, arguments, ty: step.result, position: None })
 }
 
-/// Relabels an expression with a binary-compatible type, without converting its value.
+/// Relabels an expression with a binary-compatible type, without converting its value. An expression whose type is
+/// fixed, such as `AND` or a row constructor, is returned unchanged.
 pub(crate) fn retype(mut expr: Expr, to: PgType) -> Expr {
     match &mut expr {
         Expr::Literal(_, ty)

@@ -39,7 +39,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds a numeric literal with the smallest of the types `integer`, `bigint` and `numeric` that can hold it.
+    /// Binds a numeric literal. An integer gets the smallest of the types `integer`, `bigint` and `numeric` that can
+    /// hold it. A literal with a decimal point or an exponent is always `numeric`.
     pub(crate) fn bind_number(&mut self, digits: &str, origin: &Ast) -> Result<Expr> {
         if let Ok(value) = digits.parse::<i32>() {
             return Ok(Expr::Literal(Datum::Int4(value), PgType::Int4));

@@ -13,7 +13,8 @@ const SMALL_OPERAND_NODES_MAX: usize = 8;
 pub(crate) struct SharedOperands(Vec<Expr>);
 
 impl SharedOperands {
-    /// Returns a reference to the operand's value that is cheap to copy.
+    /// Returns a reference to the operand's value that is cheap to copy. A leaf, such as a column or a constant, is
+    /// returned unchanged.
     ///
     /// An operand of an enclosing construct is shared again, because a body sees only the operands of its own `Let`.
     pub(crate) fn share(&mut self, operand: Expr) -> Expr {

@@ -265,7 +265,8 @@ pub(crate) fn is_star(ident: &ast::Ident) -> bool {
     ident.quote_style == Some(MARK) && ident.value == ALL_FIELDS
 }
 
-/// Returns a relation's row as one record value. The value is null in a null-extended row of an outer join.
+/// Returns a relation's row as one record value. The value is null in a null-extended row of an outer join. For a
+/// [scalar](NamedRelation::scalar) function in `FROM`, returns the function's value instead of a record.
 pub(crate) fn whole_row(relation: &NamedRelation) -> Result<Expr> {
     if let ([only], true) = (relation.columns.as_slice(), relation.scalar) {
         return Ok(only.expr.clone());
@@ -286,7 +287,8 @@ pub(crate) fn whole_row(relation: &NamedRelation) -> Result<Expr> {
     declare_fields(row, &fields.collect())
 }
 
-/// Wraps `value` in a call that declares its record fields, so that [`Binder::record_fields`] can find them.
+/// Wraps `value` in a call that declares its record fields, so that [`Binder::record_fields`] can find them. Returns
+/// `value` unchanged if the fields are unknown, and fails if there are too many.
 pub(crate) fn declare_fields(value: Expr, fields: &RowFields) -> Result<Expr> {
     annotate(&DECLARE_FIELDS, value, fields)
 }

@@ -168,8 +168,8 @@ impl Binder<'_> {
         Ok(Window { partition, order, frame, framed })
     }
 
-    /// Combines a named base window with the clauses of a window that copies it. The copy cannot set `PARTITION BY` or
-    /// override `ORDER BY`.
+    /// Returns the partition and sort keys of a window that copies the named window `base`. Fails if the copy sets
+    /// `PARTITION BY`, if both have `ORDER BY`, or if `base` has a frame clause.
     fn extend_window(
         &self,
         base: Window,

@@ -281,7 +281,8 @@ impl Binder<'_> {
     }
 }
 
-/// A query without the parentheses that enclose all of it.
+/// Removes the parentheses that enclose a whole query. Stops at a level that has its own `WITH`, `ORDER BY`, limit or
+/// locking clause.
 fn unparenthesized(mut query: &ast::Query) -> &ast::Query {
     while let SetExpr::Query(inner) = &*query.body
         && query.with.is_none()

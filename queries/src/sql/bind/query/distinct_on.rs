@@ -20,7 +20,7 @@ pub(super) fn postpones_sets(targets: &[Target], on: &[usize], order: &[SortKey]
 }
 
 /// Sorts the rows and keeps the first row for each distinct combination of values in the columns `on`. Also returns the
-/// sort keys.
+/// sort keys: `order`, followed by any columns of `on` that it lacks.
 pub(super) fn first_rows(
     plan: Plan,
     on: &[usize],

@@ -449,7 +449,7 @@ impl Binder<'_> {
     }
 }
 
-/// Returns a full scan of all columns of a relation, and its entry for a namespace.
+/// Returns a full scan of all columns of a relation, and the [`NamedRelation`] that brings those columns into scope.
 pub(crate) fn scan(relation: &Arc<dyn Relation>) -> (Plan, NamedRelation) {
     let schema = relation.schema();
     let named = NamedRelation::of_relation(relation);
@@ -470,7 +470,7 @@ pub(crate) fn scan(relation: &Arc<dyn Relation>) -> (Plan, NamedRelation) {
 }
 
 impl NamedRelation {
-    /// Creates the entry for a table with all its columns.
+    /// Creates the scope entry for a table or other catalog relation, with all its columns.
     pub(crate) fn of_relation(relation: &Arc<dyn Relation>) -> Self {
         let schema = relation.schema();
         let columns = schema.columns.iter().enumerate().map(|(place, column)| {
@@ -496,7 +496,7 @@ impl NamedRelation {
         }
     }
 
-    /// Creates an entry with the output columns of a plan.
+    /// Creates a scope entry with the output columns of a plan.
     pub(crate) fn of_plan(name: String, plan: &Plan) -> Self {
         let columns = plan.columns.iter().enumerate().map(|(place, column)| NamedColumn {
             typmod: column.typmod,
@@ -514,7 +514,7 @@ impl NamedRelation {
         self
     }
 
-    /// Creates an entry with the given columns.
+    /// Creates a scope entry with the given columns.
     pub(crate) fn of_columns(name: String, columns: Vec<NamedColumn>) -> Self {
         Self { name, table: None, columns, relation: None, scalar: false, presence: None }
     }

@@ -234,7 +234,8 @@ impl Binder<'_> {
         Ok(Plan::new(PlanNode::Values(bound), columns))
     }
 
-    /// Binds the rows of `VALUES`, and returns them with the fields of each column.
+    /// Binds the rows of `VALUES`. Also returns each column's record fields, which are unknown for a column that is not
+    /// a record.
     fn bind_value_rows(&mut self, rows: &[&[Ast]]) -> Result<(Vec<Vec<Expr>>, Vec<RowFields>)> {
         let mut bound: Vec<Vec<Expr>> = Vec::with_capacity(rows.len());
         for row in rows {
@@ -303,7 +304,7 @@ impl Binder<'_> {
     }
 
     /// Returns the 0-based output column that a number in `ORDER BY` or `GROUP BY` denotes, or `None` if `key` is not a
-    /// constant.
+    /// constant. Fails for a constant that is not an integer from 1 to `count`.
     pub(crate) fn ordinal(
         &mut self,
         key: &Ast,

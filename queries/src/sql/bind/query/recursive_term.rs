@@ -8,7 +8,8 @@ use crate::plan::references::ctes_read;
 use crate::plan::walk::{expressions, inputs, parts};
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, SetOperationKind};
 
-/// Checks the recursive term of the query with the given number and name.
+/// Checks that the recursive term of the CTE numbered `cte` refers to that CTE only where PostgreSQL allows it. `name`
+/// is the CTE's name, for the error.
 pub(super) fn check_recursive_term(term: &Plan, cte: usize, name: &str) -> Result<()> {
     let message = match misuse(term, cte) {
         Some(construct) => {

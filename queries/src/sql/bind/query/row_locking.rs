@@ -64,7 +64,8 @@ fn keys(target: Target) -> &'static [&'static str] {
 }
 
 impl LockedTable {
-    /// Returns this table's key in a result row. The key is null in a null-extended row of an outer join.
+    /// Returns this table's first key column in a result row, such as a leg's id. It is null in a null-extended row of
+    /// an outer join.
     pub fn key<'r>(&self, row: &'r [Datum]) -> &'r Datum {
         &row[self.first]
     }
@@ -293,7 +294,8 @@ fn append_join_keys(
     Ok(tables)
 }
 
-/// Rejects a view or subquery whose rows combine table rows and so cannot be traced back to them (SQLSTATE 0A000).
+/// Rejects a view or subquery whose rows combine rows of a lockable table and so cannot be traced back to them
+/// (SQLSTATE 0A000). One that reads no such table is accepted.
 fn reject_combined(plan: &Plan, clause: &str) -> Result<()> {
     let construct = match &plan.node {
         PlanNode::Aggregate { group, .. } if !group.is_empty() => "GROUP BY clause",

@@ -296,12 +296,12 @@ fn plain_columns(columns: &[OutputColumn]) -> Vec<Expr> {
     columns.iter().enumerate().map(|(place, column)| Expr::Column(place, column.ty)).collect()
 }
 
-/// `ARRAY[ROW(keys)]`.
+/// Builds `ARRAY[ROW(keys)]`, a path that consists of one row.
 fn one_step(keys: &[Expr]) -> Expr {
     Expr::Array { elements: vec![Expr::Row(keys.to_vec())], ty: PgType::RecordArray }
 }
 
-/// `ROW(depth, keys)`.
+/// Builds `ROW(depth, keys)`, the sequence value of a breadth-first search.
 fn ranked(depth: Expr, keys: &[Expr]) -> Expr {
     Expr::Row(std::iter::once(depth).chain(keys.iter().cloned()).collect())
 }

@@ -476,7 +476,8 @@ pub(crate) fn set_type(set: &SetCall) -> PgType {
     }
 }
 
-/// Returns the pending set-returning calls whose arguments contain no other pending call.
+/// Returns the indexes of the pending set-returning calls whose arguments contain no other pending call, or `None` if
+/// there are none.
 fn next_round(sets: &[SetCall], done: &[bool]) -> Option<Vec<usize>> {
     let ready =
         |set: &SetCall| !set.arguments.iter().any(|argument| has_placeholder(argument, SETS..));

@@ -43,7 +43,8 @@ impl Binder<'_> {
         Ok(Arc::new(Instant { expression, position }))
     }
 
-    /// Applies time travel to a relation, using its `own` clause or else that of the enclosing view.
+    /// Applies time travel to a relation, using its `own` clause or else that of the enclosing view. If the relation
+    /// has no history, its own clause is an error and the view's clause is ignored.
     pub(crate) fn as_of(
         &self,
         relation: &Arc<dyn Relation>,
@@ -67,8 +68,9 @@ impl Binder<'_> {
     }
 }
 
-/// Changes `timestamp` literals in the expression to `timestamptz`. PostgreSQL's `timestamp` silently drops a time zone
-/// in the literal, which would select the wrong point in time. Without a zone, both types mean the session's time zone.
+/// Changes a `timestamp` literal to `timestamptz` if it is the whole expression or its leftmost operand. PostgreSQL's
+/// `timestamp` silently drops a time zone in the literal, which would select the wrong point in time. Without a zone,
+/// both types mean the session's time zone.
 fn with_time_zone(instant: &Ast) -> Ast {
     let with_zone = |data_type: &DataType| match data_type {
         DataType::Timestamp(precision, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {

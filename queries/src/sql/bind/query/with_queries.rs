@@ -12,7 +12,7 @@ use crate::types::functions::row_fields::RowFields;
 pub(crate) struct WithQueries {
     /// The CTEs in scope, innermost last.
     pub(super) in_scope: Vec<CteEntry>,
-    /// The number to assign to the next CTE.
+    /// The number to assign to the next CTE or lock marker.
     next_number: usize,
     /// The context of the next `WITH` clause, which determines whether it may modify data.
     place: WithContext,

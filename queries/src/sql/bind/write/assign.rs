@@ -23,7 +23,7 @@ type Assigned = Vec<(usize, Expr)>;
 
 impl Binder<'_> {
     /// Binds assignments and substitutes the column default for `DEFAULT`. Also returns the columns that were set to
-    /// `DEFAULT`.
+    /// `DEFAULT`. A generated column that is set to `DEFAULT` appears in neither list.
     pub(super) fn bind_all_assigned(
         &mut self,
         assignments: &[Assignment],
