@@ -26,6 +26,21 @@ use crate::types::{Datum, PgType};
 /// The maximum number of memoised results. The cache is cleared when it is full.
 const MEMO_ENTRIES_MAX: usize = 4096;
 
+/// Returns the cache key of an outer value. A subquery can tell some equal values apart, such as `1.0` and `1.00`, or
+/// `1 day` and `24 hours`, so values of those types are keyed by their representation.
+fn memo_key(value: &Datum) -> Datum {
+    match value {
+        Datum::Float4(_)
+        | Datum::Float8(_)
+        | Datum::Numeric(_)
+        | Datum::Interval(_)
+        | Datum::Jsonb(_)
+        | Datum::Array(_)
+        | Datum::Record(_) => Datum::Text(format!("{value:?}").into()),
+        _ => value.clone(),
+    }
+}
+
 /// A compiled subquery expression with its result cache.
 pub(crate) struct SubqueryValue {
     kind: Kind,
@@ -137,7 +152,7 @@ impl SubqueryValue {
         }
         let mut key: SmallVec<[Datum; 4]> = SmallVec::new();
         for (depth, column) in &self.references {
-            key.push(inside.outer(*depth, *column)?.clone());
+            key.push(memo_key(inside.outer(*depth, *column)?));
         }
         if let Some(number) = state.memo.find(&key) {
             return Ok(state.answers[number].clone());
