@@ -24,6 +24,7 @@ impl ArchiveWait {
 
     /// Calls `read` repeatedly while it fails because the log archive is unavailable. Returns any other result. Once
     /// `stop` is set, also returns the archive error.
+    #[expect(clippy::disallowed_methods, reason = "the simulation runs no projection threads")]
     pub(crate) fn retry<T>(&self, mut read: impl FnMut() -> Result<T>) -> Result<T> {
         let mut is_logged = false;
         loop {

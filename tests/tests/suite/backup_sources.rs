@@ -25,7 +25,7 @@ fn a_mistyped_archive_url_is_not_taken_for_a_directory() {
         let directory = tempfile::tempdir().unwrap();
         let started =
             Server::try_start_on(directory.path(), &["--set", &format!("log_archive={name}")]);
-        let log = started.err().expect("the server rejects the setting");
+        let log = started.expect_err("the server rejects the setting");
         assert!(log.contains("log_archive must be a URL"), "{log}");
     }
 }

@@ -43,10 +43,10 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
         }
     }),
     RowGenerator::live("table_privileges", TABLE_PRIVILEGE, |scope, rows| {
-        grants(scope, rows, true)
+        grants(scope, rows, true);
     }),
     RowGenerator::live("role_table_grants", TABLE_PRIVILEGE, |scope, rows| {
-        grants(scope, rows, false)
+        grants(scope, rows, false);
     }),
     RowGenerator::live("column_privileges", COLUMN_PRIVILEGE, |scope, rows| {
         column_grants(scope, rows, true);

@@ -22,7 +22,7 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
     }),
     RowGenerator::live("pg_user", USER, |scope, rows| users(scope, rows, |_| text("********"))),
     RowGenerator::live("pg_shadow", USER, |scope, rows| {
-        users(scope, rows, |it| verifier(scope, it))
+        users(scope, rows, |it| verifier(scope, it));
     }),
     RowGenerator::live("pg_group", &["groname", "grosysid", "grolist"], groups),
     RowGenerator::live("pg_auth_members", MEMBERSHIP, memberships),

@@ -101,25 +101,25 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
     RowGenerator::live("pg_stat_all_tables", TABLE, |scope, rows| tables(scope, rows, |_| true)),
     RowGenerator::live("pg_stat_user_tables", TABLE, |scope, rows| tables(scope, rows, is_user)),
     RowGenerator::live("pg_stat_sys_tables", TABLE, |scope, rows| {
-        tables(scope, rows, |it| !is_user(it))
+        tables(scope, rows, |it| !is_user(it));
     }),
     RowGenerator::live("pg_statio_all_tables", TABLE_IO, |scope, rows| {
-        tables_io(scope, rows, |_| true)
+        tables_io(scope, rows, |_| true);
     }),
     RowGenerator::live("pg_statio_user_tables", TABLE_IO, |scope, rows| {
-        tables_io(scope, rows, is_user)
+        tables_io(scope, rows, is_user);
     }),
     RowGenerator::live("pg_stat_user_indexes", INDEX, |scope, rows| {
-        indexes(scope, rows, is_user, 3)
+        indexes(scope, rows, is_user, 3);
     }),
     RowGenerator::live("pg_stat_all_indexes", INDEX, |scope, rows| {
-        indexes(scope, rows, |_| true, 3)
+        indexes(scope, rows, |_| true, 3);
     }),
     RowGenerator::live("pg_statio_user_indexes", INDEX_IO, |scope, rows| {
-        indexes(scope, rows, is_user, 2)
+        indexes(scope, rows, is_user, 2);
     }),
     RowGenerator::live("pg_statio_all_indexes", INDEX_IO, |scope, rows| {
-        indexes(scope, rows, |_| true, 2)
+        indexes(scope, rows, |_| true, 2);
     }),
     RowGenerator::live("pg_stat_sys_indexes", INDEX, |scope, rows| {
         indexes(scope, rows, |it| !is_user(it), 3);
@@ -131,10 +131,10 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
         tables_io(scope, rows, |it| !is_user(it));
     }),
     RowGenerator::live("pg_stat_xact_all_tables", NAMES, |scope, rows| {
-        names(scope, rows, |_| true)
+        names(scope, rows, |_| true);
     }),
     RowGenerator::live("pg_stat_xact_user_tables", NAMES, |scope, rows| {
-        names(scope, rows, is_user)
+        names(scope, rows, is_user);
     }),
     RowGenerator::live("pg_stat_xact_sys_tables", NAMES, |scope, rows| {
         names(scope, rows, |it| !is_user(it));

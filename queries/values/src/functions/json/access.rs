@@ -22,7 +22,7 @@ enum JsonAccessor<'a> {
 fn in_jsonb<'a>(value: &'a Jsonb, step: &JsonAccessor<'_>) -> Option<&'a Jsonb> {
     match (value, step) {
         (Jsonb::Object(fields), JsonAccessor::Key(key) | JsonAccessor::Either(key)) => {
-            fields.get(*key)
+            fields.get(key)
         }
         (Jsonb::Array(items), JsonAccessor::Index(index)) => {
             place(*index, items.len()).map(|it| &items[it])

@@ -380,7 +380,7 @@ impl<'a> Writer<'a> {
         let fill = self.picture.fill;
         match mark {
             NumberKeyword::Nine | NumberKeyword::Point | NumberKeyword::LocalePoint => {
-                self.digit(false)
+                self.digit(false);
             }
             NumberKeyword::Zero => self.digit(true),
             NumberKeyword::Comma | NumberKeyword::Group if self.inside => self.out.push(b','),

@@ -176,7 +176,7 @@ impl NumberTemplate {
         match mark {
             NumberKeyword::Nine | NumberKeyword::Zero => self.digit(mark == NumberKeyword::Zero)?,
             NumberKeyword::Blank => {
-                self.blank |= self.whole == 0 && self.fraction == 0 && !self.zero
+                self.blank |= self.whole == 0 && self.fraction == 0 && !self.zero;
             }
             NumberKeyword::LocalePoint | NumberKeyword::Point => {
                 if self.point {
