@@ -24,7 +24,7 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
         WriteError::Unavailable { shard } => {
             SqlError::new(SqlState::CANNOT_CONNECT_NOW, format!("shard {shard} currently has no leader"))
                 .with_detail("Nothing was stored.")
-                .with_hint("Try again in a moment.")
+                .with_hint("Retry. If the error persists, check with \"rotabase cluster status\" that most voters are reachable.")
         }
         WriteError::Removed => {
             SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node was removed from the cluster")
@@ -135,7 +135,7 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
         .with_detail(
             "Column \"rotation_id\" shows only one of them, so assigning it would be ambiguous.",
         )
-        .with_hint("Insert into airplane_rotations, or delete from it."),
+        .with_hint("Change the airplane's assignments in airplane_rotations instead."),
         Refusal::WrongAggregate(_) => SqlError::internal(refusal.to_string()),
     }
 }

@@ -35,14 +35,12 @@ const NODE_COUNTERS: [NodeCounter; 12] = [
     ("rotabase_overloads_total", "Commands rejected because the queue was full.", |node| {
         &node.overloads
     }),
-    (
-        "rotabase_transactions_total",
-        "Transactions spanning several log entries that this node started.",
-        |node| &node.transactions,
-    ),
+    ("rotabase_transactions_total", "Multi-entry transactions started by this node.", |node| {
+        &node.transactions
+    }),
     (
         "rotabase_transactions_given_up_total",
-        "Transactions spanning several log entries that this node started and that were aborted.",
+        "Multi-entry transactions started by this node and then aborted.",
         |node| &node.transactions_given_up,
     ),
     (

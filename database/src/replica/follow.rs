@@ -194,7 +194,7 @@ fn handle_hello(
     if hello.cluster != database.cluster().to_string() || hello.shards != database.node().shards() {
         return Err(FollowError::OtherCluster);
     }
-    tracing::info!(node, writable = hello.writable, "following");
+    tracing::info!(node, writable = hello.writable, "replicating from the upstream node");
     let mut upstreams = replica.upstreams.lock();
     upstreams.connected = Some(node.to_owned());
     upstreams.writer = if hello.writable { Some(node.to_owned()) } else { hello.writer };

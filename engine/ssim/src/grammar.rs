@@ -227,7 +227,8 @@ impl Grammar {
         if value::digits(record.bytes(192, 194)).is_none() {
             let text = "data set serial number: not three digits";
             let fault = Fault::field(record, 192, 194, "E111", text);
-            findings.allow(fault, "headers without a data set serial number")?;
+            findings
+                .allow(fault, "a header record without a data set serial number is accepted")?;
         }
         let (code, text, kind) = match value::digits(record.bytes(195, 200)) {
             Some(1) => return Ok(()),

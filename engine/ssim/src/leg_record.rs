@@ -269,7 +269,7 @@ fn times(
         // Do not correct the date: surface transport can really take several days.
         return Err(fault);
     }
-    let text = "legs that would arrive before they depart arrive on the next possible date";
+    let text = "an arrival that precedes its departure is moved to the next possible date";
     findings.allow(fault, text)?;
     Ok((departure, next))
 }

@@ -89,7 +89,7 @@ fn limits(record: Record<'_>, fields: &Fields, bounds: Bounds) -> Result<(i32, i
         (Limit::Open, Some((_, Limit::Day(to))), _) => to + bounds.departure_days,
         (Limit::Open, _, Some(DayOfOrigin(horizon))) => horizon,
         (Limit::Open, _, None) => {
-            let text = "period of operation to: open, as is the schedule validity; specify HORIZON";
+            let text = "period of operation to: needs HORIZON, because the schedule validity is open-ended too";
             return Err(Fault::field(record, 22, 28, "E326", text));
         }
     };

@@ -54,7 +54,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::text(leg.carrier().as_str()),
     },
     Column {
-        definition: required("flight_number", Int4, "1 to 9999.").kept(ColumnKind::Int4),
+        definition: required("flight_number", Int4, "Flight number, from 1 to 9999.").kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::FLIGHT_NUMBER),
         value: |leg, _| Datum::Int4(i32::from(leg.flight_number().get())),
     },

@@ -234,6 +234,9 @@ impl Inner {
                 self.transfer_from(machine).await;
                 self.run(Command::Remove(machine)).await
             }
+            AdminRequest::Transfer(_, to) if !self.view.state().members.contains_key(&to) => {
+                Err(format!("node {to} is not a member of the cluster"))
+            }
             AdminRequest::Transfer(shard, to) => {
                 let data = self.data.lock().clone();
                 let data = data.ok_or_else(|| "the node is starting".to_owned())?;

@@ -65,6 +65,23 @@ enum MembershipStep {
     Hand(MachineId),
 }
 
+impl MembershipStep {
+    fn log(&self, shard: u16) {
+        match self {
+            Self::Vote(voters) => {
+                tracing::info!(shard, voters = voters.len(), "changing the voters")
+            }
+            Self::Learn(_, node) => {
+                tracing::info!(shard, node = node.id.0, address = node.address, "adding a learner")
+            }
+            Self::Drop(replicas) => {
+                tracing::info!(shard, replicas = replicas.len(), "removing replicas")
+            }
+            Self::Hand(node) => tracing::info!(shard, node = node.0, "transferring the leadership"),
+        }
+    }
+}
+
 /// The target membership of a shard.
 #[derive(Clone, Copy, Debug)]
 struct TargetMembership<'a> {
@@ -220,7 +237,7 @@ pub(super) async fn reconcile<D: Domain>(
 
 async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep) {
     let Some(raft) = shard.group.raft() else { return };
-    tracing::info!(shard = shard.id.0, ?step, "changing shard membership");
+    step.log(shard.id.0);
     // The replica is about to have peers, so it needs heartbeats and election timeouts.
     raft.runtime_config().tick(true);
     let change = async {

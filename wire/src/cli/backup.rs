@@ -36,7 +36,7 @@ pub(super) struct BackupArguments {
     /// Retention period, such as '90 days'. Deletes unreferenced files, and lists the backups that ended before the period.
     #[arg(long, value_name = "TIME")]
     keep: Option<String>,
-    /// Cluster ID of a retired database whose backup --keep deletes, if the backup ended before the retention period.
+    /// With --keep, deletes the backup of the retired database with this cluster ID, if it ended before the period.
     #[arg(long, value_name = "ID", requires = "keep")]
     retire: Option<String>,
 }

@@ -39,7 +39,8 @@ pub(crate) fn init(data: &Path, shards: u16) -> Result<(), CliError> {
         Database::open_for_server(config).await?.close().await;
         Ok::<_, CliError>(())
     })?;
-    print(&format!("created a database with {shards} shards in \"{}\"", data.display()))
+    let plural = if shards == 1 { "" } else { "s" };
+    print(&format!("created a database with {shards} shard{plural} in \"{}\"", data.display()))
 }
 
 /// Rebuilds the index from the log, and deletes the snapshots and projections so that they are derived again.

@@ -37,7 +37,7 @@ use crate::config::LISTEN_PORT;
 use crate::replica::ReplicaOptions;
 use crate::{address, descriptors};
 
-/// Rotabase: a flight schedule database that speaks the PostgreSQL protocol.
+/// A flight schedule database that speaks the PostgreSQL protocol.
 #[derive(Debug, Parser)]
 #[command(name = "rotabase", version, long_version = long_version(), about, max_term_width = 100)]
 #[command(

@@ -297,7 +297,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         "0",
         SettingKind::Milliseconds(0),
         false,
-        "Longest wait for a row lock before a statement fails, in milliseconds. 0 disables the limit.",
+        "Maximum wait for a row lock or an advisory lock, in milliseconds. 0 disables the limit.",
     ),
     setting("log_connections", "off", SettingKind::Bool, false, "Logs each successful connection."),
     setting("log_disconnections", "off", SettingKind::Bool, false, "Logs the end of each session."),
@@ -543,7 +543,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         "64MB",
         SettingKind::Kilobytes(64),
         false,
-        "Memory limit for the sorts and hash tables of one statement.",
+        "Accepted for compatibility with PostgreSQL. The server setting work_bytes limits the memory of a statement.",
     ),
     setting("xmloption", "content", SettingKind::Text, false, COMPATIBILITY),
 ];

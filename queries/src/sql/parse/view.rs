@@ -51,8 +51,7 @@ pub(crate) fn drop_view(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     Ok(Utility::DropView { views, if_exists, cascade })
 }
 
-const TABLES: &str =
-    "The tables are fixed: airports, airplanes, rotations, legs. Define views with CREATE VIEW.";
+const TABLES: &str = "The tables are fixed: airports, airplanes, rotations, airplane_rotations and legs. Define views with CREATE VIEW.";
 
 /// Returns the error for a statement that no parser handles: "not supported" for a known PostgreSQL statement, and
 /// otherwise a syntax error.
