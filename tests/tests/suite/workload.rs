@@ -130,3 +130,11 @@ fn statements_on_pgbench_tables_get_a_hint() {
         assert!(!printed.success && printed.err.contains("rotabase workload init"), "{printed:?}");
     }
 }
+
+#[test]
+fn init_fails_if_an_existing_airport_makes_the_season_invalid() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    server.psql("INSERT INTO airports VALUES ('FRA', '5 hours')").expect_success();
+    let printed = init(directory.path(), &["--legs", "1000", &server.conninfo()]);
+    assert!(!printed.success && printed.err.contains("the loaded season has"), "{printed:?}");
+}

@@ -31,6 +31,18 @@ pub(super) async fn check_existing_legs(client: &Client, season: &Season) -> Res
     Ok(client.query_integer("SELECT count(*) FROM legs").await? > 0)
 }
 
+/// Fails if the loaded schedule has violations, which rows that existed before the load can cause.
+pub(super) async fn check_no_violations(client: &Client) -> Result<()> {
+    let violations = client.query_integer("SELECT count(*) FROM schedule_violations").await?;
+    if violations == 0 {
+        return Ok(());
+    }
+    let message = format!("the loaded season has {violations} violations");
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_detail("The load keeps existing airports, airplanes and legs, and they differ from the season's.")
+        .with_hint("Query schedule_violations, or start a server on a new data directory."))
+}
+
 /// Loads the season. Calls `progress` with the number of legs after each `COPY`.
 pub(super) async fn load(
     client: &Client,

@@ -61,7 +61,7 @@ struct InitArguments {
     /// Directory for the pgbench scripts. It is created if necessary.
     #[arg(long, value_name = "DIRECTORY", default_value = "rotabase-workload")]
     scripts: PathBuf,
-    /// Connection string or URL, as for psql. Omitted options come from variables such as `PGHOST`, and default to
+    /// Connection string or URL, as for libpq. Omitted options come from variables such as `PGHOST`, and default to
     /// host=127.0.0.1 port=7432 user=rotabase.
     #[arg(value_name = "CONNINFO")]
     conninfo: Option<String>,
@@ -100,10 +100,10 @@ async fn init(arguments: &InitArguments) -> Result<(), CliError> {
     let has_legs = load::check_existing_legs(&client, &season).await?;
     create_directory(&arguments.scripts)?;
     let extent = load::load(&client, &season, has_legs, progress_bar("loading", &season)).await?;
-    let violations = client.query_integer("SELECT count(*) FROM schedule_violations").await?;
+    load::check_no_violations(&client).await?;
     scripts::write(&arguments.scripts, &season, extent)?;
     print(&format!(
-        "The season is loaded: {} legs, {} rotations, {} airplanes, {violations} violations.",
+        "The season is loaded: {} legs, {} rotations, {} airplanes, 0 violations.",
         season.legs, extent.rotations, extent.airplanes
     ))?;
     print(&scripts::commands(&arguments.scripts, client.conninfo()))
