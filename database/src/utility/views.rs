@@ -1,6 +1,6 @@
 //! Renames and drops user-defined views, and sets their comments.
 
-use rotabase_queries::catalog::{Catalog, Entry, PUBLIC};
+use rotabase_queries::catalog::{Catalog, PUBLIC};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{self, ViewChange};
 
@@ -92,10 +92,8 @@ pub(super) fn alter_view(access: &mut Access, name: &str, change: &ViewChange) -
 
 /// Renames a view. As in PostgreSQL, it keeps its OID, its grants and the views that depend on it.
 fn rename(catalog: &Catalog, objects: &mut Objects, old: &str, new: &str) -> Result<()> {
-    // Like CREATE VIEW, the new name may shadow a built-in view, but not a table.
-    if objects.views.contains_key(new)
-        || matches!(catalog.find(Some(PUBLIC), new, &[]), Some(Entry::Relation(_)))
-    {
+    // Shadowing a built-in view would redirect the views that read it.
+    if objects.views.contains_key(new) || catalog.find(Some(PUBLIC), new, &[]).is_some() {
         let message = format!("relation \"{new}\" already exists");
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, message));
     }

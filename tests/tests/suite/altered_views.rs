@@ -106,6 +106,7 @@ fn built_in_relations_cannot_be_renamed_or_commented() {
         ("ALTER TABLE legs RENAME TO other", "0A000"),
         ("COMMENT ON COLUMN legs.id IS 'x'", "0A000"),
         ("ALTER VIEW open_legs RENAME TO other", "42501"),
+        ("CREATE VIEW own AS SELECT 1; ALTER VIEW own RENAME TO open_legs", "42P07"),
         ("COMMENT ON VIEW schedule_violations IS 'x'", "42501"),
     ] {
         let printed = server.psql(&format!("\\set VERBOSITY sqlstate\n{statement}"));
