@@ -31,7 +31,7 @@ impl Client {
         let upstream = Source::parse(text, environment)?.connect().await.map_err(|error| {
             SqlError::new(SqlState::IO_ERROR, format!("connection to \"{conninfo}\" failed"))
                 .with_detail(error.to_string())
-                .with_hint("Check that the server is running, and pass the connection string that it printed.")
+                .with_hint("Pass the connection string that the running server printed.")
         })?;
         Ok(Self { upstream, conninfo })
     }

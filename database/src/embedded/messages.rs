@@ -136,7 +136,7 @@ impl Responses {
 /// Returns the error for a request to a database that has been closed.
 pub(super) fn closed() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "database is closed")
-        .with_hint("Open the database again, and create a new connection.")
+        .with_hint("Drop all clones of the Database, open it again, and create a new connection.")
 }
 
 pub(super) fn unexpected() -> SqlError {

@@ -46,7 +46,7 @@ impl Statement {
         let (required, supplied) = (self.params().len(), values.len());
         if required != supplied {
             let message =
-                format!("statement requires {required} parameters, but {supplied} were supplied");
+                format!("wrong number of parameters: expected {required}, got {supplied}");
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message)
                 .with_hint("Pass one value for each of $1, $2 and so on."));
         }

@@ -42,7 +42,7 @@ async fn invalid_conversions_are_errors() {
     let wrong_type = conn.execute(ADD_AIRPORT, &[&1]).await.unwrap_err();
     assert_eq!(wrong_type.state, SqlState::DATATYPE_MISMATCH);
     let too_many = conn.execute(ADD_AIRPORT, &[&"FRA", &"MUC"]).await.unwrap_err();
-    assert_eq!(too_many.message, "statement requires 1 parameters, but 2 were supplied");
+    assert_eq!(too_many.message, "wrong number of parameters: expected 1, got 2");
     assert!(conn.execute(ADD_AIRPORT, &[]).await.is_err());
     assert_eq!(conn.query_one("SELECT 1 WHERE false", &[]).await.unwrap_err().state.0, "P0002");
     assert_eq!(conn.query_opt("VALUES (1), (2)", &[]).await.unwrap_err().state.0, "21000");
