@@ -237,10 +237,10 @@ fn recovered_database_rejects_old_members_and_replicas() {
     let mut old = old.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let log = BufReader::new(old.stderr.take().unwrap());
     let refused =
-        log.lines().map_while(Result::ok).find(|line| line.contains("could not stream the log"));
+        log.lines().map_while(Result::ok).find(|line| line.contains("could not replicate"));
     old.kill().unwrap();
     old.wait().unwrap();
-    let refused = refused.expect("the command reports an error");
+    let refused = refused.expect("the replica logs the refusal");
     assert!(refused.contains("another cluster"), "{refused}");
     assert!(recovered.terminate().success());
 }

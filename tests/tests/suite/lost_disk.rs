@@ -32,9 +32,9 @@ fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     }
     assert_eq!(written, 0, "it took a write that no other member has");
     let told = misplaced.psql_with(&VERBOSE, "SELECT count(*) FROM airports;");
-    assert!(told.err.contains("57P03") && told.err.contains("node 3 of cluster"), "{told:?}");
+    assert!(told.err.contains("57P03") && told.err.contains("expects node 3"), "{told:?}");
     let (status, body) = misplaced.http("/readyz");
-    assert!(status.contains("503") && body.contains("node 3 of cluster"), "{status} {body}");
+    assert!(status.contains("503") && body.contains("expects node 3"), "{status} {body}");
     drop(misplaced);
 
     std::fs::remove_dir_all(&data).expect("its directory");
