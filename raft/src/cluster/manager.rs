@@ -69,13 +69,13 @@ impl MembershipStep {
     fn log(&self, shard: u16) {
         match self {
             Self::Vote(voters) => {
-                tracing::info!(shard, voters = voters.len(), "changing the voters")
+                tracing::info!(shard, voters = voters.len(), "changing the voters");
             }
             Self::Learn(_, node) => {
-                tracing::info!(shard, node = node.id.0, address = node.address, "adding a learner")
+                tracing::info!(shard, node = node.id.0, address = node.address, "adding a learner");
             }
             Self::Drop(replicas) => {
-                tracing::info!(shard, replicas = replicas.len(), "removing replicas")
+                tracing::info!(shard, replicas = replicas.len(), "removing replicas");
             }
             Self::Hand(node) => tracing::info!(shard, node = node.0, "transferring the leadership"),
         }
