@@ -11,7 +11,7 @@ import { Past } from './past.js';
 import { Reading } from './reading.js';
 import { Rows } from './rows.js';
 import { LEVEL, Scale, levelOf } from './scale.js';
-import { Scene } from './scene.js';
+import { BoardLayout } from './layout.js';
 import { Sheet } from './sheet.js';
 import { OPEN, Store } from './store.js';
 import { colourBy, look, onThemeChange, systemTheme } from './theme.js';
@@ -20,7 +20,7 @@ import { DAY, HOUR } from './time.js';
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./lines.js').Line} Line */
 /** @typedef {import('./lines.js').Rotation} Rotation */
-/** @typedef {import('./scene.js').Hit} Hit */
+/** @typedef {import('./layout.js').Hit} Hit */
 /** @typedef {import('./fetch.js').ApiError} ApiError */
 /** @typedef {{ kind: string, value: string }} Word */
 
@@ -77,7 +77,7 @@ export class Board extends EventTarget {
         super();
         this.parts = makeParts(element);
         this.reading = new Reading(this);
-        this.scene = new Scene(this);
+        this.layout = new BoardLayout(this);
         this.sheet = new Sheet(this.parts.sheet, this);
         onThemeChange(() => {
             look.theme = systemTheme();
@@ -149,16 +149,16 @@ export class Board extends EventTarget {
      * Returns the y coordinate of a line's top, or null if the line is out of view.
      * @param {Line|null} line
      */
-    y(line) { return this.scene.y(line); }
+    y(line) { return this.layout.y(line); }
 
     /**
      * Returns the line, leg and time under the pointer.
      * @param {{ clientX: number, clientY: number }} event
      */
-    hit(event) { return this.scene.hit(event); }
+    hit(event) { return this.layout.hit(event); }
 
     /** Returns the visible lines, legs and markers with their window coordinates. */
-    drawn() { return this.scene.drawn(); }
+    drawn() { return this.layout.drawn(); }
 
     /** @param {Iterable<string>} ids */
     pick(ids) {
@@ -271,8 +271,8 @@ export class Board extends EventTarget {
     }
 
     foldPool() {
-        this.scene.isPoolFolded = !this.scene.isPoolFolded;
-        this.scene.arrangePool(false);
+        this.layout.isPoolFolded = !this.layout.isPoolFolded;
+        this.layout.arrangePool(false);
         this.moved();
     }
 
@@ -357,7 +357,7 @@ export class Board extends EventTarget {
     moved() {
         const { sheet } = this;
         if (!sheet) return;
-        const height = this.scene.rows * this.lineHeight;
+        const height = this.layout.rows * this.lineHeight;
         sheet.top = Math.round(Math.max(0, Math.min(sheet.top, height - sheet.planHeight)));
         sheet.movedAt = performance.now();
         sheet.request();

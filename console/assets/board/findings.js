@@ -66,9 +66,9 @@ export class Findings {
      */
     next(time, leg, step, isWanted) {
         const wanted = this.all.filter(isWanted);
-        const here = leg === null ? -1 : wanted.findIndex(it => it.leg === leg);
-        if (here >= 0) {
-            let at = here + step;
+        const current = leg === null ? -1 : wanted.findIndex(it => it.leg === leg);
+        if (current >= 0) {
+            let at = current + step;
             while (wanted[at]?.leg === leg) at += step;
             return wanted[at] ?? null;
         }

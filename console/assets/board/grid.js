@@ -15,7 +15,7 @@ export function attachGrid(board) {
     surface.append(row);
     const place = () => {
         const leg = board.leg([...board.picked].at(-1) ?? '');
-        const at = leg && board.scene.place(leg);
+        const at = leg && board.layout.place(leg);
         row.hidden = !at;
         if (!at) return;
         // Screen magnifiers and the focus indicators of screen readers track this element.

@@ -50,7 +50,7 @@ export function attachHover(board) {
 
 /** @param {Board} board @param {HTMLElement} card @param {Leg} leg */
 function show(board, card, leg) {
-    const place = board.scene.place(leg);
+    const place = board.layout.place(leg);
     if (!place) return;
     const { before, after } = staysOf(board, leg);
     const { departure, arrival, departureOffset, arrivalOffset } = leg;
@@ -81,7 +81,7 @@ function showHead(board, card, line) {
     const top = board.y(line);
     if (top === null) return;
     const [from, to] = board.span;
-    const { title, type, hours } = board.scene.headOf(line, from, to);
+    const { title, type, hours } = board.layout.headOf(line, from, to);
     const flown = line.rotations.filter(it => it.first !== null && it.last !== null && it.first < to && it.last > from);
     const names = flown.slice(0, NAMED_MAX).map(it => it.name ?? 'unnamed');
     if (flown.length > NAMED_MAX) names.push(`and ${flown.length - NAMED_MAX} more`);

@@ -137,8 +137,8 @@ export class Input {
             const at = board.y(line);
             return at !== null && at < bottom && at + board.lineHeight > top;
         });
-        const open = board.scene.pool.lanes.flat().filter(leg => {
-            const place = board.scene.place(leg);
+        const open = board.layout.pool.lanes.flat().filter(leg => {
+            const place = board.layout.place(leg);
             return place && place.y < bottom && place.y + place.height > top && leg.departure < to && leg.arrival > from;
         });
         const legs = [...lines.flatMap(line => board.legsOf(line, from, to)), ...open];

@@ -55,7 +55,7 @@ export class Overlay {
         const { axisHeight, planHeight, lanesTop, laneHeight, width } = board.sheet;
         for (const id of board.picked) {
             const leg = board.hidden.has(id) ? undefined : board.leg(id);
-            const place = leg && board.scene.place(leg);
+            const place = leg && board.layout.place(leg);
             if (!leg || !place || place.x > width || place.x + place.width < board.headWidth) continue;
             // Keep bars from crossing the boundary between the lines and the lanes of unassigned legs.
             if (leg.rotation !== null && place.y > axisHeight + planHeight - 2) continue;

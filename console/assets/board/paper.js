@@ -49,7 +49,7 @@ function drawPage(context, board, page, width, height) {
     drawAxis(context, part, NAMES, HEAD, AXIS, look);
     for (const [index, line] of page.lines.entries()) {
         const y = HEAD + AXIS + index * LINE;
-        const head = board.scene.headOf(line, page.from, page.to);
+        const head = board.layout.headOf(line, page.from, page.to);
         drawHead(context, head, 0, y, NAMES, LINE, look);
         context.save();
         context.translate(NAMES, 0);

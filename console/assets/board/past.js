@@ -219,19 +219,19 @@ export class Past {
             if (board.y(line) === null) continue;
             for (const leg of line.rotations.flatMap(it => this.#before.get(it.id) ?? [])) {
                 if (leg.departure > to + DAY || leg.arrival < from - DAY) continue;
-                const place = board.scene.place(leg);
+                const place = board.layout.place(leg);
                 if (!place) continue;
                 const isSilent = board.legsOf(line, leg.departure, leg.arrival).length > 0;
                 drawBar(context, leg, place.x, place.y, place.width, place.height, { isEmpty: true, isSilent });
                 const now = board.leg(leg.id);
-                const there = now && board.scene.place(now);
+                const there = now && board.layout.place(now);
                 // No arrow is needed if the old and new bars overlap.
                 if (!there || (there.y === place.y && Math.abs(there.x - place.x) < place.width)) continue;
                 drawArrow(context, place.x + 6, place.y + place.height / 2, there.x + 6, there.y + there.height / 2);
             }
             for (const leg of board.legsOf(line, from, to)) {
                 const effect = this.#changes.get(leg.id)?.effect;
-                const place = effect && board.scene.place(leg);
+                const place = effect && board.layout.place(leg);
                 if (!place) continue;
                 context.strokeStyle = look.theme.focus;
                 context.lineWidth = 2;

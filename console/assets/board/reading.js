@@ -115,7 +115,7 @@ export class Reading {
         const hasLeftSpan = this.#lines.asked > 0 && (from < start || to > end);
         if (board.filter.length && hasLeftSpan) this.lines(false).catch(error => board.fail(error));
         board.fold();
-        board.scene.arrangePool(false);
+        board.layout.arrangePool(false);
         board.sheet.heads.renew(null);
         board.sheet.request();
         board.dispatchEvent(new Event('rest'));
@@ -124,7 +124,7 @@ export class Reading {
     /** @param {string[]} keys @param {number} from @param {number} to */
     #arrived(keys, from, to) {
         const { board } = this;
-        if (keys[0] === OPEN) board.scene.arrangePool(true);
+        if (keys[0] === OPEN) board.layout.arrangePool(true);
         else this.renew(keys, from - DAY, to + DAY);
         board.sheet.request();
         board.dispatchEvent(new Event('legs'));
@@ -186,7 +186,7 @@ export class Reading {
         board.findings.isRead = true;
         if (!board.remote.asOf) showViolations(board.findings.count);
         this.look();
-        board.scene.arrangePool(false);
+        board.layout.arrangePool(false);
         board.sheet.heads.renew(null);
         if (board.isFar) board.sheet.plan.renew(null);
         board.sheet.request();

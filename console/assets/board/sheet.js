@@ -62,7 +62,7 @@ export class Sheet {
             this.#paint(context, index, { left, width, perPixel }, y, this.laneHeight, true);
         });
         this.heads = new Strips(element, 1, 16, (context, index, _left, width, y) => {
-            const head = board.scene.head(index);
+            const head = board.layout.head(index);
             context.fillStyle = look.theme.ground;
             if (head) drawHead(context, head, 0, y, width, this.lineHeight, look);
             else context.fillRect(0, y, width, this.lineHeight);
@@ -105,10 +105,10 @@ export class Sheet {
     /** @param {CanvasRenderingContext2D} context @param {number} index @param {import('./draw.js').Part} part
      * @param {number} y @param {number} height @param {boolean} isPool */
     #paint(context, index, part, y, height, isPool) {
-        const content = this.board.scene.content(index, part, isPool);
+        const content = this.board.layout.content(index, part, isPool);
         if (!content) {
             // The row is a group title or represents collapsed lines.
-            context.fillStyle = index < this.board.scene.rows ? look.theme.weekend : look.theme.ground;
+            context.fillStyle = index < this.board.layout.rows ? look.theme.weekend : look.theme.ground;
             context.fillRect(0, y, part.width, height);
             return;
         }
@@ -222,7 +222,7 @@ export class Sheet {
     #drawBase() {
         const { board, headWidth, axisHeight, planHeight, planWidth, lanesTop } = this;
         const { left, perPixel } = board.scale;
-        const count = board.scene.rows;
+        const count = board.layout.rows;
         this.plan.show({ x: headWidth, y: axisHeight, width: planWidth, height: planHeight },
             { left, top: this.top, count, perPixel });
         this.heads.show({ x: 0, y: axisHeight, width: headWidth, height: planHeight },
@@ -248,11 +248,11 @@ export class Sheet {
         axis.textAlign = 'left';
         axis.fillStyle = theme.text;
         axis.font = font(look, true, 12);
-        axis.fillText(board.scene.titles.lines, 18 * em, axisHeight - 11 * em);
+        axis.fillText(board.layout.titles.lines, 18 * em, axisHeight - 11 * em);
         axis.textAlign = 'right';
         axis.font = font(look, false, 10.5);
         axis.fillStyle = theme.quiet;
-        axis.fillText(board.scene.titles.hours, headWidth - 8 * em, axisHeight - 11 * em);
+        axis.fillText(board.layout.titles.hours, headWidth - 8 * em, axisHeight - 11 * em);
     }
 
     /**
@@ -276,7 +276,7 @@ export class Sheet {
         band.textAlign = 'left';
         band.fillStyle = theme.text;
         band.font = font(look, true, 12);
-        band.fillText(board.scene.titles.pool, 18 * em, poolTitle / 2 + 0.5);
+        band.fillText(board.layout.titles.pool, 18 * em, poolTitle / 2 + 0.5);
     }
 
     #drawOver() {

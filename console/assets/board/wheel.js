@@ -78,7 +78,7 @@ export function attachScrollbar(board) {
     board.surface.append(bar);
     const sizes = () => {
         const { planHeight } = board.sheet;
-        const all = board.scene.rows * board.lineHeight;
+        const all = board.layout.rows * board.lineHeight;
         const size = Math.max(28, planHeight * planHeight / Math.max(1, all));
         return { planHeight, all, size, room: planHeight - size };
     };

@@ -12,10 +12,10 @@ import { effectOf, now } from './words.js';
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./hand.js').Change} Change */
 /** @typedef {import('./draft.js').Placed} Placed */
-/** @typedef {import('./words.js').Told} Told */
+/** @typedef {import('./words.js').ViolationRow} ViolationRow */
 /**
  * The response of `/api/change`.
- * @typedef {{ results: { columns: { name: string }[], rows: (string|null)[][], tag: string }[], before: Told[], after: Told[],
+ * @typedef {{ results: { columns: { name: string }[], rows: (string|null)[][], tag: string }[], before: ViolationRow[], after: ViolationRow[],
  *    change: string|null, outdated: number|null, position?: string|null, notices: { message: string, detail: string|null }[] }} Answer
  */
 /**
@@ -30,7 +30,7 @@ const SENT_EVERY = 700;
 /** The time after which the user is notified that a response is overdue, in milliseconds. */
 const ANSWERED_WITHIN = 1500;
 
-const SQLSTATE = { clash: '40001', unavailable: '57P03', unknown: '08007', overlap: '23P01' };
+const SQLSTATE = { conflict: '40001', unavailable: '57P03', unknown: '08007', overlap: '23P01' };
 
 /**
  * @param {unknown} error
@@ -48,7 +48,7 @@ export class Changes {
      * Called when a change conflicts with a concurrent one.
      * @type {((change: Change, states: State[]) => Promise<void>)|null}
      */
-    onClash = null;
+    onConflict = null;
 
     /**
      * @param {Board} board
@@ -132,7 +132,7 @@ export class Changes {
         const note = change.note ?? this.reason;
         const body = { key, statements, rotations, legs, ...(note ? { note } : {}) };
         const until = Date.now() + SENT_FOR;
-        let [isLostOnce, hasClashed] = [false, false];
+        let [isLostOnce, hasConflict] = [false, false];
         for (;;) {
             const waiting = setTimeout(() => this.board.say(`${change.title} · not saved yet: the server has not responded.`), ANSWERED_WITHIN);
             try {
@@ -148,7 +148,7 @@ export class Changes {
                     await new Promise(done => setTimeout(done, SENT_EVERY));
                     continue;
                 }
-                if (error.sqlstate !== SQLSTATE.unknown && error.sqlstate !== SQLSTATE.clash) throw error;
+                if (error.sqlstate !== SQLSTATE.unknown && error.sqlstate !== SQLSTATE.conflict) throw error;
                 // An unknown outcome can be resolved only if the change lists the legs that it moves.
                 if (error.sqlstate === SQLSTATE.unknown && !change.moves.length) throw error;
                 isLostOnce ||= error.sqlstate === SQLSTATE.unknown;
@@ -156,13 +156,13 @@ export class Changes {
             const states = await this.#states(change.moves);
             // If the lost attempt committed, the retry finds the legs already moved.
             if (isLostOnce && isAsWanted(change.moves, states)) return this.#found(change);
-            if (!hasClashed && isAsSeen(change.moves, states)) {
-                hasClashed = true;
+            if (!hasConflict && isAsSeen(change.moves, states)) {
+                hasConflict = true;
                 continue;
             }
             await this.board.refresh({ rotations, kinds: ['open'] });
             this.draft.drop(change.moves);
-            if (this.onClash) await this.onClash(change, states);
+            if (this.onConflict) await this.onConflict(change, states);
             return null;
         }
     }

@@ -12,9 +12,9 @@ import { difference, firstOverlap, violationsOf } from './rules.js';
  * @typedef {import('./statements.js').Move & { line: Line|null }} Placed
  */
 /**
- * A line's legs and violations after some moves. `clash` holds two legs that overlap within one rotation, which the
+ * A line's legs and violations after some moves. `conflict` holds two legs that overlap within one rotation, which the
  * database rejects.
- * @typedef {{ legs: Leg[], findings: Finding[], appeared: Finding[], ended: Finding[], clash: [Leg, Leg]|null }} Judged
+ * @typedef {{ legs: Leg[], findings: Finding[], appeared: Finding[], ended: Finding[], conflict: [Leg, Leg]|null }} Evaluation
  */
 
 /**
@@ -63,9 +63,9 @@ function chainOf(line, legs) {
  * @param {Line} line
  * @param {readonly Placed[]} moves all moves, including those that do not affect this line
  * @param {[number, number]} [span] an additional time range to evaluate
- * @returns {Judged}
+ * @returns {Evaluation}
  */
-export function judge(board, line, moves, span) {
+export function evaluate(board, line, moves, span) {
     let [from, to] = span ?? [Infinity, -Infinity];
     for (const { leg, departure, arrival } of moves) {
         from = Math.min(from, leg.departure - AROUND, departure - AROUND);
@@ -78,7 +78,7 @@ export function judge(board, line, moves, span) {
     const minimums = minimumsOf(board, line);
     const findings = violationsOf(chainOf(line, legs), minimums);
     const changes = difference(violationsOf(chainOf(line, before), minimums), findings);
-    return { legs, findings, ...changes, clash: clashOf(legs, new Set(come.map(leg => leg.rotation))) };
+    return { legs, findings, ...changes, conflict: conflictOf(legs, new Set(come.map(leg => leg.rotation))) };
 }
 
 /**
@@ -87,7 +87,7 @@ export function judge(board, line, moves, span) {
  * @param {ReadonlySet<string|null>} rotations
  * @returns {[Leg, Leg]|null}
  */
-function clashOf(legs, rotations) {
+function conflictOf(legs, rotations) {
     for (const rotation of rotations) {
         const found = firstOverlap(legs.filter(leg => leg.rotation === rotation));
         if (found) return /** @type {[Leg, Leg]} */ (found);

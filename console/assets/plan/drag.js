@@ -138,7 +138,7 @@ export class Drag {
         const bottom = sheet.axisHeight + sheet.planHeight;
         const canTurn = this.#isVertical || hasBoth(event);
         const down = !canTurn ? 0 : y < sheet.axisHeight + EDGE && sheet.top > 0 ? -EDGE_STEP
-            : y > bottom - EDGE && y < bottom && sheet.top + sheet.planHeight < board.scene.rows * board.lineHeight ? EDGE_STEP : 0;
+            : y > bottom - EDGE && y < bottom && sheet.top + sheet.planHeight < board.layout.rows * board.lineHeight ? EDGE_STEP : 0;
         const canShift = !this.#isVertical || hasBoth(event);
         const right = !canShift ? 0 : x < headWidth + EDGE ? -EDGE_STEP : x > sheet.width - EDGE ? EDGE_STEP : 0;
         if (!down && !right) return;

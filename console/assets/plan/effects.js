@@ -4,7 +4,7 @@ import { difference } from './rules.js';
 
 /** @typedef {import('./hand.js').Change} Change */
 /** @typedef {import('./changes.js').Answer} Answer */
-/** @typedef {import('./words.js').Told} Told */
+/** @typedef {import('./words.js').ViolationRow} ViolationRow */
 
 /**
  * Returns the violations that a change creates and resolves. Moving a leg does not change its designator, so duplicate
@@ -13,7 +13,7 @@ import { difference } from './rules.js';
  * @param {Answer} answer
  */
 export function effectsOf(change, answer) {
-    /** @param {Told} it */
+    /** @param {ViolationRow} it */
     const counts = it => it.kind !== 'designator' || change.legs?.includes(it.leg) === true;
     return difference(answer.before.filter(counts), answer.after.filter(counts));
 }

@@ -2,7 +2,7 @@
 
 import { DAY, MINUTE, isoDay } from '../board/time.js';
 import { flightOf } from '../board/bar.js';
-import { asShown, judge } from './draft.js';
+import { asShown, evaluate } from './draft.js';
 import { shiftName } from './moments.js';
 import { newId, newRotation, place } from './statements.js';
 
@@ -10,7 +10,7 @@ import { newId, newRotation, place } from './statements.js';
 /** @typedef {import('../board/board.js').Line} Line */
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./draft.js').Placed} Placed */
-/** @typedef {import('./draft.js').Judged} Judged */
+/** @typedef {import('./draft.js').Evaluation} Evaluation */
 /**
  * A change to submit. The response reports the violations of `rotations` and the duplicate designators of `legs`.
  * `kinds` lists other affected data, using the names of `/api/live`. `expected` holds the violations shown in the
@@ -163,11 +163,11 @@ export class Hand {
 
     /**
      * Evaluates the client-side rules for each affected line.
-     * @returns {Map<Line, Judged>}
+     * @returns {Map<Line, Evaluation>}
      */
-    judge() {
+    evaluate() {
         const lines = new Set(this.moves.flatMap(({ leg, line }) => [line, this.from.get(leg.id) ?? null]));
-        return new Map([...lines].flatMap(line => (line ? [[line, judge(this.board, line, this.moves)]] : [])));
+        return new Map([...lines].flatMap(line => (line ? [[line, evaluate(this.board, line, this.moves)]] : [])));
     }
 
     /**
@@ -177,8 +177,8 @@ export class Hand {
      */
     signOn(line) {
         if (new Set(this.from.values()).size > 1) return null;
-        const { clash, appeared } = judge(this.board, line, this.#placed(this.shift, line));
-        if (clash) return 'blocked';
+        const { conflict, appeared } = evaluate(this.board, line, this.#placed(this.shift, line));
+        if (conflict) return 'blocked';
         for (const kind of /** @type {const} */ (['continuity', 'airplane', 'ground_time'])) {
             if (appeared.some(it => it.kind === kind)) return kind;
         }

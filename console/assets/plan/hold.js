@@ -170,14 +170,14 @@ export class Hold {
         const said = [];
         let ended = 0;
         this.#expected = [];
-        for (const judged of hand.judge().values()) {
-            const legs = new Map(judged.legs.map(leg => [leg.id, leg]));
-            if (judged.clash) said.push(`✕ ${judged.clash.map(leg => flightOf(leg)).join(' and ')} overlap`);
+        for (const evaluation of hand.evaluate().values()) {
+            const legs = new Map(evaluation.legs.map(leg => [leg.id, leg]));
+            if (evaluation.conflict) said.push(`✕ ${evaluation.conflict.map(leg => flightOf(leg)).join(' and ')} overlap`);
             // Negative ground time is already reported as an overlap.
-            const others = judged.appeared.filter(it => !judged.clash || (it.stood ?? 0) >= 0);
+            const others = evaluation.appeared.filter(it => !evaluation.conflict || (it.stood ?? 0) >= 0);
             said.push(...others.map(it => describe(it, legs)));
-            ended += judged.ended.length;
-            this.#expected.push(...judged.appeared.map(subject));
+            ended += evaluation.ended.length;
+            this.#expected.push(...evaluation.appeared.map(subject));
         }
         return hand.isMoved ? summed(said, ended) : [];
     }
@@ -213,9 +213,9 @@ export class Hold {
     #databaseSays(hand, answer) {
         const { appeared, ended } = effectsOf(hand.change, answer);
         this.#expected = appeared.map(subject);
-        const known = new Map([...hand.judge().values()].flatMap(judged => {
-            const legs = new Map(judged.legs.map(leg => [leg.id, leg]));
-            return judged.findings.map(it => /** @type {const} */ ([subject(it), describe(it, legs)]));
+        const known = new Map([...hand.evaluate().values()].flatMap(evaluation => {
+            const legs = new Map(evaluation.legs.map(leg => [leg.id, leg]));
+            return evaluation.findings.map(it => /** @type {const} */ ([subject(it), describe(it, legs)]));
         }));
         const said = appeared.map(it => known.get(subject(it)) ?? `${signOf(it.kind)} ${it.detail}`);
         return summed(said, ended.length);

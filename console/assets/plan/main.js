@@ -4,7 +4,7 @@ import { button, make } from '../board/page.js';
 import { MINUTE } from '../board/time.js';
 import { Access } from './access.js';
 import { Changes } from './changes.js';
-import { showClash } from './clash.js';
+import { showConflict } from './conflict.js';
 import { Draft } from './draft.js';
 import { Drag } from './drag.js';
 import { Hold } from './hold.js';
@@ -39,7 +39,7 @@ export function attach(board) {
     const hold = new Hold(board, draft, painter, changes);
     const access = new Access(board);
     const others = new Others(board, draft);
-    changes.onClash = (change, states) => showClash(board, changes, change, states);
+    changes.onConflict = (change, states) => showConflict(board, changes, change, states);
     journal.onRead = read => others.know(read);
     new Drag(board, hold, () => access.check());
 

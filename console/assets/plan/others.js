@@ -218,7 +218,7 @@ export class Others {
         const { theme, em } = look;
         for (const [id, { user, at }] of this.#marks) {
             const leg = this.draft.stateOf(id) ? undefined : board.leg(id);
-            const place = leg && board.scene.place(leg);
+            const place = leg && board.layout.place(leg);
             if (!place) continue;
             context.beginPath();
             context.arc(place.x + 1, place.y + 1, 3.5 * em, 0, 2 * Math.PI);

@@ -6,7 +6,7 @@ import { drawGround, drawLegs, rowOf } from '../board/draw.js';
 import { trackOf, tracksOn } from '../board/lines.js';
 import { drawMark } from '../board/marks.js';
 import { look } from '../board/theme.js';
-import { judge, moved } from './draft.js';
+import { evaluate, moved } from './draft.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('../board/board.js').Line} Line */
@@ -91,7 +91,7 @@ export class Painter {
         if (y === null) return;
         const [from, to] = board.span;
         const there = moves.filter(it => it.line?.id === line.id || (it.leg.rotation !== null && board.lineOf(it.leg) === line));
-        const { legs, findings } = judge(board, line, there, [from, to]);
+        const { legs, findings } = evaluate(board, line, there, [from, to]);
         const after = asDrawn(findings, legs);
         const height = board.lineHeight;
         const part = { left: board.scale.left, width: board.sheet.planWidth, perPixel: board.scale.perPixel };
@@ -146,7 +146,7 @@ export class Painter {
         context.rect(board.headWidth, sheet.height - sheet.poolHeight, sheet.planWidth, sheet.poolHeight);
         context.clip();
         for (const move of moves) {
-            const place = move.leg.rotation === null ? board.scene.place(move.leg) : null;
+            const place = move.leg.rotation === null ? board.layout.place(move.leg) : null;
             if (place) {
                 context.fillStyle = look.theme.ground;
                 context.fillRect(place.x, place.y, place.width, place.height);

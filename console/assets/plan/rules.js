@@ -97,14 +97,14 @@ export function violationsOf(chain, minimums) {
     flown.sort((a, b) => a.first.departure - b.first.departure || (a.id < b.id ? -1 : 1));
     flown.forEach((it, at) => {
         /** @param {string|null} other */
-        const clash = other => found.push({
+        const conflict = other => found.push({
             kind: 'airplane', rotation: it.id, leg: it.first.id, other, stood: null, needed: null, neededBy: null,
         });
-        if (it.isTaken) clash(null);
+        if (it.isTaken) conflict(null);
         const later = flown.slice(at + 1);
         for (const next of later) {
             if (next.first.departure >= it.last.arrival) break;
-            clash(next.first.id);
+            conflict(next.first.id);
         }
         // Check the turn between consecutive rotations like a turn within one rotation.
         const next = later[0];

@@ -8,7 +8,7 @@ import { clock, dayName, dayOf, duration } from '../board/time.js';
 /** @typedef {import('./rules.js').Finding} Finding */
 /**
  * A violation in the response of `/api/change`.
- * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, detail: string|null }} Told
+ * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, detail: string|null }} ViolationRow
  */
 
 /** @type {Record<string, [string, string]>} */

@@ -14,7 +14,7 @@ import { DAY } from './time.js';
 /** @typedef {{ line: Line|null, leg: Leg|null, time: number, inPool: boolean, x: number, y: number }} Hit */
 /** @typedef {{ x: number, y: number, width: number, height: number }} Place */
 
-export class Scene {
+export class BoardLayout {
     /** @type {{ lanes: Leg[][], more: Leg[] }} */
     pool = { lanes: [], more: [] };
     isPoolFolded = false;

@@ -36,7 +36,7 @@ function placeOf(board, seen, is) {
  * @param {Change} change
  * @param {State[]} states
  */
-export async function showClash(board, changes, change, states) {
+export async function showConflict(board, changes, change, states) {
     const at = change.moves.findIndex(({ leg }, index) => {
         const is = states[index];
         return !is || is.departure !== leg.departure || is.arrival !== leg.arrival || is.rotation !== leg.rotation;
@@ -51,7 +51,7 @@ export async function showClash(board, changes, change, states) {
     const flight = flightOf(move.leg);
     const said = is ? `${who} moved ${flight} ${placeOf(board, move.leg, is)}${when}.` : `${who} deleted ${flight}${when}.`;
     const others = change.moves.length > 1 ? ` Your change also moves ${change.moves.length - 1} more.` : '';
-    const card = make('dialog', { class: 'planning clash', 'aria-label': 'Edit conflict' },
+    const card = make('dialog', { class: 'planning conflict', 'aria-label': 'Edit conflict' },
         make('p', {}, said), make('p', {}, is ? `Your change: ${placeOf(board, move.leg, move)}.${others}` : 'Your change was not saved.'));
     const keep = button(!is ? 'Close' : who === 'You' ? 'Keep current' : `Keep ${who}’s`, () => card.close());
     const choices = make('menu', {}, keep);
