@@ -16,7 +16,7 @@ fn main() {
     let commit = commit.get(..DIGITS).unwrap_or(&commit);
     println!("cargo:rustc-env=ROTABASE_COMMIT={commit}");
     let level = std::env::var("OPT_LEVEL").unwrap_or_default();
-    println!("cargo:rustc-env=ROTABASE_OPT_LEVEL={level}");
+    println!("cargo:rustc-env=BUILD_OPT_LEVEL={level}");
 }
 
 /// Returns the checked-out commit. Cargo reruns the script only when `HEAD` moves, not for uncommitted edits.

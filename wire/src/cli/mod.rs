@@ -233,7 +233,7 @@ fn long_version() -> &'static str {
         commit => format!("\ncommit {commit}"),
     };
     // The benchmarks look for this line.
-    let build = match (env!("ROTABASE_OPT_LEVEL"), cfg!(debug_assertions)) {
+    let build = match (env!("BUILD_OPT_LEVEL"), cfg!(debug_assertions)) {
         ("0" | "1", _) => "\ndevelopment build without optimisation",
         (_, true) => "\ndevelopment build with debug assertions",
         _ => "",
