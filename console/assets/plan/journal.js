@@ -93,8 +93,14 @@ export class Journal {
         if (!entry) return this.board.say(`No change can be ${done}.`);
         this.#isBusy = true;
         try {
-            const said = await this.board.remote.ask('change', { statements: undo(entry.id, ...others) });
-            const answer = await said.json();
+            let said, answer;
+            try {
+                said = await this.board.remote.ask('change', { statements: undo(entry.id, ...others) });
+                answer = await said.json();
+            } finally {
+                // The user may reverse the change as soon as the message appears, while the board is still reloading.
+                this.#isBusy = false;
+            }
             const entries = this.entries;
             const there = entries.find(it => it.id === entry.id);
             if (there) {
@@ -109,8 +115,6 @@ export class Journal {
         } catch (error) {
             const also = (/** @type {string[]} */ ids) => void this.#turn(() => entry, done, back, goBack, ids);
             await this.#refused(entry, error, also);
-        } finally {
-            this.#isBusy = false;
         }
     }
 
