@@ -167,8 +167,8 @@ impl Database {
     async fn open_with_repair(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
         make_directory(&config.path)?;
         let mut repairs = 0;
+        repair(&config).await?;
         loop {
-            repair(&config).await?;
             let known = Corruption::of(&config.path);
             let error = match Self::open_directory(config.clone(), failures.for_new_attempt()).await
             {
@@ -182,6 +182,7 @@ impl Database {
                 crate::cluster::mark_for_repair(&config.path, &error.message).map_err(|_| error)?;
             }
             repairs += 1;
+            super::repair::repair_after_failed_open(&config).await?;
         }
     }
 

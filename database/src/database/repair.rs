@@ -7,6 +7,7 @@
 //! | Log of a single node | None. It opens with compaction disabled, so that writes succeed. |
 
 use std::path::Path;
+use std::time::Duration;
 
 use rotabase_engine::db::{CorruptFile, Db};
 use rotabase_engine::rebuild::{DERIVED_FAMILIES, delete_derived};
@@ -18,6 +19,10 @@ use super::files::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 use crate::cluster::{
     clear_repair_marker, has_repair_source, is_marked_for_repair, is_member, repair_log,
 };
+
+/// How long a repair waits for the tasks of a failed open to release the log, and how often it checks.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
+const RELEASE_POLL: Duration = Duration::from_millis(50);
 
 /// The corrupt files that are recorded in a data directory.
 #[derive(Debug, PartialEq, Eq)]
@@ -70,5 +75,20 @@ pub(super) async fn repair(config: &DatabaseConfig) -> Result<()> {
         Ok(())
     } else {
         clear_repair_marker(data)
+    }
+}
+
+/// Like [`repair`], but waits while the log is locked. The tasks of the failed open may still be ending.
+pub(super) async fn repair_after_failed_open(config: &DatabaseConfig) -> Result<()> {
+    let log = config.path.join(LOG_DIRECTORY).display().to_string();
+    let locked = rotabase_engine::db::StoreError::Locked(log).to_string();
+    let deadline = tokio::time::Instant::now() + RELEASE_TIMEOUT;
+    loop {
+        match repair(config).await {
+            Err(error) if error.message == locked && tokio::time::Instant::now() < deadline => {
+                tokio::time::sleep(RELEASE_POLL).await;
+            }
+            repaired => return repaired,
+        }
     }
 }
