@@ -13,7 +13,7 @@ CREATE TABLE legs (
     id uuid PRIMARY KEY DEFAULT gen_random_uuid(), rotation_id uuid REFERENCES rotations, carrier text NOT NULL,
     flight_number int4 NOT NULL CHECK (flight_number BETWEEN 1 AND 9999), suffix text NOT NULL DEFAULT '',
     day_of_origin date NOT NULL, departure_airport text NOT NULL, arrival_airport text NOT NULL,
-    departure_time timestamptz NOT NULL, arrival_time timestamptz NOT NULL, departure_utc_offset int4 NOT NULL DEFAULT 0,
-    arrival_utc_offset int4 NOT NULL DEFAULT 0, leg_sequence int4 NOT NULL DEFAULT 1,
+    departure_time timestamptz NOT NULL, arrival_time timestamptz NOT NULL, departure_utc_offset int4 NOT NULL DEFAULT COALESCE(NULL::integer, 0),
+    arrival_utc_offset int4 NOT NULL DEFAULT COALESCE(NULL::integer, 0), leg_sequence int4 NOT NULL DEFAULT 1,
     itinerary_variation int4 NOT NULL DEFAULT 1, service_type text NOT NULL DEFAULT 'J', aircraft_type text,
     version int8 NOT NULL DEFAULT 1, operating_carrier text, revision int8 NOT NULL DEFAULT 1, CHECK (arrival_time > departure_time));
