@@ -1,4 +1,4 @@
-//! The newest entries of each shard of a backup, which tell whether a log continues that backup.
+//! The newest entries of each shard of a backup. A writer compares them with a log before it appends that log.
 //!
 //! A database whose disk was restored from a snapshot keeps its cluster ID and reuses terms and indexes, so only the
 //! content of an entry reveals that the histories differ. An event entry has a timestamp and thus identifies its history.

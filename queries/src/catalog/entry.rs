@@ -127,8 +127,8 @@ impl Catalog {
 }
 
 impl Catalog {
-    /// Like `find`, but if a user's view shadows a built-in object named `name`, returns that object, whatever `schema`
-    /// is.
+    /// Like `find`, but if a user's view shadows a built-in object named `name`, returns that object and ignores
+    /// `schema`.
     pub(crate) fn find_built_in(
         &self,
         schema: Option<&str>,

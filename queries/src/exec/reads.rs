@@ -80,8 +80,8 @@ pub enum Part {
     Bare,
     /// The fact that a rotation has no legs.
     NoLegs,
-    /// One leg of a rotation or flight. For an airplane, it stands for one assignment, and the `LegId` holds the id of
-    /// the assigned rotation.
+    /// One leg of a rotation or flight, or one assignment of an airplane. For an assignment, the `LegId` holds the id
+    /// of the assigned rotation.
     Leg(LegId),
     /// The time zone of an airport.
     TimeZone,

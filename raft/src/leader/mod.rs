@@ -167,7 +167,7 @@ impl<D: Domain> LeaderTask<D> {
     }
 
     /// Lets other tasks run once, so that clients that are about to submit a statement join this batch. The first
-    /// submission wakes this task, so many entries would otherwise carry one statement at the full cost of an entry.
+    /// submission wakes this task, and without the yield it would often pay for a whole entry per statement.
     async fn let_others_join(&mut self) {
         let has_room = self.pipeline.unfinished() < WINDOW_ENTRIES;
         if self.alone && has_room && self.last_batch > 1 && !self.backlog.is_empty() {

@@ -150,7 +150,7 @@ impl ReplicaLog {
     }
 }
 
-/// Returns whether an entry stands for an archived one. A real proposal is never empty.
+/// Returns whether an entry is a placeholder for an archived entry. A real proposal is never empty.
 pub(crate) fn is_placeholder(entry: &RaftEntry) -> bool {
     matches!(&entry.payload, Payload::Normal(proposal) if proposal.bytes.is_empty())
 }

@@ -1,4 +1,4 @@
-//! Checks that an `AS OF` query returns what the same query returned at that time. This must also hold after a kill and
+//! Checks that an `AS OF` query returns the rows that the same query returned at that time, also after a kill and
 //! after the projections are rebuilt.
 
 use std::process::Command;

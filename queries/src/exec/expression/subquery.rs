@@ -26,8 +26,8 @@ use crate::types::{Datum, PgType};
 /// The maximum number of memoised results. The cache is cleared when it is full.
 const MEMO_ENTRIES_MAX: usize = 4096;
 
-/// Returns the cache key of an outer value. A subquery can tell some equal values apart, such as `1.0` and `1.00`, or
-/// `1 day` and `24 hours`, so values of those types are keyed by their representation.
+/// Returns the cache key of an outer value. Equal values such as `1.0` and `1.00`, or `1 day` and `24 hours`, can give
+/// different results, so values of those types are keyed by their representation.
 fn memo_key(value: &Datum) -> Datum {
     match value {
         Datum::Float4(_)

@@ -244,7 +244,7 @@ impl Binder<'_> {
     }
 
     /// Returns the "does not exist" error for a function to be dropped, or for its schema or an argument type if that
-    /// is missing. Fails if a built-in function has this name, whatever its arguments.
+    /// is missing. Fails if a built-in function with any signature has this name.
     fn missing_function(
         &self,
         kind: &ObjectKind,
