@@ -15,7 +15,7 @@ INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arri
 SELECT kind, detail FROM schedule_violations ORDER BY kind, detail;
 SELECT name, registration, airport, ground_time, required, required_by
   FROM ground_time_violations JOIN rotations ON rotations.id = rotation_id ORDER BY name;
-\echo == mend one: leave Delhi half an hour later
+\echo == fix one violation: leave Delhi half an hour later
 UPDATE legs SET departure_time = departure_time + interval '30 minutes', arrival_time = arrival_time + interval '30 minutes'
   WHERE carrier = 'RB' AND flight_number = 145 AND departure_airport = 'DEL' AND day_of_origin = '2026-11-02';
 SELECT count(*) AS ground_time_violations_left FROM ground_time_violations;
