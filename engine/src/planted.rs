@@ -82,11 +82,15 @@ pub enum Bug {
     /// A write waits in the queue for its key locks but sets no fences in its own shards, so a leader change can lose
     /// the locks unnoticed.
     KeyFencesSkipped,
+    /// A write node deletes a replica as soon as it has no vote, although it is still a member of the shard.
+    LearnerDeleted,
+    /// A commit that is coordinated on a write node is acknowledged before recovery has logged its outcomes.
+    OutcomeAssumed,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 36] = [
+    pub const ALL: [Self; 38] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -123,6 +127,8 @@ impl Bug {
         Self::CascadeSkipped,
         Self::KeyLocksSkipped,
         Self::KeyFencesSkipped,
+        Self::LearnerDeleted,
+        Self::OutcomeAssumed,
     ];
 }
 

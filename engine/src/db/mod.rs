@@ -526,6 +526,13 @@ impl Db {
         }
     }
 
+    /// Compacts the files of a column family that hold keys within `first..=last`, which frees deleted rows.
+    pub(crate) fn compact_range(&self, family: Family, first: &[u8], last: &[u8]) {
+        if let Backend::Directory(raw) = &self.backend {
+            raw.compact_range_cf(self.handle(raw, family), Some(first), Some(last));
+        }
+    }
+
     /// Takes a consistent snapshot of all column families.
     pub fn snapshot(self: &Arc<Self>) -> DbSnapshot {
         DbSnapshot::new(Arc::clone(self))

@@ -376,6 +376,12 @@ impl Index {
         }
     }
 
+    /// Clears one shard's in-memory state, before its rows are deleted. All its updates must be written.
+    pub(crate) fn reset_shard(&self, shard: ShardId) {
+        let before = std::mem::take(&mut *self.shard(shard).lock());
+        assert!(before.updates.is_empty(), "a deleted shard has no unwritten index updates");
+    }
+
     /// Visits all runs of a shard in order of aggregate and version, for verification.
     pub(crate) fn all_runs(
         &self,

@@ -15,6 +15,7 @@
 //! reports ([`Committed`]).
 
 mod archive;
+mod delete;
 pub(crate) mod meta;
 mod newest;
 mod open;

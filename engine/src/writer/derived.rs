@@ -3,10 +3,18 @@
 
 use std::sync::Arc;
 
-use super::WriterState;
+use super::{OnDurable, WriterState};
 use crate::db::{Durability, RowBuffer, StoreError};
 use crate::index::IndexUpdate;
 use crate::log::{Families, LogStore};
+use crate::position::ShardId;
+
+/// A pending [`WriteTask::DeleteShard`](super::WriteTask::DeleteShard).
+pub(super) struct ShardDeletion {
+    pub(super) shard: ShardId,
+    pub(super) records: &'static [&'static str],
+    pub(super) done: OnDurable,
+}
 
 /// Index updates and snapshots that wait to be written.
 #[derive(Default)]
@@ -14,6 +22,8 @@ pub(super) struct Derived {
     /// The index updates in submission order.
     updates: Vec<Arc<IndexUpdate>>,
     snapshots: Vec<RowBuffer>,
+    /// The shards to delete once their updates and snapshots are written.
+    deletions: Vec<ShardDeletion>,
     pub(super) bytes: usize,
 }
 
@@ -28,14 +38,20 @@ impl Derived {
         self.bytes += bytes;
     }
 
+    pub(super) fn add_deletion(&mut self, deletion: ShardDeletion, bytes: usize) {
+        self.deletions.push(deletion);
+        self.bytes += bytes;
+    }
+
     pub(super) fn is_empty(&self) -> bool {
-        self.updates.is_empty() && self.snapshots.is_empty()
+        self.updates.is_empty() && self.snapshots.is_empty() && self.deletions.is_empty()
     }
 
     /// Appends data that was submitted later.
     pub(super) fn append(&mut self, mut later: Self) {
         self.updates.append(&mut later.updates);
         self.snapshots.append(&mut later.snapshots);
+        self.deletions.append(&mut later.deletions);
         self.bytes += later.bytes;
     }
 
@@ -77,6 +93,14 @@ impl WriterState {
         }
         if !failed && let Err(error) = derived.write(&self.store) {
             self.fail(&error);
+        }
+        for ShardDeletion { shard, records, done } in derived.deletions {
+            let failed = self.queue.lock().failed.clone();
+            let deleted = failed.map_or_else(|| self.store.delete_shard(shard, records), Err);
+            if let Err(error) = &deleted {
+                self.fail(error);
+            }
+            done(deleted);
         }
         self.release(self.queue.lock(), derived.bytes);
         true

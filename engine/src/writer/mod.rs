@@ -37,7 +37,7 @@ use std::thread::JoinHandle;
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 
-use self::derived::Derived;
+use self::derived::{Derived, ShardDeletion};
 use crate::db::{Durability, RowBuffer, StoreError};
 use crate::index::IndexUpdate;
 use crate::log::{AppendWatermark, Committed, LogChange, LogRow, LogStore, meta};
@@ -100,6 +100,16 @@ pub enum WriteTask {
     Index(IndexUpdate),
     /// Stores aggregate snapshots, which must reflect only applied entries.
     Snapshots(RowBuffer),
+    /// Deletes a shard's log and derived data atomically. No other task for the shard may be submitted until `done` is
+    /// called, which may be after the callbacks of later tasks.
+    DeleteShard {
+        /// The shard.
+        shard: ShardId,
+        /// The names of the metadata records to delete with it.
+        records: &'static [&'static str],
+        /// Called when the deletion is durable.
+        done: OnDurable,
+    },
     /// Writes nothing, and calls back once all earlier tasks are durable.
     Sync(OnDurable),
 }
@@ -113,6 +123,7 @@ impl fmt::Debug for WriteTask {
             Self::Committed(shard, committed) => write!(f, "Committed({shard}, {committed:?})"),
             Self::Index(update) => write!(f, "Index({update:?})"),
             Self::Snapshots(rows) => write!(f, "Snapshots({} rows)", rows.len()),
+            Self::DeleteShard { shard, .. } => write!(f, "DeleteShard({shard})"),
             Self::Sync(_) => f.write_str("Sync"),
         }
     }
@@ -188,6 +199,7 @@ enum Action {
     Log(LogChange),
     Index(Arc<IndexUpdate>),
     Snapshots(RowBuffer),
+    Delete(ShardDeletion),
     Sync,
 }
 
@@ -411,6 +423,11 @@ impl WriterState {
             WriteTask::Snapshots(rows) => {
                 QueuedTask { bytes: rows.bytes(), action: Action::Snapshots(rows), done: None }
             }
+            WriteTask::DeleteShard { shard, records, done } => {
+                // The deletion must follow the shard's derived data. This size makes that data due at once.
+                let action = Action::Delete(ShardDeletion { shard, records, done });
+                QueuedTask { action, bytes: DERIVED_BYTES_MAX, done: None }
+            }
             WriteTask::Sync(done) => {
                 QueuedTask { action: Action::Sync, bytes: 0, done: Some(done) }
             }
@@ -436,6 +453,7 @@ impl WriterState {
                 }
                 Action::Index(update) => derived.add_update(update, bytes),
                 Action::Snapshots(rows) => derived.add_snapshots(rows, bytes),
+                Action::Delete(deletion) => derived.add_deletion(deletion, bytes),
                 Action::Sync => {}
             }
         }
