@@ -110,6 +110,18 @@ impl HybridClock {
         is_near
     }
 
+    /// Returns the last timestamp that was issued or adopted.
+    pub(crate) fn latest(&self) -> Timestamp {
+        Timestamp(self.last.load(Ordering::Acquire))
+    }
+
+    /// Adopts a timestamp from another node's message, unless it is too far ahead.
+    pub(crate) fn adopt(&self, timestamp: Timestamp) {
+        if self.is_ahead(timestamp) && timestamp.0 <= self.now().0.saturating_add(self.reach) {
+            self.last.fetch_max(timestamp.0, Ordering::AcqRel);
+        }
+    }
+
     /// Returns whether a timestamp is later than the last one issued or adopted.
     pub(crate) fn is_ahead(&self, timestamp: Timestamp) -> bool {
         timestamp.0 > self.last.load(Ordering::Acquire)

@@ -35,6 +35,7 @@
 //!
 //! This crate is generic over the domain. It does not depend on SQL, projections or the domain's rules.
 
+mod announcements;
 pub mod cluster;
 mod error;
 pub mod feed;
@@ -43,6 +44,7 @@ mod leader;
 pub mod metrics;
 pub mod net;
 pub mod node;
+mod node_type;
 pub mod placement;
 pub mod remote;
 pub mod replica;
@@ -62,6 +64,9 @@ pub use node::computed::{AttemptError, Computed};
 pub use node::read_replica::is_read_replica;
 pub use node::rebootstrap::{origins, rebootstrap};
 pub use node::{Environment, Node, NodeConfig};
+pub use node_type::{NodeType, recorded_node_type};
+pub use remote::peer::PeerHandler;
+pub use replica::placed::stores_shard;
 pub use replica::{config, type_config};
 pub use request::{Decided, Outcome, Request, Subject, Timeouts};
 pub use row_locks::held_rows::HeldRows;

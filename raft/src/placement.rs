@@ -1,7 +1,7 @@
 //! Maps aggregates to shards, and assigns the initial replica ids.
 
 use rotabase_engine::domain::Domain;
-use rotabase_engine::position::ShardId;
+use rotabase_engine::position::{LogIndex, ShardId};
 
 use crate::replica::type_config::{MachineId, ReplicaId};
 
@@ -31,10 +31,18 @@ pub fn shard_of<D: Domain>(id: &D::Id, shards: u16) -> ShardId {
     shard_of_encoded(&encoded, shards)
 }
 
-/// Returns the id of a node's first replica of a shard. The low 16 bits are a generation, so that later replicas need
-/// not reuse an id.
+/// Returns the id of a full node's replica of a shard.
 pub fn first_replica_id(machine: MachineId, shard: ShardId) -> ReplicaId {
     ReplicaId(u64::from(machine.0) << 32 | u64::from(shard.0) << 16 | 1)
+}
+
+/// Returns the id of a write node's replica that is added on top of the membership entry at `membership`.
+///
+/// A membership has only one committed successor, so a shard's ids ascend and never repeat. Bit 62 separates them from
+/// the ids of [`first_replica_id`].
+pub(crate) fn placed_replica_id(machine: MachineId, membership: LogIndex) -> ReplicaId {
+    const NODE_BITS: u32 = 20;
+    ReplicaId(1 << 62 | membership.0 << NODE_BITS | u64::from(machine.0 % (1 << NODE_BITS)))
 }
 
 #[cfg(test)]

@@ -12,11 +12,12 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::varint::{Reader, write_signed};
 use uuid::Uuid;
 
-use super::control::{Command, Member};
+use super::control::{Command, Member, Refusal};
 use super::fitness::HealthReport;
 use super::voter_placement::{Placement, Voters};
 use super::{DEADLINE, Inner, LoggedRows};
 use crate::net::{AdminHandler, Security, ask_as_guest};
+use crate::node_type::NodeType;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::{Machine, MachineId};
 use crate::shard::ShardStatus;
@@ -24,15 +25,37 @@ use crate::shard::ShardStatus;
 /// The network time allowed for a response, in addition to the request's execution timeout.
 const GRACE: Duration = Duration::from_secs(5);
 
+/// The first version of the peer protocol that supports write nodes.
+const WRITE_NODE_PROTOCOL: u16 = 6;
+
+/// How long the admission of a write node waits for all members to report that version. A member that has just joined
+/// reports it once it is connected.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The interval at which that admission checks the members' versions.
+const VERSION_RETRY: Duration = Duration::from_millis(50);
+
+/// The end of the error with which releases without node types reject an unknown request.
+const UNKNOWN_REQUEST: &str = "is nothing that can be asked";
+
 /// An admin request to a cluster member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminRequest {
-    /// Admit a new node to the cluster.
+    /// Admit a full node whose release does not support write nodes.
     Join {
         /// The new node's advertised address.
         address: String,
         /// A random token that identifies the node until it has an id.
         token: u64,
+    },
+    /// Admit a node of the given type. Older nodes reject this request.
+    JoinAs {
+        /// The new node's advertised address.
+        address: String,
+        /// A random token that identifies the node until it has an id.
+        token: u64,
+        /// The new node's type.
+        node_type: NodeType,
     },
     /// Return the cluster status.
     Status,
@@ -105,6 +128,8 @@ pub struct MemberStatus {
     pub connected: bool,
     /// Whether the member is being drained of its votes.
     pub draining: bool,
+    /// The member's type.
+    pub node_type: NodeType,
 }
 
 /// The status of a cluster, as seen by one member.
@@ -163,18 +188,44 @@ pub async fn ask(
     unpack(&answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
-/// Asks the member at `seed` to admit this node to its cluster.
+/// Asks the member at `seed` to admit this node to its cluster as a full node.
 pub async fn join(
     seed: &str,
     security: &dyn Security,
     address: String,
     token: u64,
 ) -> io::Result<Admission> {
-    match ask(seed, security, &AdminRequest::Join { address, token }).await? {
+    join_as(seed, security, address, token, NodeType::Full).await
+}
+
+/// Asks the member at `seed` to admit this node to its cluster with the given type.
+pub async fn join_as(
+    seed: &str,
+    security: &dyn Security,
+    address: String,
+    token: u64,
+    node_type: NodeType,
+) -> io::Result<Admission> {
+    let request = AdminRequest::JoinAs { address: address.clone(), token, node_type };
+    let mut response = ask(seed, security, &request).await?;
+    if response.as_ref().is_err_and(|error| error.contains(UNKNOWN_REQUEST)) {
+        response = match node_type {
+            NodeType::Full => ask(seed, security, &AdminRequest::Join { address, token }).await?,
+            NodeType::Write => Err(older_member()),
+        };
+    }
+    match response {
         Ok(AdminResponse::Admitted(admission)) => Ok(admission),
         Ok(_) => Err(io::Error::other("unexpected response from the other node")),
         Err(refusal) => Err(io::Error::other(refusal)),
     }
+}
+
+/// Returns the reason for rejecting a write node while a member does not support it.
+fn older_member() -> String {
+    format!(
+        "write nodes require version {WRITE_NODE_PROTOCOL} of the peer protocol, but a member speaks an older protocol or has never connected: upgrade and start all nodes first"
+    )
 }
 
 /// Returns a node's clock reading in microseconds since 2000, or `None` if the node rejects the request, as older
@@ -217,13 +268,28 @@ impl Inner {
             return Err(format!("{rollback}: use another node"));
         }
         match question {
-            AdminRequest::Join { address, token } => {
-                self.admit(Member { address, token }).await.map(AdminResponse::Admitted)
-            }
+            AdminRequest::Join { .. } if !self.view.state().write_nodes.is_empty() => {
+ Err("the cluster has write nodes, which the release of the new node does not support: upgrade it first".to_owned())
+}
+AdminRequest::Join { address, token } => {
+ self.admit(Member { address, token }, NodeType::Full).await.map(AdminResponse::Admitted)
+}
+AdminRequest::JoinAs { address, token, node_type } => {
+ self.admit(Member { address, token }, node_type).await.map(AdminResponse::Admitted)
+}
             AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
             AdminRequest::Condition => Ok(AdminResponse::Condition(self.condition())),
             AdminRequest::Remove(machine) => {
+                // The command checks this too, but only after the leaderships have been transferred.
+                if let Err(refusal @ Refusal::LastFullNode(_)) =
+                    self.view.state().check_removal(machine)
+                {
+                    return Err(refusal.to_string());
+                }
                 let status = self.status();
+                if status.shards.iter().any(|shard| !shard.stored && shard.voters.is_empty()) {
+                    return Err("this write node does not know the voters of all shards yet: retry, or use another node".to_owned());
+                }
                 if let Some(shard) = status.needs(machine) {
                     let voters = shard.voters.len();
                     return Err(format!(
@@ -260,9 +326,30 @@ impl Inner {
         self.execute(command).await.map(|()| AdminResponse::Done).map_err(|error| error.to_string())
     }
 
-    async fn admit(&self, member: Member) -> Result<Admission, String> {
+    /// Waits until all members are known to support write nodes. They do if the cluster already has one.
+    async fn require_write_node_support(&self) -> Result<(), String> {
+        let until = tokio::time::Instant::now() + VERSION_TIMEOUT;
+        while self.control.protocol_level() < WRITE_NODE_PROTOCOL
+            && self.view.state().write_nodes.is_empty()
+        {
+            if tokio::time::Instant::now() >= until {
+                return Err(older_member());
+            }
+            tokio::time::sleep(VERSION_RETRY).await;
+        }
+        Ok(())
+    }
+
+    async fn admit(&self, member: Member, node_type: NodeType) -> Result<Admission, String> {
         let token = member.token;
-        self.run(Command::Admit(member)).await?;
+        let command = match node_type {
+            NodeType::Full => Command::Admit(member),
+            NodeType::Write => {
+                self.require_write_node_support().await?;
+                Command::AdmitWriteNode(member)
+            }
+        };
+        self.run(command).await?;
         let state = self.view.state();
         let admitted = state.members.iter().find(|(_, member)| member.token == token);
         let (machine, _) =
@@ -280,6 +367,7 @@ impl Inner {
             address: member.address.clone(),
             connected: *id == self.machine.id || self.network.reaches(*id),
             draining: state.draining.contains(id),
+            node_type: state.node_type(*id),
         };
         let data = self.data.lock().clone();
         ClusterStatus {
@@ -302,6 +390,12 @@ impl Codec for AdminRequest {
                 out.push(1);
                 address.put(out);
                 token.put(out);
+            }
+            Self::JoinAs { address, token, node_type } => {
+                out.push(19);
+                address.put(out);
+                token.put(out);
+                node_type.put(out);
             }
             Self::Status => out.push(2),
             Self::Remove(machine) => {
@@ -353,6 +447,11 @@ impl Codec for AdminRequest {
             },
             9 => Self::Condition,
             10 => Self::Rows { shard: Codec::get(from)?, from: LogIndex::get(from)? },
+            19 => Self::JoinAs {
+                address: Codec::get(from)?,
+                token: Codec::get(from)?,
+                node_type: Codec::get(from)?,
+            },
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }
@@ -436,6 +535,7 @@ impl Codec for MemberStatus {
             address: Codec::get(from)?,
             connected: Codec::get(from)?,
             draining: Codec::get(from)?,
+            node_type: NodeType::Full,
         })
     }
 }
@@ -450,10 +550,18 @@ impl Codec for ClusterStatus {
         self.shards.put(out);
         self.placement.put(out);
         self.removed.put(out);
+        // The node types and absent shards follow only if there are any, so that older releases can read the rest.
+        let write_nodes = self.members.iter().filter(|it| it.node_type == NodeType::Write);
+        let write_nodes: Vec<MachineId> = write_nodes.map(|member| member.machine).collect();
+        let absent = self.shards.iter().filter(|status| !status.stored);
+        let absent: Vec<ShardId> = absent.map(|status| status.shard).collect();
+        if !write_nodes.is_empty() || !absent.is_empty() {
+            (write_nodes, absent).put(out);
+        }
     }
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
+        let mut status = Self {
             machine: Codec::get(from)?,
             cluster: Codec::get(from)?,
             voters: from.byte()?,
@@ -462,7 +570,17 @@ impl Codec for ClusterStatus {
             shards: Codec::get(from)?,
             placement: Codec::get(from)?,
             removed: Codec::get(from)?,
-        })
+        };
+        if from.remaining() > 0 {
+            let (write_nodes, absent): (Vec<MachineId>, Vec<ShardId>) = Codec::get(from)?;
+            for member in status.members.iter_mut().filter(|it| write_nodes.contains(&it.machine)) {
+                member.node_type = NodeType::Write;
+            }
+            for shard in &mut status.shards {
+                shard.stored = !absent.contains(&shard.shard);
+            }
+        }
+        Ok(status)
     }
 }
 
@@ -492,6 +610,7 @@ impl Codec for ShardStatus {
             error: Codec::get(from)?,
             voters: Codec::get(from)?,
             learners: Codec::get(from)?,
+            stored: true,
         })
     }
 }

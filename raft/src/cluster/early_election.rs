@@ -35,10 +35,10 @@ struct ExitedLeader {
 /// Starts an election in each shard led by `machine`, whose process has exited. Returns when each has a new leader or
 /// term, or has run out of attempts.
 pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, machine: MachineId) {
-    let led = node.shards.iter().filter_map(|shard| Some((shard, led_by(shard, machine)?)));
+    let led = node.shards.iter().filter_map(|shard| Some((led_by(&shard, machine)?, shard)));
     // An attempt must not restart the pre-vote before the responses to the previous one can arrive.
     let pause = PAUSE + node.config.timing.extra_round_trip();
-    let fitness = led.map(|(shard, lost)| stand(Arc::clone(shard), machine, lost, pause));
+    let fitness = led.map(|(lost, shard)| stand(shard, machine, lost, pause));
     let fitness: Vec<_> = fitness.collect();
     drop(node);
     join_all(fitness).await;
@@ -143,7 +143,8 @@ mod tests {
             let voters = Self { router, nodes };
             voters.agreed(None).await;
             for node in &voters.nodes {
-                let replica = node.inner.shard(ShardId(0)).group.raft().expect("one of three");
+                let shard = node.inner.shard(ShardId(0)).expect("a full node stores every shard");
+                let replica = shard.group.raft().expect("one of three");
                 replica.runtime_config().elect(false);
             }
             voters

@@ -1,8 +1,8 @@
 //! Fetches log entries from other members to repair a corrupt local log.
 //!
-//! All members have the same committed entries, so any of them can supply these. If the end of its log is unreadable,
-//! however, a node no longer knows which entries it has acknowledged, and only one other node may have them. It
-//! therefore queries all members and copies from the newest log, which contains every entry that reached a quorum.
+//! All replicas of a shard have the same committed entries, so any of them can supply these. If the end of its log is
+//! unreadable, however, a node no longer knows which entries it has acknowledged, and only one other node may have them.
+//! It therefore queries all replicas and copies from the newest log, which contains every entry that reached a quorum.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,10 +19,12 @@ use rotabase_engine::varint::Reader;
 use tokio::runtime::Handle;
 
 use super::control::{ClusterId, Control};
-use super::{AdminRequest, AdminResponse, ask};
+use super::{AdminRequest, AdminResponse, ClusterStatus, ask};
 use crate::net::{Members, Security};
 use crate::node::Node;
+use crate::node_type::{NODE_TYPE, NodeType};
 use crate::remote::codec::Codec;
+use crate::replica::placed::PLACED;
 use crate::replica::records;
 use crate::replica::type_config::{LogId, MachineId, RaftEntry};
 use crate::storage::aggregate_source::Store;
@@ -88,8 +90,8 @@ pub fn known_members(control: &DirectoryStore) -> Result<Members, StoreError> {
     Ok(state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect())
 }
 
-/// A source of log entries for a repair, backed by the other members. A shard's first read waits for all members to
-/// respond.
+/// A source of log entries for a repair, backed by the other members. A shard's first read waits for all members
+/// that may store the shard to respond.
 #[derive(Debug)]
 pub struct RepairSource {
     members: Members,
@@ -97,8 +99,10 @@ pub struct RepairSource {
     runtime: Handle,
     /// The term of this node's last vote in each shard. It cannot have acknowledged entries of later terms.
     terms: BTreeMap<ShardId, u64>,
-    /// The member with the newest log of each shard.
-    newest: BTreeMap<ShardId, MachineId>,
+    /// The type of this node. A write node has no term for the shards that it does not store.
+    node_type: NodeType,
+    /// The member with the newest log of each shard, and the last entry that it had then.
+    newest: BTreeMap<ShardId, (MachineId, Option<LogId>)>,
     /// The caller cancels the repair by dropping the last strong reference.
     wanted: Weak<()>,
 }
@@ -114,12 +118,48 @@ impl RepairSource {
     ) -> Self {
         members.remove(&here);
         let (terms, newest) = (BTreeMap::new(), BTreeMap::new());
-        Self { members, security, runtime: Handle::current(), terms, newest, wanted }
+        let node_type = NodeType::Full;
+        Self { members, security, runtime: Handle::current(), terms, node_type, newest, wanted }
     }
 
     /// Returns whether there are no other members.
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
+    }
+
+    /// Returns the members that may store a shard. A write node is omitted if no reachable member lists it as a replica.
+    fn possible_replicas(&self, shard: ShardId) -> Vec<MachineId> {
+        let status = |address: &String| match self.runtime.block_on(ask(
+            address,
+            &*self.security,
+            &AdminRequest::Status,
+        )) {
+            Ok(Ok(AdminResponse::Status(status))) => Some(status),
+            _ => None,
+        };
+        let statuses: Vec<ClusterStatus> = self.members.values().filter_map(status).collect();
+        let may_store = |machine: &MachineId| {
+            statuses.is_empty() || statuses.iter().any(|status| may_store(status, *machine, shard))
+        };
+        self.members.keys().copied().filter(may_store).collect()
+    }
+
+    /// Reads from the member with the newest log of a shard, and chooses that member on the first call.
+    fn read_newest(&mut self, shard: ShardId, from: LogIndex) -> Result<LoggedRows, StoreError> {
+        if let Some((machine, last)) = self.newest.get(&shard) {
+            let rows = self.ask(*machine, shard, from)?;
+            // A write node may have deleted the shard since it was chosen.
+            if rows.last >= *last {
+                return Ok(rows);
+            }
+        }
+        let machines = self.possible_replicas(shard);
+        let answers = machines.into_iter().map(|it| Ok((it, self.ask(it, shard, from)?)));
+        let answers = answers.collect::<Result<Vec<_>, StoreError>>()?;
+        let newest = answers.into_iter().max_by_key(|(_, rows)| rows.last);
+        let Some((machine, rows)) = newest else { return Ok(LoggedRows::default()) };
+        self.newest.insert(shard, (machine, rows.last));
+        Ok(rows)
     }
 
     fn ask(
@@ -147,8 +187,25 @@ impl RepairSource {
     }
 }
 
+/// Returns whether a node may have a replica of a shard, judging by one member's status.
+fn may_store(status: &ClusterStatus, machine: MachineId, shard: ShardId) -> bool {
+    let mut members = status.members.iter();
+    let is_write_node = members.any(|it| it.machine == machine && it.node_type == NodeType::Write);
+    let known = status.shards.get(usize::from(shard.0)).filter(|it| it.leader.is_some());
+    let is_listed =
+        known.is_none_or(|it| it.voters.contains(&machine) || it.learners.contains(&machine));
+    let is_target = status.placement.of(shard).is_none_or(|voters| voters.contains(&machine));
+    !is_write_node || is_listed || is_target
+}
+
 impl EntrySource for RepairSource {
     fn begin(&mut self, shard: ShardId, record: &MetadataLookup<'_>) -> Result<(), StoreError> {
+        if shard == ShardId(0) {
+            self.node_type = NodeType::from_record(record(NODE_TYPE)?)?;
+        }
+        if self.node_type == NodeType::Write && record(PLACED)?.is_none() {
+            return Ok(());
+        }
         let vote =
             record(records::VOTE)?.map(|vote: Bytes| records::decode_vote(&vote)).transpose()?;
         self.terms.insert(shard, vote.map_or(0, |vote| vote.leader_id.term));
@@ -156,19 +213,8 @@ impl EntrySource for RepairSource {
     }
 
     fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
-        let LoggedRows { entries, .. } = match self.newest.get(&shard) {
-            Some(newest) => self.ask(*newest, shard, from)?,
-            None => {
-                let machines: Vec<MachineId> = self.members.keys().copied().collect();
-                let answers = machines.into_iter().map(|it| Ok((it, self.ask(it, shard, from)?)));
-                let answers = answers.collect::<Result<Vec<_>, StoreError>>()?;
-                let newest = answers.into_iter().max_by_key(|(_, rows)| rows.last);
-                let Some((machine, rows)) = newest else { return Ok(Vec::new()) };
-                self.newest.insert(shard, machine);
-                rows
-            }
-        };
-        let term = self.terms.get(&shard).copied().unwrap_or_default();
+        let Some(term) = self.terms.get(&shard).copied() else { return Ok(Vec::new()) };
+        let LoggedRows { entries, .. } = self.read_newest(shard, from)?;
         let rows = entries.into_iter().map(records::row_of);
         Ok(rows.take_while(|row| row.leader.term <= term).collect())
     }

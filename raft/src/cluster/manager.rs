@@ -7,12 +7,14 @@
 //! 2. Promote target voters that have caught up. The voters that they replace stay until then, so a replacement
 //!    never lowers the number of voters.
 //! 3. If the leader is not a target voter, transfer leadership to one. The new leader then demotes the old one.
-//! 4. Remove the replicas of former members.
-//! 5. Add a learner on each connected member without a replica.
+//! 4. Remove the learners of former members, and those of write nodes that are not target voters.
+//! 5. Add a learner on each full node without a replica, and on each write node that is a target voter. A write node
+//!    that is still copying another shard is skipped, although two leaders may start at the same moment.
 //! 6. Transfer a leadership to a node that leads at least two fewer shards. While a voter is unreachable the threshold
 //!    is four, because elections have just moved leaders and each transfer briefly delays writes.
 //!
-//! Moving a vote is cheap, because the new voter already has the log as a learner, unless it has just joined.
+//! Moving a vote to a full node is cheap, because it already has the log as a learner. A write node first copies the
+//! whole log (`node/shard_moves.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -21,20 +23,17 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::position::ShardId;
+use rotabase_engine::position::{LogIndex, ShardId};
 
 use super::control::ClusterState;
 use super::voter_placement::Voters;
 use crate::node::Node;
-use crate::placement::first_replica_id;
+use crate::placement::{first_replica_id, placed_replica_id};
 use crate::replica::type_config::{Machine, MachineId, ReplicaId};
-use crate::shard::Shard;
+use crate::shard::{CAUGHT_UP_ENTRIES, Shard};
 
 /// The timeout of one membership change, after which the shard is reassessed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The maximum lag, in log entries, of a replica that counts as caught up.
-const CAUGHT_UP_ENTRIES: u64 = 64;
 
 /// The difference in the number of led shards that triggers a leadership transfer.
 const UNEVEN: usize = 2;
@@ -49,6 +48,8 @@ type MembershipChange = ChangeMembers<ReplicaId, Machine>;
 struct Replicas {
     shard: ShardId,
     here: ReplicaId,
+    /// The log index of the membership entry.
+    index: LogIndex,
     joint: bool,
     voters: BTreeSet<ReplicaId>,
     machines: BTreeMap<ReplicaId, MachineId>,
@@ -88,6 +89,10 @@ struct TargetMembership<'a> {
     state: &'a ClusterState,
     /// The target voters, or `None` if the shard has no placement yet.
     voters: Option<&'a Voters>,
+    /// The nodes that store the shard only to vote in it. Empty for the system shard, which every member stores.
+    write_nodes: &'a Voters,
+    /// The nodes that are still copying some shard.
+    catching_up: &'a Voters,
 }
 
 impl Replicas {
@@ -107,6 +112,7 @@ impl Replicas {
         Some(Self {
             shard: shard.id,
             here: shard.replica_id,
+            index: LogIndex(metrics.membership_config.log_id().as_ref().map_or(0, |it| it.index)),
             joint: membership.get_joint_config().len() > 1,
             voters: membership.get_joint_config().last().cloned().unwrap_or_default(),
             machines: membership.nodes().map(|(id, machine)| (*id, machine.id)).collect(),
@@ -128,26 +134,40 @@ impl Replicas {
         if voting.is_some() {
             return voting;
         }
-        let members = &wanted.state.members;
-        let is_member = |replica: &ReplicaId| {
-            self.machines.get(replica).is_some_and(|machine| members.contains_key(machine))
+        self.next_learners(wanted, reaches)
+    }
+
+    /// Returns the next step that removes unneeded learners or adds a missing one.
+    fn next_learners(
+        &self,
+        wanted: TargetMembership<'_>,
+        reaches: impl Fn(MachineId) -> bool,
+    ) -> Option<MembershipStep> {
+        let TargetMembership { state, voters, write_nodes, catching_up } = wanted;
+        let needs_replica = |machine: &MachineId| {
+            !write_nodes.contains(machine) || voters.is_some_and(|voters| voters.contains(machine))
         };
-        let gone: BTreeSet<ReplicaId> = self
-            .machines
-            .keys()
-            .filter(|replica| !self.voters.contains(replica) && !is_member(replica))
-            .copied()
-            .collect();
+        let is_kept = |replica: &ReplicaId, machine: &MachineId| {
+            // A leader without a vote keeps its replica until it has transferred the leadership.
+            let is_needed = needs_replica(machine) || *replica == self.here;
+            self.voters.contains(replica) || (state.members.contains_key(machine) && is_needed)
+        };
+        let gone = self.machines.iter().filter(|(replica, machine)| !is_kept(replica, machine));
+        let gone: BTreeSet<ReplicaId> = gone.map(|(replica, _)| *replica).collect();
         if !gone.is_empty() {
             return Some(MembershipStep::Drop(gone));
         }
-        let without = members.iter().find(|(machine, _)| {
-            !self.machines.values().any(|it| it == *machine) && reaches(**machine)
-        });
-        without.map(|(id, member)| {
-            let machine = Machine { id: *id, address: member.address.clone() };
-            MembershipStep::Learn(first_replica_id(*id, self.shard), machine)
-        })
+        let (id, member) = state.members.iter().find(|(machine, _)| {
+            let has_replica = self.machines.values().any(|it| it == *machine);
+            let is_busy = write_nodes.contains(machine) && catching_up.contains(machine);
+            !has_replica && needs_replica(machine) && !is_busy && reaches(**machine)
+        })?;
+        let replica = if write_nodes.contains(id) {
+            placed_replica_id(*id, self.index)
+        } else {
+            first_replica_id(*id, self.shard)
+        };
+        Some(MembershipStep::Learn(replica, Machine { id: *id, address: member.address.clone() }))
     }
 
     /// Returns the next step toward the target voters, if one is possible now.
@@ -221,15 +241,22 @@ pub(super) async fn reconcile<D: Domain>(
     node: &Node<D>,
     state: &ClusterState,
     voters: &[Voters],
+    write_nodes: &Voters,
     reaches: impl Fn(MachineId) -> bool + Copy,
 ) -> bool {
     let mut changed = false;
+    let mut catching_up =
+        if write_nodes.is_empty() { Voters::new() } else { node.inner.nodes_catching_up() };
     for shard in node.inner.shards.iter().filter(|shard| shard.leads()) {
-        let wanted = TargetMembership { state, voters: voters.get(usize::from(shard.id.0)) };
-        let step = Replicas::of(shard).and_then(|replicas| replicas.next(wanted, reaches));
+        let voters = voters.get(usize::from(shard.id.0));
+        let wanted = TargetMembership { state, voters, write_nodes, catching_up: &catching_up };
+        let step = Replicas::of(&shard).and_then(|replicas| replicas.next(wanted, reaches));
         if let Some(step) = step {
             changed = true;
-            take(node, shard, step).await;
+            take(node, &shard, step).await;
+            if !write_nodes.is_empty() {
+                catching_up = node.inner.nodes_catching_up();
+            }
         }
     }
     changed
@@ -287,7 +314,7 @@ pub(super) async fn balance<D: Domain>(
     // Transfer the oldest leadership first, so that an operator's recent transfer is not undone.
     candidates.sort_by_key(|shard| shard.leadership.load(Ordering::Relaxed));
     for shard in candidates {
-        let Some(replicas) = Replicas::of(shard) else { continue };
+        let Some(replicas) = Replicas::of(&shard) else { continue };
         let stays = voters.get(usize::from(shard.id.0));
         let other = replicas
             .voters
@@ -323,6 +350,7 @@ mod tests {
         Replicas {
             shard: ShardId(0),
             here: replica(voters[0]),
+            index: LogIndex(9),
             joint: false,
             voters: ids(voters),
             machines: machines.collect(),
@@ -342,10 +370,15 @@ mod tests {
         machines.iter().copied().map(MachineId).collect()
     }
 
+    fn target_of<'a>(state: &'a ClusterState, voters: Option<&'a Voters>) -> TargetMembership<'a> {
+        static NONE: Voters = Voters::new();
+        TargetMembership { state, voters, write_nodes: &state.write_nodes, catching_up: &NONE }
+    }
+
     /// Returns the next step, with all nodes reachable.
     fn step(replicas: &Replicas, members: &[u32], target: &[u32]) -> Option<MembershipStep> {
         let (state, target) = (state(members), places(target));
-        replicas.next(TargetMembership { state: &state, voters: Some(&target) }, |_| true)
+        replicas.next(target_of(&state, Some(&target)), |_| true)
     }
 
     fn caught_up(mut replicas: Replicas, machines: &[u32]) -> Replicas {
@@ -370,7 +403,7 @@ mod tests {
             "{first:?}"
         );
         let (cluster, voters) = (state(members), places(target));
-        let wanted = TargetMembership { state: &cluster, voters: Some(&voters) };
+        let wanted = target_of(&cluster, Some(&voters));
         let third = replicas(&[1], &[]).next(wanted, |machine| machine == MachineId(3));
         assert!(
             matches!(third, Some(MembershipStep::Learn(it, _)) if it == replica(3)),
@@ -393,7 +426,7 @@ mod tests {
         let ready = caught_up(behind, &[4]);
         assert_eq!(step(&ready, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 4]))));
         let (cluster, voters) = (state(members), places(target));
-        let wanted = TargetMembership { state: &cluster, voters: Some(&voters) };
+        let wanted = target_of(&cluster, Some(&voters));
         assert_eq!(ready.next(wanted, |it| it != MachineId(4)), None, "it is gone again");
         assert_eq!(step(&replicas(&[1, 2, 4], &[3]), members, target), None, "it learns on");
     }
@@ -441,6 +474,27 @@ mod tests {
     }
 
     #[test]
+    fn write_node_gets_a_learner_only_where_it_is_to_vote_and_one_at_a_time() {
+        let cluster = ClusterState { write_nodes: places(&[4]), ..state(&[1, 2, 3, 4]) };
+        let next = |replicas: &Replicas, target: &[u32], catching_up: &[u32]| {
+            let (target, catching_up) = (places(target), places(catching_up));
+            let wanted = TargetMembership {
+                catching_up: &catching_up,
+                ..target_of(&cluster, Some(&target))
+            };
+            replicas.next(wanted, |_| true)
+        };
+        let without = replicas(&[1, 2, 3], &[]);
+        assert_eq!(next(&without, &[1, 2, 3], &[]), None);
+        assert_eq!(next(&without, &[1, 2, 4], &[4]), None);
+        let added = next(&without, &[1, 2, 4], &[]);
+        let id = placed_replica_id(MachineId(4), without.index);
+        assert!(matches!(added, Some(MembershipStep::Learn(it, _)) if it == id), "{added:?}");
+        let demoted = replicas(&[1, 2, 3], &[4]);
+        assert_eq!(next(&demoted, &[1, 2, 3], &[]), Some(MembershipStep::Drop(ids(&[4]))));
+    }
+
+    #[test]
     fn leftover_joint_configuration_is_completed_first() {
         let mut left = replicas(&[1, 2, 3], &[]);
         left.joint = true;
@@ -450,7 +504,7 @@ mod tests {
     #[test]
     fn voters_do_not_change_without_a_placement() {
         let cluster = state(&[1, 2, 3]);
-        let wanted = TargetMembership { state: &cluster, voters: None };
+        let wanted = target_of(&cluster, None);
         let ready = caught_up(replicas(&[1], &[2, 3]), &[2, 3]);
         assert_eq!(ready.next(wanted, |_| true), None);
     }

@@ -11,8 +11,9 @@
 //! system shard, whose only aggregate is the cluster state ([`control`]). The system shard is replicated like any
 //! other. Every member applies its events ([`view`]), so it knows its peers immediately after a restart.
 //!
-//! Every member stores every shard, as a voter if the placement ([`voter_placement`]) assigns it one and otherwise as a
-//! learner. Its projections therefore read only local logs.
+//! A full node stores every shard, as a voter if the placement ([`voter_placement`]) assigns it one and otherwise as a
+//! learner. Its projections therefore read only local logs. A write node stores the system shard, and only those data
+//! shards in which it votes. It learns about the others from their leaders' announcements.
 //!
 //! This module is independent of the data's domain.
 
@@ -49,6 +50,7 @@ use tokio::task::JoinHandle;
 
 pub use self::admin::{
     AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, join,
+    join_as,
 };
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
 use self::fitness::LeaderFitness;
@@ -108,6 +110,7 @@ pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
         &'a self,
         state: &'a ClusterState,
         voters: &'a [Voters],
+        write_nodes: &'a Voters,
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool>;
 
@@ -139,6 +142,9 @@ pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
     /// Makes the node reject commands and strong reads, because it is no longer a member.
     fn retire(&self);
 
+    /// Sets the members to which the node announces the shards that it leads.
+    fn announce_to(&self, members: Vec<MachineId>);
+
     /// Transfers a shard's leadership to node `to`.
     fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>>;
 
@@ -154,9 +160,11 @@ impl<D: Domain> ManagedNode for Node<D> {
         &'a self,
         state: &'a ClusterState,
         voters: &'a [Voters],
+        write_nodes: &'a Voters,
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool> {
-        manager::reconcile(self, state, voters, |machine| network.reaches(machine)).boxed()
+        manager::reconcile(self, state, voters, write_nodes, |machine| network.reaches(machine))
+            .boxed()
     }
 
     fn balance<'a>(
@@ -193,6 +201,10 @@ impl<D: Domain> ManagedNode for Node<D> {
 
     fn is_full(&self) -> bool {
         self.inner.log.is_full()
+    }
+
+    fn announce_to(&self, members: Vec<MachineId>) {
+        self.inner.announcements.set_recipients(members);
     }
 
     fn retire(&self) {
@@ -461,6 +473,15 @@ impl Inner {
         self.network.admitted_up_to(state.last);
     }
 
+    /// Makes the data node announce its shards to all other members, if the cluster has write nodes.
+    fn apply_write_nodes(&self, state: &ClusterState) {
+        let Some(data) = self.data.lock().clone().filter(|_| state.last >= self.machine.id) else {
+            return;
+        };
+        let others = state.members.keys().copied().filter(|it| *it != self.machine.id);
+        data.announce_to(if state.write_nodes.is_empty() { Vec::new() } else { others.collect() });
+    }
+
     /// Reacts to changes in the cluster state until the cluster is closed.
     async fn follow(self: Arc<Self>) {
         let (mut stopped, mut changes) = (self.stop.subscribe(), self.view.changes());
@@ -468,6 +489,7 @@ impl Inner {
         loop {
             self.apply_members();
             let state = self.view.state();
+            self.apply_write_nodes(&state);
             let own = state.members.get(&self.machine.id);
             // A removed node rarely learns of its removal from the log, because leaders stop replicating to it.
             let gone = own.is_none() && state.last >= self.machine.id;
@@ -526,11 +548,16 @@ impl Inner {
                 let mut changed = false;
                 self.yield_leaderships().await;
                 self.count_shards(&state).await;
-                for (node, voters) in self.nodes(&state) {
+                self.apply_write_nodes(&self.view.state());
+                // Every member stores the system shard, whatever its type.
+                let write_nodes = [&Voters::new(), &state.write_nodes];
+                for ((node, voters), write_nodes) in self.nodes(&state).into_iter().zip(write_nodes)
+                {
                     if *self.removed.borrow() {
                         node.retire();
                     } else if !state.members.is_empty() {
-                        changed |= node.reconcile(&state, voters, &*self.network).await;
+                        changed |=
+                            node.reconcile(&state, voters, write_nodes, &*self.network).await;
                     }
                 }
                 // Balance leaders only once the voters have stopped changing.

@@ -30,7 +30,7 @@ impl<D: Domain> Node<D> {
         shard: ShardId,
         to: MachineId,
     ) -> Result<(), WriteError<D>> {
-        let shard = self.inner.shard(shard);
+        let shard = self.inner.shard(shard).ok_or(WriteError::Unavailable { shard })?;
         let unavailable = || WriteError::Unavailable { shard: shard.id };
         let replica = shard.group.raft().ok_or_else(unavailable)?;
         let target = {

@@ -21,6 +21,7 @@ use tokio::sync::watch;
 
 use crate::feed::row_subscription::RowSubscription;
 use crate::feed::subscription::Subscription;
+use crate::node_type::NodeType;
 use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, read_row, resolve, resolve_all};
 
 /// The committed entries of all shards of a node.
@@ -30,12 +31,14 @@ pub struct NodeFeed {
     shards: Vec<Mutex<ShardFeed>>,
     /// The size limit of each shard's cache of recent entries.
     shard_bytes_max: usize,
+    /// Whether this is a write node's feed. It lacks shards, so it only tracks progress and rejects reads.
+    is_partial: bool,
     generation: Mutex<u64>,
     grown: Condvar,
     watch: watch::Sender<u64>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct ShardFeed {
     /// The newest log entry that is committed and applied.
     committed: LogIndex,
@@ -76,7 +79,23 @@ impl NodeFeed {
         let shards = shards.collect::<Result<Vec<_>, _>>()?;
         let shard_bytes_max = bytes_max / shards.len().max(1);
         let (generation, grown, watch) = (Mutex::new(0), Condvar::new(), watch::Sender::new(0));
-        Ok(Arc::new(Self { log, shards, shard_bytes_max, generation, grown, watch }))
+        let is_partial = NodeType::of(&*log)? == NodeType::Write;
+        Ok(Arc::new(Self { log, shards, shard_bytes_max, is_partial, generation, grown, watch }))
+    }
+
+    /// Discards the progress of a shard that a write node has deleted.
+    pub(crate) fn reset(&self, shard: ShardId) {
+        *self.shard(shard).lock() = ShardFeed::default();
+    }
+
+    /// Fails on a write node, where a reader would miss the events of some shards.
+    fn require_all_shards(&self) -> Result<(), StoreError> {
+        if self.is_partial {
+            return Err(StoreError::Incompatible(
+                "cannot read the log of a write node, which stores only some shards".to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     /// Publishes a shard's newly applied entries, up to the index `committed`, and wakes the readers.
@@ -87,6 +106,7 @@ impl NodeFeed {
         voids: Vec<LogIndex>,
         committed: LogIndex,
     ) {
+        let entries = if self.is_partial { Vec::new() } else { entries };
         self.shard(shard).lock().publish(entries, voids, committed, self.shard_bytes_max);
         let generation = {
             let mut generation = self.generation.lock();
@@ -111,6 +131,7 @@ impl NodeFeed {
 
     /// Reads about [`FEED_READ_BYTES_MAX`] bytes of committed raw log entries, starting at `from`.
     pub(crate) fn rows(&self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        self.require_all_shards()?;
         let end = LogIndex(self.shard(shard).lock().committed.0 + 1);
         if from >= end {
             return Ok(Vec::new());
@@ -160,6 +181,7 @@ impl Feed for NodeFeed {
         after: LogIndex,
         out: &mut Vec<CommittedEntry>,
     ) -> Result<LogIndex, StoreError> {
+        self.require_all_shards()?;
         let (until, voids) = {
             let feed = self.shard(shard).lock();
             if after >= feed.committed {
@@ -196,6 +218,7 @@ impl Feed for NodeFeed {
     }
 
     fn entry(&self, shard: ShardId, index: LogIndex) -> Result<Option<CommittedEntry>, StoreError> {
+        self.require_all_shards()?;
         {
             let feed = self.shard(shard).lock();
             if index > feed.committed || feed.voids.contains(&index) {

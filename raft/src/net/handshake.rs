@@ -18,7 +18,7 @@ use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::MachineId;
 
 /// The newest supported version of the peer protocol.
-pub const PROTOCOL_VERSION: u16 = 5;
+pub const PROTOCOL_VERSION: u16 = 6;
 
 /// The oldest supported version. It is that of the last release, which allows rolling upgrades.
 pub const PROTOCOL_VERSION_OLDEST: u16 = 4;

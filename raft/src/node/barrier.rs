@@ -117,7 +117,11 @@ impl<D: Domain> Node<D> {
         instant: Option<Timestamp>,
     ) -> Result<Vec<LogIndex>, WriteError<D>> {
         let Some(instant) = instant else {
-            let indexes = shards.iter().map(|shard| read_index(self.inner.shard(*shard)));
+            let indexes = shards.iter().map(|shard| async {
+                let here =
+                    self.inner.shard(*shard).ok_or(WriteError::Unavailable { shard: *shard })?;
+                read_index(&here).await
+            });
             return try_join_all(indexes).await;
         };
         // Advance the clock, so that later decisions get later timestamps. This fails if the requester's clock is too

@@ -95,7 +95,8 @@ impl<D: Domain> Node<D> {
         let until = Deadlines::from_now(patience);
         let statement = (requests, metadata, transaction);
         if self.inner.config.networked {
-            return Box::pin(self.execute_at_leader(statement, until, nowait)).await;
+            let executed = Box::pin(self.execute_at_leader(statement, until, nowait)).await;
+            return executed.inspect(|outcome| self.inner.observe_outcome(outcome));
         }
         let Some(shard) = self.only_shard(&statement.0) else {
             let moves = &mut RetryBudget::default();
@@ -162,7 +163,7 @@ impl<D: Domain> Node<D> {
         QueueOptions { series, has_followers, nowait }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
-        self.inner.shard(shard).enqueue(Job::Statement(Statement {
+        let job = Job::Statement(Statement {
             requests,
             metadata,
             transaction,
@@ -170,7 +171,11 @@ impl<D: Domain> Node<D> {
             nowait,
             pending: None,
             reply: sender,
-        }));
+        });
+        match self.inner.shard(shard) {
+            Some(here) => here.enqueue(job),
+            None => job.refuse(WriteError::Unavailable { shard }),
+        }
         reply
     }
 
@@ -184,7 +189,7 @@ impl<D: Domain> Node<D> {
     ) -> Result<StatementReply<D>, WriteError<D>> {
         let all = Deadlines::from_now(patience);
         let mut until = all.started;
-        let here = self.inner.shard(shard);
+        let leads = || self.inner.shard(shard).is_some_and(|here| here.leads());
         loop {
             let left = until.saturating_duration_since(tokio::time::Instant::now());
             // In a cluster, limit the wait for this node to become leader, because another node may be elected.
@@ -192,7 +197,7 @@ impl<D: Domain> Node<D> {
                 if self.inner.config.networked { left.min(LEADER_WAIT_TIMEOUT) } else { left };
             let error = match tokio::time::timeout(slice, &mut reply).await {
                 Ok(Some(answer)) => return Ok(answer),
-                Err(_) if slice < left && (here.leads() || !reply.is_queued()) => continue,
+                Err(_) if slice < left && (leads() || !reply.is_queued()) => continue,
                 // The leader has started on the statement, so wait longer for its outcome.
                 Err(_) if until < all.ended && !reply.is_queued() => {
                     until = all.ended;

@@ -42,7 +42,7 @@ impl<D: Domain> Node<D> {
             vec![MemoryUse { what: "open multi-part statements", held: open, limit: WRITES_MAX }];
         let (feed, limit) = self.inner.feed.recent_bytes();
         all.push(MemoryUse { what: "cached log bytes per shard", held: feed, limit });
-        for shard in &self.inner.shards {
+        for shard in self.inner.shards.iter() {
             let (jobs, commands) = (shard.queue.jobs(), shard.queue.commands());
             let (_, waiting) = shard.reservations.counts();
             all.extend([
@@ -66,7 +66,7 @@ impl<D: Domain> Node<D> {
     /// If the log cannot be read.
     pub fn forgotten_prepares(&self) -> Result<usize, StoreError> {
         let mut forgotten = 0;
-        for shard in &self.inner.shards {
+        for shard in self.inner.shards.iter() {
             let state = shard.applied.lock();
             let applied = LogIndex(state.log_id.map_or(0, |last| last.index));
             for prepared in shard.log.prepared(shard.id)? {
@@ -91,7 +91,7 @@ impl<D: Domain> Node<D> {
             }
         };
         note("open multi-part statements", self.inner.open_writes.load(Ordering::Acquire));
-        for shard in &self.inner.shards {
+        for shard in self.inner.shards.iter() {
             note("prepared transactions", shard.applied.lock().prepared.len());
             if shard.leads() {
                 shard.unfinished(&mut note);

@@ -1,4 +1,4 @@
-//! [`Node`], the crate's entry point, which owns the local replicas of all shards.
+//! [`Node`], the crate's entry point, which owns the local replicas of the shards.
 //!
 //! Statements enter through `execute.rs`. [`crate::transactions`] handles multi-shard statements, [`crate::remote`]
 //! forwards them to other nodes, and [`crate::cluster`] manages membership.
@@ -6,11 +6,13 @@
 mod barrier;
 pub mod computed;
 pub(crate) mod execute;
+mod local_shards;
 pub mod memory_report;
 mod open;
 mod pipelined;
 pub(crate) mod read_replica;
 pub(crate) mod rebootstrap;
+mod shard_moves;
 mod status;
 
 use std::sync::Arc;
@@ -26,7 +28,9 @@ use rotabase_engine::position::{Positions, ShardId};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
+use self::local_shards::LocalShards;
 use self::read_replica::ReadReplica;
+use crate::announcements::Announcements;
 use crate::cluster::fitness::LeaderFitness;
 use crate::error::WriteError;
 use crate::feed::NodeFeed;
@@ -34,9 +38,12 @@ use crate::feed::row_subscription::RowSubscription;
 use crate::feed::subscription::Subscription;
 use crate::hybrid_clock::HybridClock;
 use crate::metrics::NodeMetrics;
+use crate::node_type::NodeType;
 use crate::placement;
+use crate::remote::peer::PeerHandlerSlot;
 use crate::replica::config::Timing;
 use crate::replica::type_config::{Machine, MachineId};
+use crate::request::Outcome;
 use crate::shard::Shard;
 use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::ShardLog;
@@ -114,8 +121,11 @@ pub struct Node<D: Domain> {
 #[derive(Debug)]
 pub(crate) struct NodeInner<D: Domain> {
     pub(crate) config: NodeConfig,
-    /// The shards. Empty on a read replica.
-    pub(crate) shards: Vec<Arc<Shard<D>>>,
+    pub(crate) node_type: NodeType,
+    /// The stored shards: all on a full node, some on a write node, and none on a read replica.
+    pub(crate) shards: LocalShards<D>,
+    pub(crate) announcements: Announcements,
+    pub(crate) peer_handler: PeerHandlerSlot,
     /// The copied logs, if this node is a read replica.
     pub(crate) follower: Option<ReadReplica>,
     pub(crate) feed: Arc<NodeFeed>,
@@ -136,8 +146,16 @@ pub(crate) struct NodeInner<D: Domain> {
 }
 
 impl<D: Domain> NodeInner<D> {
-    pub(crate) fn shard(&self, shard: ShardId) -> &Shard<D> {
-        self.shards.get(usize::from(shard.0)).expect("the shard exists on this node")
+    /// Returns a shard, or `None` if this node does not store it.
+    pub(crate) fn shard(&self, shard: ShardId) -> Option<Arc<Shard<D>>> {
+        self.shards.get(shard)
+    }
+
+    /// Adopts the timestamp of a statement that this node coordinated, because it may never apply those events.
+    pub(crate) fn observe_outcome(&self, outcome: &Outcome) {
+        if self.announcements.is_active() {
+            self.clock.adopt(outcome.timestamp);
+        }
     }
 
     /// Converts `Overloaded` to `DiskFull` if any peer's disk is full. A remote leader reports a full disk as
@@ -202,16 +220,20 @@ impl<D: Domain> Node<D> {
         if self.inner.closed.swap(true, Ordering::AcqRel) {
             return;
         }
-        for shard in &self.inner.shards {
+        self.inner.announcements.wake_all();
+        // Wait for a shard that is being opened or deleted. None is afterwards.
+        drop(self.inner.shards.changing.lock().await);
+        let shards: Vec<_> = self.inner.shards.iter().collect();
+        for shard in &shards {
             shard.stopping.store(true, Ordering::Release);
             shard.wake.notify_one();
         }
         self.inner.orphaned.notify_one();
         let tasks = std::mem::take(&mut *self.inner.tasks.lock());
-        let mut tasks = join_all(tasks);
+        let mut tasks = join_all(self.inner.shards.take_tasks().into_iter().chain(tasks));
         // A shard without a quorum would wait forever. Closing its replica ends the wait.
         let finished = tokio::time::timeout(SHUTDOWN_TIMEOUT, &mut tasks).await.is_ok();
-        join_all(self.inner.shards.iter().map(|shard| self.close_replica(shard))).await;
+        join_all(shards.iter().map(|shard| self.close_replica(shard))).await;
         if !finished {
             tasks.await;
         }

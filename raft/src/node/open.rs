@@ -15,6 +15,8 @@ use rotabase_engine::env::Random;
 use rotabase_engine::position::ShardId;
 use tokio::sync::Notify;
 
+use crate::announcements::Announcements;
+use crate::announcements::sender::announce;
 use crate::error::NodeError;
 use crate::feed::NodeFeed;
 use crate::hybrid_clock::HybridClock;
@@ -23,13 +25,18 @@ use crate::leader::batching::Batching;
 use crate::leader::reply::JobQueue;
 use crate::leader::speculation::Speculation;
 use crate::metrics::NodeMetrics;
+use crate::node::local_shards::LocalShards;
 use crate::node::read_replica::refuse_follower;
+use crate::node::shard_moves::follow_memberships;
 use crate::node::{Environment, Node, NodeConfig, NodeInner};
+use crate::node_type::NodeType;
 use crate::placement::first_replica_id;
+use crate::remote::peer::PeerHandlerSlot;
 use crate::remote::service::NodeService;
 use crate::replica::config::raft_config;
 use crate::replica::identity;
 use crate::replica::log::ReplicaLog;
+use crate::replica::placed::PlacedRecords;
 use crate::replica::sole_voter::{Opened, SoleVoter, SoleVoterSetup};
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{Machine, ReplicaId};
@@ -45,8 +52,12 @@ use crate::transport::{Replica, ReplicaNetwork, Transport};
 /// How long a single node may take to become the leader of all its shards.
 const LEAD_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// An open shard and its leader task, which is not running yet.
+type OpenShard<D> = (Arc<Shard<D>>, LeaderTask<D>);
+
 /// The resources that a node's shards share.
-struct Common<D: Domain> {
+pub(super) struct Common<D: Domain> {
+    node_type: NodeType,
     config: NodeConfig,
     raft_config: Arc<Config>,
     store: Arc<dyn Store<D>>,
@@ -67,7 +78,7 @@ impl<D: Domain> Node<D> {
         let common = Common::new(config, environment)?;
         let shards = (0..common.log.shards()).map(|shard| common.open_shard(ShardId(shard)));
         let shards = try_join_all(shards).await?;
-        let node = common.into_node(shards);
+        let node = common.assemble(shards.into_iter().flatten());
         if node.inner.config.networked {
             let service = NodeService { node: Arc::downgrade(&node.inner) };
             node.inner.transport.serve(Arc::new(service));
@@ -75,6 +86,14 @@ impl<D: Domain> Node<D> {
         let orphaned = Arc::clone(&node.inner.orphaned);
         let resolving = resolve_orphans(Arc::downgrade(&node.inner), orphaned);
         node.inner.tasks.lock().push(crate::runtime::spawn(resolving));
+        if node.inner.config.networked {
+            let announcing = announce(Arc::downgrade(&node.inner));
+            node.inner.tasks.lock().push(crate::runtime::spawn(announcing));
+        }
+        if node.inner.node_type == NodeType::Write {
+            let following = follow_memberships(Arc::downgrade(&node.inner), common);
+            node.inner.tasks.lock().push(crate::runtime::spawn(following));
+        }
         if let Err(error) = wait_until_leading(&node).await {
             node.shutdown().await;
             return Err(error);
@@ -97,8 +116,13 @@ impl<D: Domain> Common<D> {
         let Environment { store, transport, clock, random } = environment;
         let log = store.log();
         refuse_follower(&*log)?;
+        let node_type = NodeType::of(&*log)?;
+        if node_type == NodeType::Write && !config.joins {
+            return Err(NodeError::Config("the data directory belongs to a write node, which can only run as a cluster member".to_owned()));
+        }
         let clock = Arc::new(HybridClock::of(&config, clock));
         Ok(Self {
+            node_type,
             raft_config: raft_config(config.timing),
             feed: NodeFeed::open(Arc::clone(&log), config.feed_bytes)?,
             clock,
@@ -114,23 +138,26 @@ impl<D: Domain> Common<D> {
     }
 
     /// Spawns the shards' leader tasks and assembles the node.
-    fn into_node(self, shards: Vec<(Arc<Shard<D>>, LeaderTask<D>)>) -> Node<D> {
-        let start = |(shard, task): (_, LeaderTask<D>)| (shard, crate::runtime::spawn(task.run()));
-        let (shards, tasks) = shards.into_iter().map(start).unzip();
+    fn assemble(&self, opened: impl Iterator<Item = OpenShard<D>>) -> Node<D> {
+        let shards = LocalShards::new(self.log.shards());
+        opened.for_each(|(shard, task)| shards.insert(shard, task));
         let run = self.random.next_u64();
         Node {
             inner: Arc::new(NodeInner {
-                config: self.config,
+                config: self.config.clone(),
+                node_type: self.node_type,
                 shards,
+                announcements: Announcements::new(self.log.shards()),
+                peer_handler: PeerHandlerSlot::default(),
                 follower: None,
-                feed: self.feed,
-                log: self.log,
-                clock: self.clock,
-                random: self.random,
-                metrics: self.metrics,
-                orphaned: self.orphaned,
-                transport: self.transport,
-                tasks: Mutex::new(tasks),
+                feed: Arc::clone(&self.feed),
+                log: Arc::clone(&self.log),
+                clock: Arc::clone(&self.clock),
+                random: Arc::clone(&self.random),
+                metrics: Arc::clone(&self.metrics),
+                orphaned: Arc::clone(&self.orphaned),
+                transport: Arc::clone(&self.transport),
+                tasks: Mutex::default(),
                 open_writes: AtomicUsize::new(0),
                 run,
                 next_write: AtomicU64::new(1),
@@ -140,11 +167,28 @@ impl<D: Domain> Common<D> {
         }
     }
 
-    async fn open_shard(
+    /// Opens a shard when the node starts. Returns `None` if this is a write node that does not store it.
+    async fn open_shard(&self, shard: ShardId) -> Result<Option<OpenShard<D>>, NodeError> {
+        let replica = match self.node_type {
+            NodeType::Full => Some(self.identify(shard).await?),
+            NodeType::Write => {
+                // The first shard's record names the node that owns the directory.
+                if shard == ShardId(0) {
+                    self.identify(shard).await?;
+                }
+                PlacedRecords::read(&*self.log, shard)?.stored.map(|replica| replica.id)
+            }
+        };
+        let Some(replica) = replica else { return Ok(None) };
+        self.open_replica(shard, replica).await.map(Some)
+    }
+
+    /// Opens the replica with the given id on a shard's log.
+    pub(super) async fn open_replica(
         &self,
         shard: ShardId,
-    ) -> Result<(Arc<Shard<D>>, LeaderTask<D>), NodeError> {
-        let replica_id = self.identify(shard).await?;
+        replica_id: ReplicaId,
+    ) -> Result<OpenShard<D>, NodeError> {
         let replica_log = ReplicaLog::open(shard, Arc::clone(&self.log))?;
         let machine = StateMachine::open(
             shard,
@@ -152,7 +196,7 @@ impl<D: Domain> Common<D> {
             Arc::clone(&self.feed),
             Arc::clone(&self.clock),
         )?;
-        let applied = machine.state();
+        let (applied, apply_gate) = (machine.state(), machine.gate());
         let (group, sole) = match self.open_alone(shard, replica_id, &replica_log, machine).await? {
             Opened::SoleVoter(sole) => (Group::SoleVoter(Arc::clone(sole.status())), Some(sole)),
             Opened::WithPeers(machine) => {
@@ -168,6 +212,7 @@ impl<D: Domain> Common<D> {
             replica_log,
             log: Arc::clone(&self.log),
             applied,
+            apply_gate,
             clock: Arc::clone(&self.clock),
             fitness: self.config.fitness.clone(),
             metrics: Arc::clone(&self.metrics),

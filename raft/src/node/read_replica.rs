@@ -21,10 +21,14 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::writer::WriteTask;
 use tokio::sync::Mutex;
 
+use super::local_shards::LocalShards;
 use super::{Environment, Node, NodeConfig, NodeInner};
+use crate::announcements::Announcements;
 use crate::error::NodeError;
 use crate::feed::{NodeFeed, Published};
 use crate::hybrid_clock::HybridClock;
+use crate::node_type::NodeType;
+use crate::remote::peer::PeerHandlerSlot;
 use crate::replica::identity;
 use crate::shard::ShardStatus;
 use crate::storage::shard_log::{ShardLog, read_row, resolve_all, submit, submit_and_wait};
@@ -128,6 +132,7 @@ impl ReadReplica {
                 error: error.clone(),
                 voters: Vec::new(),
                 learners: Vec::new(),
+                stored: true,
             }
         };
         (0..self.log.shards()).map(ShardId).map(status).collect()
@@ -208,7 +213,10 @@ impl<D: Domain> Node<D> {
         Ok(Self {
             inner: Arc::new(NodeInner {
                 config,
-                shards: Vec::new(),
+                shards: LocalShards::new(0),
+                node_type: NodeType::Full,
+                announcements: Announcements::new(log.shards()),
+                peer_handler: PeerHandlerSlot::default(),
                 follower: Some(follower),
                 feed,
                 log,

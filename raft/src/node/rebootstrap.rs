@@ -20,6 +20,7 @@ use crate::cluster::BOOTSTRAP_NODE;
 use crate::error::NodeError;
 use crate::feed::NodeFeed;
 use crate::hybrid_clock::HybridClock;
+use crate::node_type::NodeType;
 use crate::placement::first_replica_id;
 use crate::replica::log::ReplicaLog;
 use crate::replica::sole_voter::sole_membership;
@@ -38,6 +39,12 @@ pub async fn rebootstrap(
     cluster: Uuid,
     clock: Arc<dyn Clock>,
 ) -> Result<(), NodeError> {
+    if store.node_type()? == NodeType::Write {
+        return Err(NodeError::Config(
+            "cannot convert a write node into a database, because it stores only some shards"
+                .to_owned(),
+        ));
+    }
     let log = store.shard_log();
     let clock = Arc::new(HybridClock::of(&NodeConfig::default(), clock));
     let feed = NodeFeed::open(Arc::clone(&log), FEED_BYTES)?;

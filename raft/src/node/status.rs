@@ -11,7 +11,8 @@ use rotabase_engine::position::{Position, Positions, ShardId};
 
 use super::Node;
 use crate::metrics::NodeMetrics;
-use crate::shard::{Shard, ShardStatus};
+use crate::node_type::NodeType;
+use crate::shard::ShardStatus;
 
 /// The polling interval for leader reachability.
 const CUT_OFF_LOOK: Duration = Duration::from_millis(250);
@@ -21,8 +22,35 @@ impl<D: Domain> Node<D> {
     pub fn status(&self) -> Vec<ShardStatus> {
         match &self.inner.follower {
             Some(follower) => follower.status(),
-            None => self.inner.shards.iter().map(|shard| shard.status()).collect(),
+            None => {
+                (0..self.shards()).map(|shard| self.inner.shard_status(ShardId(shard))).collect()
+            }
         }
+    }
+
+    /// Returns the node's type. Single nodes and read replicas count as full nodes.
+    pub fn node_type(&self) -> NodeType {
+        self.inner.node_type
+    }
+
+    /// Returns whether this node stores a shard. Only a write node lacks some.
+    pub fn stores(&self, shard: ShardId) -> bool {
+        self.inner.node_type == NodeType::Full || self.inner.shard(shard).is_some()
+    }
+
+    /// Returns the shards that this node stores, in ascending order.
+    pub fn stored_shards(&self) -> Vec<ShardId> {
+        (0..self.shards()).map(ShardId).filter(|shard| self.stores(*shard)).collect()
+    }
+
+    /// Returns the positions that are known to be committed. In a cluster with write nodes, these include the commit
+    /// indexes that the leaders announce about once a second.
+    pub fn leader_commits(&self) -> Positions {
+        let mut positions = self.applied();
+        for shard in (0..self.shards()).map(ShardId) {
+            positions.advance(shard, Position::end_of(self.inner.announcements.commit(shard)));
+        }
+        positions
     }
 
     /// Returns the highest peer protocol version that all members support. Features of later versions must not be
@@ -53,21 +81,22 @@ impl<D: Domain> Node<D> {
     /// Returns the shards in which this node cannot write now, because it cannot reach the leader, or is the leader and
     /// has lost its quorum.
     pub fn leaderless(&self) -> impl Iterator<Item = ShardId> + '_ {
-        self.inner.shards.iter().filter(|shard| !self.is_led(shard)).map(|shard| shard.id)
+        let shards = if self.inner.follower.is_some() { 0 } else { self.shards() };
+        (0..shards).map(ShardId).filter(|shard| !self.is_led(*shard))
     }
 
-    fn is_led(&self, shard: &Shard<D>) -> bool {
-        if shard.leads() {
-            return !shard.has_lost_quorum();
+    fn is_led(&self, shard: ShardId) -> bool {
+        if let Some(here) = self.inner.shard(shard).filter(|here| here.leads()) {
+            return !here.has_lost_quorum();
         }
-        self.inner.config.networked && self.inner.known_leader(shard.id).is_some()
+        self.inner.config.networked && self.inner.known_leader(shard).is_some()
     }
 
     /// Returns whether this node reaches fewer than a quorum of a shard's voters. Otherwise, a missing leader will be
     /// elected.
     pub fn is_cut_off_from(&self, shard: ShardId) -> bool {
         let (here, transport) = (self.inner.config.machine.id, &self.inner.transport);
-        let voters = self.inner.shard(shard).status().voters;
+        let voters = self.inner.shard_status(shard).voters;
         let reached = voters.iter().filter(|it| **it == here || transport.reaches(**it)).count();
         reached * 2 <= voters.len()
     }

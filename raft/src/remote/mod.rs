@@ -18,6 +18,7 @@
 pub(crate) mod codec;
 mod execute;
 pub(crate) mod message;
+pub(crate) mod peer;
 mod retry;
 pub(crate) mod service;
 
@@ -36,6 +37,7 @@ use self::codec::{Codec, pack, unpack};
 use self::message::{LeaderRequest, OrderMessage, PartRequest};
 pub use self::retry::RetryBudget;
 use crate::error::WriteError;
+use crate::hybrid_clock::HybridClock;
 use crate::leader::reply::{Job, StatementReply};
 use crate::node::NodeInner;
 use crate::node::execute::StatementInput;
@@ -74,6 +76,8 @@ pub(crate) struct RemoteLeader {
     shard: ShardId,
     machine: MachineId,
     transport: Arc<dyn Transport>,
+    /// This node's clock, if requests carry it.
+    clock: Option<Arc<HybridClock>>,
 }
 
 impl<D: Domain> Clone for LeaderHandle<D> {
@@ -88,12 +92,13 @@ impl<D: Domain> Clone for LeaderHandle<D> {
 impl<D: Domain> NodeInner<D> {
     /// Returns a shard's leader as known to this node, or `None` if no reachable leader is known.
     pub(crate) fn known_leader(&self, shard: ShardId) -> Option<LeaderHandle<D>> {
-        let here = &self.shards[usize::from(shard.0)];
-        if !self.config.networked || here.leads() {
-            return Some(LeaderHandle::Local(Arc::clone(here)));
+        let here = self.shard(shard);
+        if !self.config.networked || here.as_ref().is_some_and(|here| here.leads()) {
+            return here.map(LeaderHandle::Local);
         }
-        let machine = here.leader_elsewhere()?.id;
-        let leader = RemoteLeader { shard, machine, transport: Arc::clone(&self.transport) };
+        let machine = self.remote_leader(shard, here.as_deref())?;
+        let clock = self.announcements.is_active().then(|| Arc::clone(&self.clock));
+        let leader = RemoteLeader { shard, machine, transport: Arc::clone(&self.transport), clock };
         self.transport.reaches(machine).then_some(LeaderHandle::Remote(leader))
     }
 
@@ -124,7 +129,7 @@ impl RemoteLeader {
         &self,
         ask: &LeaderRequest<D>,
     ) -> impl Future<Output = Result<A, CallFailure>> + Send + use<D, A> {
-        let (answer, machine) = (self.transport.call(self.machine, pack(ask)), self.machine);
+        let (answer, machine) = (self.transport.call(self.machine, self.encode(ask)), self.machine);
         async move {
             unpack(&answer.await?).map_err(|error| {
                 tracing::error!(%machine, %error, "could not decode a response from another node");

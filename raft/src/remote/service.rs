@@ -1,7 +1,7 @@
 //! The server side of request forwarding: handles other nodes' requests to this node's shard leaders.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -14,17 +14,17 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::codec::{pack, unpack};
-use super::message::{LeaderRequest, OrderMessage};
-use super::{OUTCOME_TIMEOUT, decide, outcome_of, wait_for, wait_for_rows};
+use super::message::{LeaderRequest, OrderMessage, PartRequest};
+use super::{OUTCOME_TIMEOUT, decide, outcome_of, refused, wait_for, wait_for_rows};
 use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
 use crate::error::WriteError;
 use crate::node::{Node, NodeInner};
-use crate::replica::type_config::{Machine, MachineId};
+use crate::replica::type_config::MachineId;
 use crate::request::Timeouts;
 use crate::row_locks::LockError;
-use crate::transactions::orders::{IfUndecided, Order, PartDecided, PartFailure};
-use crate::transactions::reservation::WriteId;
+use crate::transactions::orders::{DecisionAnswer, IfUndecided, Order, PartDecided, PartFailure};
+use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{Service, Session};
 
 /// The transport service that dispatches requests to a node.
@@ -56,8 +56,8 @@ impl<D: Domain> Service for NodeService<D> {
 
     fn is_led_by(&self, machine: MachineId) -> bool {
         let Some(node) = self.node.upgrade() else { return false };
-        let leads = |leader: Machine| leader.id == machine;
-        node.shards.iter().any(|shard| shard.leader_elsewhere().is_some_and(leads))
+        let leader = |shard| node.remote_leader(shard, node.shard(shard).as_deref());
+        (0..node.log.shards()).map(ShardId).any(|shard| leader(shard) == Some(machine))
     }
 }
 
@@ -77,10 +77,14 @@ impl<D: Domain> Drop for NodeSession<D> {
             return;
         };
         for (write, shard) in std::mem::take(&mut *self.touched.lock()) {
-            node.shard(shard).abort(write);
+            if let Some(here) = node.shard(shard) {
+                here.abort(write);
+            }
         }
         for (transaction, shard) in std::mem::take(&mut *self.locked.lock()) {
-            node.shard(shard).unlock_rows(transaction, false);
+            if let Some(here) = node.shard(shard) {
+                here.unlock_rows(transaction, false);
+            }
         }
     }
 }
@@ -89,6 +93,10 @@ impl<D: Domain> Session for NodeSession<D> {
     fn call(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
         let nothing = || futures::future::ready(Bytes::new()).boxed();
         let Some(node) = self.node.upgrade() else { return nothing() };
+        let request = node.strip_clock(request);
+        if let Some(response) = node.answer_peer(&request) {
+            return response;
+        }
         match unpack::<LeaderRequest<D>>(&request) {
             Ok(ask) if ask.shards().iter().all(|shard| shard.0 < node.log.shards()) => {
                 self.answer(&Node { inner: node }, ask)
@@ -126,7 +134,10 @@ impl<D: Domain> NodeSession<D> {
         match ask {
             LeaderRequest::Lock { shard, transaction, waits, rows } => {
                 self.locked.lock().insert((transaction, shard));
-                let locked = node.inner.shard(shard).lock_rows(transaction, rows, waits);
+                let locked = node
+                    .inner
+                    .shard(shard)
+                    .and_then(|here| here.lock_rows(transaction, rows, waits));
                 async move {
                     let answer: Result<(), LockError<D>> = wait_for_rows(shard, locked).await;
                     pack(&answer)
@@ -137,7 +148,9 @@ impl<D: Domain> NodeSession<D> {
                 if !only_waits {
                     self.locked.lock().remove(&(transaction, shard));
                 }
-                node.inner.shard(shard).unlock_rows(transaction, only_waits);
+                if let Some(here) = node.inner.shard(shard) {
+                    here.unlock_rows(transaction, only_waits);
+                }
                 futures::future::ready(Bytes::new()).boxed()
             }
             _ => {
@@ -162,26 +175,23 @@ impl<D: Domain> NodeSession<D> {
             }
             LeaderRequest::Reserve { shard, write, may_wait, ids } => {
                 self.touched.lock().insert((write, shard));
-                let reserved = node.inner.shard(shard).reserve(write, ids, may_wait);
+                let reserved = node
+                    .inner
+                    .shard(shard)
+                    .map_or(Reserved::Elsewhere, |here| here.reserve(write, ids, may_wait));
                 async move {
                     let answer: Result<(), WriteError<D>> = wait_for(shard, reserved).await;
                     pack(&answer)
                 }
                 .boxed()
             }
-            LeaderRequest::Decide { shard, part } => {
-                let led_here = Arc::clone(&node.inner.shards[usize::from(shard.0)]);
-                let decided = decide(led_here, part);
-                async move {
-                    let answer: Result<PartDecided, PartFailure<D>> = decided.await;
-                    pack(&answer)
-                }
-                .boxed()
-            }
+            LeaderRequest::Decide { shard, part } => answer_part(node, shard, part),
             LeaderRequest::Order { shard, order } => self.run(node, shard, order),
             LeaderRequest::Abort { shard, write } => {
                 self.touched.lock().remove(&(write, shard));
-                node.inner.shard(shard).abort(write);
+                if let Some(here) = node.inner.shard(shard) {
+                    here.abort(write);
+                }
                 futures::future::ready(Bytes::new()).boxed()
             }
             ask @ (LeaderRequest::Lock { .. }
@@ -215,7 +225,13 @@ impl<D: Domain> NodeSession<D> {
         order: OrderMessage,
     ) -> BoxFuture<'static, Bytes> {
         self.let_go(shard, &order);
-        let shard = node.inner.shard(shard);
+        let Some(shard) = node.inner.shard(shard) else {
+            let refusal = match order {
+                OrderMessage::Decide { .. } => pack(&Some(DecisionAnswer::Refused(None))),
+                _ => pack(&Some(refused())),
+            };
+            return futures::future::ready(refusal).boxed();
+        };
         match order {
             OrderMessage::Decide { attempt, if_undecided } => {
                 let (reply, answer) = oneshot::channel();
@@ -257,4 +273,21 @@ impl<D: Domain> NodeSession<D> {
             self.touched.lock().remove(&(write, shard));
         }
     }
+}
+
+/// Queues a part in the local shard, and returns a future of the encoded result.
+fn answer_part<D: Domain>(
+    node: &Node<D>,
+    shard: ShardId,
+    part: PartRequest<D>,
+) -> BoxFuture<'static, Bytes> {
+    let decided = node.inner.shard(shard).map(|here| decide(here, part));
+    async move {
+        let answer: Result<PartDecided, PartFailure<D>> = match decided {
+            Some(decided) => decided.await,
+            None => Err(PartFailure::Other(WriteError::Unavailable { shard })),
+        };
+        pack(&answer)
+    }
+    .boxed()
 }

@@ -6,6 +6,7 @@
 pub mod config;
 pub(crate) mod identity;
 pub mod log;
+pub(crate) mod placed;
 pub mod records;
 pub(crate) mod sole_voter;
 pub mod state_machine;

@@ -38,6 +38,20 @@ pub struct StateMachine {
     clock: Arc<HybridClock>,
     indexer: Indexer,
     state: Arc<Mutex<AppliedState>>,
+    gate: ApplyGate,
+}
+
+/// Stops a state machine for good. openraft's worker may still apply entries after the replica's shutdown has returned.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ApplyGate {
+    is_closed: Arc<tokio::sync::Mutex<bool>>,
+}
+
+impl ApplyGate {
+    /// Waits for the entries that are being applied, and rejects all later ones.
+    pub(crate) async fn close(&self) {
+        *self.is_closed.lock().await = true;
+    }
 }
 
 /// A replica's apply progress, which the shard's leader task reads.
@@ -123,7 +137,12 @@ impl StateMachine {
             state.note_step(index, CommitStep::Prepare { attempt, deciding });
         }
         let indexer = log.indexer(shard);
-        Ok(Self { shard, log, feed, clock, indexer, state: Arc::new(Mutex::new(state)) })
+        let (state, gate) = (Arc::new(Mutex::new(state)), ApplyGate::default());
+        Ok(Self { shard, log, feed, clock, indexer, state, gate })
+    }
+
+    pub(crate) fn gate(&self) -> ApplyGate {
+        self.gate.clone()
     }
 
     pub(crate) fn state(&self) -> Arc<Mutex<AppliedState>> {
@@ -264,6 +283,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
+        let gate = self.gate();
+        let is_closed = gate.is_closed.lock().await;
+        if *is_closed {
+            return Err(io::Error::other("the replica was deleted"));
+        }
         let mut batch = Batch::default();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{Attempt, CommitStep, Entry};
-use rotabase_engine::position::ShardId;
+use rotabase_engine::position::{LogIndex, ShardId};
 use tokio::sync::Notify;
 use uuid::Uuid;
 
@@ -24,13 +24,16 @@ use crate::leader::reply::{Job, JobQueue, NotQueued};
 use crate::metrics::{NodeMetrics, add};
 use crate::replica::log::ReplicaLog;
 use crate::replica::sole_voter::SoleVoterStatus;
-use crate::replica::state_machine::AppliedState;
+use crate::replica::state_machine::{AppliedState, ApplyGate};
 use crate::replica::type_config::{Machine, ReplicaId};
 use crate::row_locks::{Locked, RowLock, RowLocks};
 use crate::storage::shard_log::{ShardLog, read_row};
 use crate::transactions::orders::{CommitDecision, Order, PartOrders};
 use crate::transactions::reservation::{Reservations, Reserved, WriteId};
 use crate::transport::Replica;
+
+/// The maximum lag, in log entries, of a replica that counts as caught up.
+pub(crate) const CAUGHT_UP_ENTRIES: u64 = 64;
 
 /// The local replica of a shard, in one of its two implementations.
 #[derive(Clone, Debug)]
@@ -81,6 +84,7 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) log: Arc<dyn ShardLog>,
     /// The replica's apply progress.
     pub(crate) applied: Arc<Mutex<AppliedState>>,
+    pub(crate) apply_gate: ApplyGate,
     pub(crate) clock: Arc<HybridClock>,
     /// The node's clock and disk health relative to its peers, if it is a cluster member.
     pub(crate) fitness: Option<Arc<LeaderFitness>>,
@@ -218,6 +222,21 @@ impl<D: Domain> Shard<D> {
         let metrics = metrics.borrow_watched();
         let leader = metrics.current_leader.filter(|leader| *leader != self.replica_id)?;
         metrics.membership_config.membership().get_node(&leader).cloned()
+    }
+
+    /// Returns the log index of the newest membership that this replica has received.
+    pub(crate) fn membership_index(&self) -> Option<LogIndex> {
+        let metrics = self.group.raft()?.server_metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.membership_config.log_id().as_ref().map(|log_id| LogIndex(log_id.index))
+    }
+
+    /// Returns the applied index if it covers an attempt's prepares up to `prepared`, and their outcomes.
+    pub(crate) fn concluded_at(&self, attempt: Attempt, prepared: LogIndex) -> Option<LogIndex> {
+        let state = self.applied.lock();
+        let applied = LogIndex(state.log_id.map_or(0, |log_id| log_id.index));
+        // This replica may lag. An absent prepare implies an outcome only once the prepare was applied.
+        (applied >= prepared && !state.prepared.contains_key(&attempt)).then_some(applied)
     }
 
     /// Returns an attempt's decision if this replica has applied one. Such a decision is final.

@@ -37,6 +37,27 @@ pub struct ShardStatus {
     pub voters: Vec<MachineId>,
     /// The nodes with a non-voting replica.
     pub learners: Vec<MachineId>,
+    /// Whether this node has a replica. If not, both indexes are the commit index that the leader last announced.
+    pub stored: bool,
+}
+
+impl ShardStatus {
+    /// Returns the status of a shard that this node does not store, without its leader and membership.
+    pub(crate) fn absent(shard: ShardId, commit: LogIndex) -> Self {
+        Self {
+            shard,
+            leader: None,
+            leading: false,
+            term: 0,
+            last_index: commit,
+            applied: commit,
+            waiting: 0,
+            error: None,
+            voters: Vec::new(),
+            learners: Vec::new(),
+            stored: false,
+        }
+    }
 }
 
 /// Heartbeat intervals without a response from a quorum, after which a leader counts as isolated. Another leader may have
@@ -74,6 +95,7 @@ impl<D: Domain> Shard<D> {
             error: failure.or_else(ended),
             voters: vec![status.machine.id],
             learners: Vec::new(),
+            stored: true,
         }
     }
 
@@ -105,6 +127,7 @@ impl<D: Domain> Shard<D> {
             error,
             voters,
             learners,
+            stored: true,
         }
     }
 }

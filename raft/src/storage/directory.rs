@@ -1,5 +1,6 @@
 //! On-disk storage for a node, built from the engine's log, group commit writer and aggregate cache.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use rotabase_engine::log::{Committed, Leader, LogOptions, LogRow, LogSizes, LogS
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::{LogWriter, OnDue, OnFatal, SubmitError, WriteTask};
 
+use crate::node_type::NodeType;
 use crate::replica::identity;
 use crate::replica::type_config::MachineId;
 use crate::storage::aggregate_source::{AggregateSource, Store};
@@ -34,7 +36,7 @@ struct DirectoryLog {
     store: Arc<LogStore>,
     writer: Arc<LogWriter>,
     /// The counters of each shard's aggregate cache.
-    counters: Mutex<Vec<Arc<AggregateCounters>>>,
+    counters: Mutex<BTreeMap<ShardId, Arc<AggregateCounters>>>,
 }
 
 impl DirectoryStore {
@@ -104,6 +106,21 @@ impl DirectoryStore {
         identity::claim(&*self.log, ShardId(0), machine).await.map(|_| ())
     }
 
+    /// Like [`DirectoryStore::claim`], and also records the node's type.
+    pub async fn claim_as(
+        &self,
+        machine: MachineId,
+        node_type: NodeType,
+    ) -> Result<(), StoreError> {
+        node_type.record_in(&*self.log).await?;
+        self.claim(machine).await
+    }
+
+    /// Returns the type of the node that owns the logs.
+    pub fn node_type(&self) -> Result<NodeType, StoreError> {
+        NodeType::of(&*self.log)
+    }
+
     /// Returns whether the logs have neither an owner nor any entries.
     pub fn is_new(&self) -> Result<bool, StoreError> {
         let shards = (0..self.log.shards()).map(ShardId);
@@ -134,7 +151,7 @@ impl<D: Domain> Store<D> for DirectoryStore {
     fn aggregates(&self, shard: ShardId) -> Box<dyn AggregateSource<D>> {
         let bytes_max = self.aggregate_bytes / usize::from(self.log.shards()).max(1);
         let aggregates = Aggregates::new(shard, Arc::clone(&self.log.writer), bytes_max);
-        self.log.counters.lock().push(aggregates.counters());
+        self.log.counters.lock().insert(shard, aggregates.counters());
         Box::new(aggregates)
     }
 }
@@ -258,7 +275,7 @@ impl ShardLog for DirectoryLog {
 
     fn aggregate_stats(&self) -> AggregateStats {
         let mut sum = AggregateStats::default();
-        for counters in &*self.counters.lock() {
+        for counters in self.counters.lock().values() {
             let of_shard = counters.read();
             sum.hits += of_shard.hits;
             sum.misses += of_shard.misses;
@@ -284,6 +301,11 @@ impl ShardLog for DirectoryLog {
 
     fn bytes(&self) -> u64 {
         self.store.bytes()
+    }
+
+    fn reclaim(&self, shard: ShardId) {
+        self.counters.lock().remove(&shard);
+        self.store.reclaim_shard(shard);
     }
 
     fn shutdown(&self) {

@@ -71,6 +71,7 @@ enum LogChange {
     Meta(ShardId, &'static str, Bytes),
     Committed(ShardId, Committed),
     Index(ShardId, IndexProgress),
+    Delete(ShardId, &'static [&'static str]),
     Nothing,
 }
 
@@ -174,6 +175,9 @@ impl LogChange {
             }
             WriteTask::Committed(shard, committed) => (Self::Committed(shard, committed), None),
             WriteTask::Index(update) => (Self::Index(update.shard(), update.applied()), None),
+            WriteTask::DeleteShard { shard, records, done } => {
+                (Self::Delete(shard, records), Some(done))
+            }
             WriteTask::Snapshots(_) => (Self::Nothing, None),
             WriteTask::Sync(done) => (Self::Nothing, Some(done)),
         }
@@ -190,6 +194,11 @@ impl LogChange {
             }
             Self::Committed(shard, committed) => content(shards, shard).committed = Some(committed),
             Self::Index(shard, applied) => content(shards, shard).follow(applied),
+            Self::Delete(shard, records) => {
+                let mut meta = std::mem::take(content(shards, shard)).meta;
+                meta.retain(|name, _| !records.contains(name));
+                content(shards, shard).meta = meta;
+            }
             Self::Nothing => {}
         }
     }

@@ -125,6 +125,9 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
         (0, 0)
     }
 
+    /// Frees the disk space of a shard after [`WriteTask::DeleteShard`]. May block.
+    fn reclaim(&self, _shard: ShardId) {}
+
     /// Makes all submitted tasks durable and rejects new ones. May block.
     fn shutdown(&self);
 }

@@ -31,6 +31,7 @@ use uuid::Uuid;
 use crate::error::WriteError;
 use crate::metrics::add;
 use crate::node::Node;
+use crate::node_type::NodeType;
 use crate::remote::LeaderHandle;
 use crate::request::Outcome;
 use crate::transactions::orders::{
@@ -72,7 +73,7 @@ impl<D: Domain> Commit<D> {
             _ => self.commit_parts(EntryCounts(parts)).await,
         };
         self.node.inner.open_writes.fetch_sub(1, Ordering::AcqRel);
-        result
+        result.inspect(|outcome| self.node.inner.observe_outcome(outcome))
     }
 
     fn leader_of(&self, shard: ShardId) -> &LeaderHandle<D> {
@@ -284,28 +285,43 @@ impl<D: Domain> Commit<D> {
         .await
     }
 
-    /// Waits until this node's replica of a shard has applied the prepares up to `prepared` and the outcomes that
-    /// recovery logs for them. Returns [`WriteError::OutcomeUnknown`] if the node closes first.
+    /// Waits until a shard has applied the prepares up to `prepared` and the outcomes that recovery logs for them. Returns [`WriteError::OutcomeUnknown`] if the node closes first.
     async fn wait_until_concluded(
         &self,
         shard: ShardId,
         attempt: Attempt,
         prepared: Position,
     ) -> Result<Position, WriteError<D>> {
-        let shard = self.node.inner.shard(shard);
         loop {
-            {
-                let state = shard.applied.lock();
-                let applied = LogIndex(state.log_id.map_or(0, |log_id| log_id.index));
-                // This replica may lag. An absent prepare implies an outcome only once the prepare was applied.
-                if applied >= prepared.index() && !state.prepared.contains_key(&attempt) {
-                    return Ok(Position::end_of(applied));
-                }
+            if let Some(applied) = self.concluded_at(shard, attempt, prepared.index()).await {
+                return Ok(Position::end_of(applied));
             }
             if self.node.inner.closed.load(Ordering::Acquire) {
                 return Err(WriteError::OutcomeUnknown);
             }
             tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// Returns an applied index that covers an attempt's outcomes in a shard. A write node also asks the leader, because
+    /// its own replica may be absent or about to be deleted.
+    async fn concluded_at(
+        &self,
+        shard: ShardId,
+        attempt: Attempt,
+        prepared: LogIndex,
+    ) -> Option<LogIndex> {
+        let node = &self.node.inner;
+        let local = node.shard(shard).and_then(|here| here.concluded_at(attempt, prepared));
+        if local.is_some() || node.node_type == NodeType::Full {
+            return local;
+        }
+        if planted::has(Bug::OutcomeAssumed) {
+            return Some(prepared);
+        }
+        match node.known_leader(shard)? {
+            LeaderHandle::Local(_) => None,
+            LeaderHandle::Remote(leader) => leader.concluded_at(attempt, prepared).await,
         }
     }
 }

@@ -16,6 +16,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::metrics::add;
 use crate::node::NodeInner;
+use crate::shard::Shard;
 use crate::transactions::orders::{CommitDecision, DecisionAnswer, IfUndecided, Order};
 
 /// The delay before retrying orphans that could not be resolved.
@@ -48,13 +49,13 @@ async fn resolve_all<D: Domain>(node: &NodeInner<D>) -> usize {
     if planted::has(Bug::OrphansForgotten) {
         return left;
     }
-    for shard in &node.shards {
+    for shard in node.shards.iter() {
         let orphans: Vec<_> = {
             let orphans = shard.orphans.lock();
             orphans.iter().map(|(attempt, deciding)| (*attempt, *deciding)).collect()
         };
         for (attempt, deciding) in orphans {
-            if resolve(node, shard.id, attempt, deciding).await {
+            if resolve(node, &shard, attempt, deciding).await {
                 add(&node.metrics.transactions_resolved, 1);
             } else {
                 left += 1;
@@ -67,18 +68,18 @@ async fn resolve_all<D: Domain>(node: &NodeInner<D>) -> usize {
 /// Fetches one orphan's decision and logs its outcome. Returns whether that succeeded.
 async fn resolve<D: Domain>(
     node: &NodeInner<D>,
-    shard: ShardId,
+    shard: &Shard<D>,
     attempt: Attempt,
     deciding: ShardId,
 ) -> bool {
     let Some(verdict) = ask(node, deciding, attempt).await else { return false };
-    tracing::info!(shard = shard.0, %attempt, commit = verdict.commit, "resolved a prepared transaction");
+    tracing::info!(shard = shard.id.0, %attempt, commit = verdict.commit, "resolved a prepared transaction");
     let (reply, ended) = oneshot::channel();
-    node.shard(shard).order(Order::Conclude { attempt, write: None, verdict, reply });
+    shard.order(Order::Conclude { attempt, write: None, verdict, reply });
     let ended = ended.await.is_ok_and(|outcome| !outcome.refused && !outcome.unknown);
     if !ended {
         // The next leader will list it as an orphan again.
-        tracing::debug!(shard = shard.0, %attempt, "could not resolve a prepared transaction");
+        tracing::debug!(shard = shard.id.0, %attempt, "could not resolve a prepared transaction");
     }
     ended
 }
@@ -95,9 +96,10 @@ async fn ask<D: Domain>(
     if planted::has(Bug::ResolvedWithoutAsking) {
         return Some(CommitDecision::abort(node.clock.tick()));
     }
-    let shard = node.shard(deciding);
+
     // A locally applied decision is final, so there is no need to ask the leader.
-    if let Ok(Some(verdict)) = shard.stored_decision(attempt) {
+    if let Some(Ok(Some(verdict))) = node.shard(deciding).map(|here| here.stored_decision(attempt))
+    {
         return Some(verdict);
     }
     let (reply, answer) = oneshot::channel();

@@ -17,3 +17,4 @@ mod sockets;
 mod transactions;
 mod versions;
 mod world;
+mod write_nodes;

@@ -137,7 +137,7 @@ impl Member {
 
 /// The responses that clients received.
 #[derive(Default)]
-struct ClientLog {
+pub(crate) struct ClientLog {
     acknowledged: Mutex<Vec<(u32, u64, Outcome)>>,
     refused: Mutex<std::collections::BTreeSet<u64>>,
     unknown: AtomicU64,
@@ -161,18 +161,34 @@ impl ClientLog {
     /// Asserts that every member has all acknowledged writes and no rejected ones.
     async fn check_on(&self, members: &[&Member], barrier: &Positions) {
         for member in members {
-            let until = tokio::time::Instant::now() + PATIENCE;
-            while !member.node.applied().covers(barrier) {
-                assert!(tokio::time::Instant::now() < until, "{} is behind", member.id());
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-            let entries = entries(&member.node);
-            check(&entries);
-            check_answers(&entries, &self.acknowledged.lock(), &self.refused.lock());
+            self.check(&member.node, barrier).await;
         }
     }
 
-    async fn write(self: Arc<Self>, node: Node<Accounts>, account: u32) {
+    /// Waits until a node has applied `barrier`, and asserts that it has all acknowledged writes and no rejected ones.
+    pub(crate) async fn check(&self, node: &Node<Accounts>, barrier: &Positions) {
+        let until = tokio::time::Instant::now() + PATIENCE;
+        while !node.applied().covers(barrier) {
+            assert!(tokio::time::Instant::now() < until, "a node is behind: {:?}", node.status());
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        let entries = entries(node);
+        check(&entries);
+        check_answers(&entries, &self.acknowledged.lock(), &self.refused.lock());
+    }
+
+    /// Returns the number of acknowledged writes.
+    pub(crate) fn acknowledged(&self) -> usize {
+        self.acknowledged.lock().len()
+    }
+
+    /// Stops the clients and waits for their tasks.
+    pub(crate) async fn stop(&self, tasks: Vec<tokio::task::JoinHandle<()>>) {
+        self.stop.store(true, Ordering::Relaxed);
+        futures::future::try_join_all(tasks).await.unwrap();
+    }
+
+    pub(crate) async fn write(self: Arc<Self>, node: Node<Accounts>, account: u32) {
         while !self.stop.load(Ordering::Relaxed) {
             let tag = self.next_tag.fetch_add(1, Ordering::Relaxed);
             let requests = vec![deposit(account, 1, tag)];

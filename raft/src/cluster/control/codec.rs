@@ -53,6 +53,11 @@ pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
             voters.iter().copied().collect::<Vec<_>>().put(out);
             10
         }
+        Event::WriteNodeAdmitted(machine, member) => {
+            machine.put(out);
+            member.put(out);
+            11
+        }
     };
     EventKind { event_type, schema_version: 1 }
 }
@@ -74,6 +79,7 @@ pub(super) fn decode_event(kind: EventKind, payload: &[u8]) -> Result<Event, Dec
             let voters = Vec::<MachineId>::get(&mut from)?;
             Event::ShardPlaced(shard, voters.into_iter().collect())
         }
+        (11, 1) => Event::WriteNodeAdmitted(Codec::get(&mut from)?, Codec::get(&mut from)?),
         (event_type, _) => return Err(from.error(format!("unknown type {event_type}"))),
     };
     from.finish()?;
@@ -84,6 +90,10 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
     match command {
         Command::Admit(member) => {
             out.push(1);
+            member.put(out);
+        }
+        Command::AdmitWriteNode(member) => {
+            out.push(10);
             member.put(out);
         }
         Command::Move(machine, address) => {
@@ -142,6 +152,7 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
             from: Codec::get(&mut from)?,
             to: Codec::get(&mut from)?,
         },
+        10 => Command::AdmitWriteNode(Codec::get(&mut from)?),
         tag => return Err(from.error(format!("unknown command type {tag}"))),
     };
     from.finish()?;
@@ -155,6 +166,10 @@ pub(super) fn encode_refusal(refusal: &Refusal, out: &mut Vec<u8>) {
             machine.put(out);
         }
         Refusal::LastMember => out.push(2),
+        Refusal::LastFullNode(machine) => {
+            out.push(11);
+            machine.put(out);
+        }
         Refusal::Full => out.push(3),
         Refusal::Voters(voters) => out.extend_from_slice(&[4, *voters]),
         Refusal::CatalogChanged => out.push(5),
@@ -196,6 +211,7 @@ pub(super) fn decode_refusal(bytes: &[u8]) -> Result<Refusal, DecodeError> {
         8 => Refusal::NoShard(Codec::get(&mut from)?),
         9 => Refusal::NoVote(Codec::get(&mut from)?, Codec::get(&mut from)?),
         10 => Refusal::Votes(Codec::get(&mut from)?, Codec::get(&mut from)?),
+        11 => Refusal::LastFullNode(Codec::get(&mut from)?),
         tag => return Err(from.error(format!("unknown refusal type {tag}"))),
     };
     from.finish()?;
@@ -213,6 +229,10 @@ pub(super) fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {
     state.draining.iter().copied().collect::<Vec<_>>().put(out);
     state.shards.put(out);
     state.placement.put(out);
+    // Without write nodes, the encoding stays readable for releases that do not support them.
+    if !state.write_nodes.is_empty() {
+        state.write_nodes.iter().copied().collect::<Vec<_>>().put(out);
+    }
 }
 
 pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
@@ -229,6 +249,9 @@ pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
         state.draining = Vec::<MachineId>::get(&mut from)?.into_iter().collect();
         state.shards = Codec::get(&mut from)?;
         state.placement = Codec::get(&mut from)?;
+    }
+    if from.remaining() > 0 {
+        state.write_nodes = Vec::<MachineId>::get(&mut from)?.into_iter().collect();
     }
     from.finish()?;
     Ok(state)

@@ -15,6 +15,7 @@ use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 
 use super::voter_placement::{Placement, PlacementConstraints, Voters, voters_of};
+use crate::node_type::NodeType;
 use crate::replica::type_config::MachineId;
 
 /// The domain of the system shard.
@@ -34,8 +35,8 @@ impl fmt::Display for ClusterId {
 /// The default number of voters per shard.
 pub const VOTERS_DEFAULT: u8 = 3;
 
-/// The maximum number of members. Each member stores every shard.
-pub const MEMBERS_MAX: usize = 9;
+/// The maximum number of members.
+pub const MEMBERS_MAX: usize = 24;
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +58,8 @@ pub struct ClusterState {
     pub voters: u8,
     /// The members that are excluded from voting.
     pub draining: BTreeSet<MachineId>,
+    /// The members that are write nodes. All others are full nodes.
+    pub write_nodes: BTreeSet<MachineId>,
     /// The number of data shards, or 0 until it is recorded.
     pub shards: u16,
     /// The target voters of each shard.
@@ -74,6 +77,7 @@ impl Default for ClusterState {
             last: MachineId(0),
             voters: VOTERS_DEFAULT,
             draining: BTreeSet::new(),
+            write_nodes: BTreeSet::new(),
             shards: 0,
             placement: Placement::default(),
             catalog: None,
@@ -86,6 +90,29 @@ impl ClusterState {
     /// Returns the members that may vote, which are those not being drained.
     pub fn eligible(&self) -> Voters {
         self.members.keys().filter(|it| !self.draining.contains(it)).copied().collect()
+    }
+
+    /// Returns a member's type.
+    pub fn node_type(&self, machine: MachineId) -> NodeType {
+        if self.write_nodes.contains(&machine) { NodeType::Write } else { NodeType::Full }
+    }
+
+    /// Iterates over the full nodes in ascending order of their ids.
+    pub fn full_nodes(&self) -> impl Iterator<Item = (MachineId, &Member)> {
+        let members = self.members.iter().map(|(id, member)| (*id, member));
+        members.filter(|(id, _)| !self.write_nodes.contains(id))
+    }
+
+    /// Checks that a node is a member, and that a full node would remain without it.
+    pub(super) fn check_removal(&self, machine: MachineId) -> Result<(), Refusal> {
+        is_member(self, machine)?;
+        if self.members.len() == 1 {
+            return Err(Refusal::LastMember);
+        }
+        if self.full_nodes().all(|(id, _)| id == machine) {
+            return Err(Refusal::LastFullNode(machine));
+        }
+        Ok(())
     }
 
     /// Returns the placement adjusted to the current members and settings.
@@ -102,6 +129,8 @@ impl ClusterState {
 pub enum Command {
     /// Admit a node. Has no effect if a member already has this token.
     Admit(Member),
+    /// Like [`Command::Admit`], for a write node. All members must support write nodes.
+    AdmitWriteNode(Member),
     /// Change a member's address.
     Move(MachineId, String),
     /// Remove a member permanently.
@@ -132,6 +161,8 @@ pub enum Command {
 pub enum Event {
     /// A node became a member.
     MemberAdmitted(MachineId, Member),
+    /// A write node became a member.
+    WriteNodeAdmitted(MachineId, Member),
     /// A member's address changed.
     MemberMoved(MachineId, String),
     /// A member was removed.
@@ -161,6 +192,9 @@ pub enum Refusal {
     /// The last member cannot be removed.
     #[error("the last node of a cluster cannot be removed")]
     LastMember,
+    /// The last full node cannot be removed, because write nodes serve no queries.
+    #[error("cannot remove node {0}, which is the last full node: add another full node first")]
+    LastFullNode(MachineId),
     /// The cluster has the maximum number of members.
     #[error("a cluster can have at most {MEMBERS_MAX} nodes")]
     Full,
@@ -206,7 +240,8 @@ impl Domain for Control {
         command: &Command,
     ) -> Result<Events<Self>, Refusal> {
         let event = match command {
-            Command::Admit(member) => admit(state, member)?,
+            Command::Admit(member) => admit(state, member, Event::MemberAdmitted)?,
+            Command::AdmitWriteNode(member) => admit(state, member, Event::WriteNodeAdmitted)?,
             Command::Move(machine, address) => {
                 let member = state.members.get(machine).ok_or(Refusal::NoMember(*machine))?;
                 let moved = member.address != *address;
@@ -216,10 +251,7 @@ impl Domain for Control {
                     .collect());
             }
             Command::Remove(machine) => {
-                is_member(state, *machine)?;
-                if state.members.len() == 1 {
-                    return Err(Refusal::LastMember);
-                }
+                state.check_removal(*machine)?;
                 Some(Event::MemberRemoved(*machine))
             }
             Command::WantVoters(voters) if !matches!(voters, 1 | 3 | 5) => {
@@ -262,6 +294,10 @@ impl Domain for Control {
                 state.last = state.last.max(*machine);
                 state.members.insert(*machine, member.clone());
             }
+            Event::WriteNodeAdmitted(machine, member) => {
+                Self::evolve(state, &Event::MemberAdmitted(*machine, member.clone()));
+                state.write_nodes.insert(*machine);
+            }
             Event::MemberMoved(machine, address) => {
                 if let Some(member) = state.members.get_mut(machine) {
                     member.address.clone_from(address);
@@ -269,6 +305,7 @@ impl Domain for Control {
             }
             Event::MemberRemoved(machine) => {
                 state.members.remove(machine);
+                state.write_nodes.remove(machine);
                 state.draining.remove(machine);
             }
             Event::VotersWanted(voters) => state.voters = *voters,
@@ -341,7 +378,11 @@ impl Domain for Control {
     }
 }
 
-fn admit(state: &ClusterState, member: &Member) -> Result<Option<Event>, Refusal> {
+fn admit(
+    state: &ClusterState,
+    member: &Member,
+    event: fn(MachineId, Member) -> Event,
+) -> Result<Option<Event>, Refusal> {
     if state.members.values().any(|it| it.token == member.token) {
         return Ok(None);
     }
@@ -352,7 +393,7 @@ fn admit(state: &ClusterState, member: &Member) -> Result<Option<Event>, Refusal
     if planted::has(Bug::NumberGivenTwice) {
         last = state.members.keys().copied().max().unwrap_or_default();
     }
-    Ok(Some(Event::MemberAdmitted(MachineId(last.0 + 1), member.clone())))
+    Ok(Some(event(MachineId(last.0 + 1), member.clone())))
 }
 
 fn is_member(state: &ClusterState, machine: MachineId) -> Result<(), Refusal> {
