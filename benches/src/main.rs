@@ -9,6 +9,8 @@
 //!
 //! `--only cluster,failover` measures clusters and read replicas, without PostgreSQL ([`cluster`]).
 //!
+//! `--scaling` measures the CPU cost of writes by node count and of reads by replica count ([`scaling`]).
+//!
 //! The report gives ratios, because hosts differ and are noisy, along with the current fsync latency and load average.
 //! Written rows are counted after each run, and a mismatch is an error.
 
@@ -30,11 +32,13 @@ mod pgbench;
 mod pool;
 mod process;
 mod report;
+mod scaling;
 mod scans;
 mod scenarios;
 mod verdict;
 
 use std::path::PathBuf;
+use std::process::ExitCode;
 
 use clap::Parser;
 use report::Report;
@@ -101,6 +105,8 @@ struct Options {
     /// File to which the results are written as JSON.
     #[arg(long)]
     json: Option<PathBuf>,
+    #[command(flatten)]
+    scaling: scaling::ScalingOptions,
 }
 
 impl Options {
@@ -136,8 +142,18 @@ impl Options {
     }
 }
 
-fn main() {
+fn main() -> ExitCode {
     let options = Options::parse().shortened();
+    if !options.scaling.is_selected() {
+        run_parts(options);
+    } else if let Err(error) = scaling::run(&options.scaling, options.seconds, options.quick) {
+        println!("error: {error}");
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
+}
+
+fn run_parts(options: Options) {
     let mut report = Report::default();
     build_check::warn_if_unoptimised(options.baseline.as_deref(), &mut report);
     report.note("fdatasync, median of 50", &disk::describe());

@@ -19,6 +19,14 @@ pub(crate) fn is_installed() -> bool {
     pgbench.arg("--version").output().is_ok_and(|it| it.status.success())
 }
 
+/// The end of a run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Length {
+    Seconds(u32),
+    /// The number of transactions of each client.
+    Transactions(u32),
+}
+
 /// Runs a script in prepared mode with the given clients, duration and variables.
 pub(crate) fn run(
     conninfo: &str,
@@ -27,9 +35,24 @@ pub(crate) fn run(
     seconds: u32,
     variables: &[(&str, u64)],
 ) -> Run {
+    run_for(conninfo, script, clients, Length::Seconds(seconds), variables)
+}
+
+/// Like [`run`], but the run may also end after a number of transactions.
+pub(crate) fn run_for(
+    conninfo: &str,
+    script: &Path,
+    clients: u32,
+    length: Length,
+    variables: &[(&str, u64)],
+) -> Run {
+    let (flag, limit) = match length {
+        Length::Seconds(seconds) => ("-T", seconds),
+        Length::Transactions(transactions) => ("-t", transactions),
+    };
     let mut command = Command::new(tool::postgres_program("pgbench"));
     command.args(["-n", "-M", "prepared", "-j", "2"]);
-    command.args(["-c", &clients.to_string(), "-T", &seconds.to_string()]);
+    command.args(["-c", &clients.to_string(), flag, &limit.to_string()]);
     for (name, value) in variables {
         command.arg("-D").arg(format!("{name}={value}"));
     }

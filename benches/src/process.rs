@@ -31,7 +31,19 @@ pub(crate) fn proportional_mib(pid: u32) -> f64 {
 
 /// Returns the CPU time of a process, summed over its threads.
 pub(crate) fn cpu_seconds(pid: u32) -> f64 {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    stat_seconds(&std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default())
+}
+
+/// Returns the CPU time of a process's running threads with the given name.
+pub(crate) fn thread_cpu_seconds(pid: u32, name: &str) -> f64 {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let stats = threads.filter_map(|it| std::fs::read_to_string(it.path().join("stat")).ok());
+    let named = format!(" ({name}) ");
+    stats.filter(|stat| stat.contains(&named)).fold(0.0, |sum, stat| sum + stat_seconds(&stat))
+}
+
+/// Returns the CPU time in the contents of a `stat` file.
+fn stat_seconds(stat: &str) -> f64 {
     let after_name = stat.rsplit(')').next().unwrap_or_default();
     // Fields 14 and 15 are the user and system time, in hundredths of a second.
     let ticks = after_name.split_whitespace().skip(11).take(2);
