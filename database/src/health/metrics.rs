@@ -183,6 +183,16 @@ fn register_logs(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
             watched.database.shards().into_iter().map(sample).collect()
         },
     );
+    metrics.gauge(
+        "rotabase_shards_stored",
+        "Shards whose log this node stores. Only a write node stores fewer than all of them.",
+        reading(watched, |watched| f64::from(watched.database.node().shards())),
+    );
+    metrics.counter_read(
+        "rotabase_log_syncs_total",
+        "Syncs of the log to disk. One sync covers the pending entries of all shards.",
+        reading(watched, |watched| float(watched.database.node().log_syncs())),
+    );
     for (name, help, counter) in NODE_COUNTERS {
         let weak = Weak::clone(watched);
         metrics.counter_read(name, help, move || {

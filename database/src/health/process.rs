@@ -1,4 +1,4 @@
-//! Process metrics: memory, open files, start time and the size of the data disk.
+//! Process metrics: CPU time, memory, open files, start time and the size of the data disk.
 //!
 //! The `process_` names match those of the official Prometheus clients, so that existing dashboards work.
 
@@ -11,8 +11,16 @@ use rustix::process::{Resource, getrlimit};
 use super::metrics::float;
 use crate::metrics::Metrics;
 
+/// The unit of the CPU times in `/proc`, which is independent of the kernel's timer frequency.
+const TICKS_PER_SECOND: f64 = 100.0;
+
 /// Registers the process metrics. `data` is the data directory.
 pub(super) fn register(metrics: &Metrics, data: &Path) {
+    metrics.counter_read(
+        "process_cpu_seconds_total",
+        "User and system CPU time of the process, in seconds.",
+        || float(cpu_ticks().unwrap_or(0)) / TICKS_PER_SECOND,
+    );
     metrics.gauge(
         "process_resident_memory_bytes",
         "Resident memory of the process, in bytes.",
@@ -42,6 +50,13 @@ pub(super) fn register(metrics: &Metrics, data: &Path) {
             statvfs(&data).map_or(0.0, |disk| float(disk.f_blocks.saturating_mul(disk.f_frsize)))
         },
     );
+}
+
+fn cpu_ticks() -> Option<u64> {
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
+    // The process name may contain any character. The user and system times are the 12th and 13th fields after it.
+    let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    times.map(|ticks| ticks.parse::<u64>().ok()).sum()
 }
 
 fn resident_bytes() -> Option<u64> {

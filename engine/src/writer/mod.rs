@@ -32,6 +32,7 @@ mod threads;
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
@@ -163,6 +164,8 @@ struct WriterState {
     on_fatal: OnFatal,
     /// Set only for a stepped writer.
     on_due: Option<OnDue>,
+    /// The number of syncs for which a task has waited.
+    syncs: AtomicU64,
 }
 
 #[derive(Default)]
@@ -257,7 +260,16 @@ impl LogWriter {
     ) -> Arc<Self> {
         let queue = Mutex::default();
         let (work, room, noting) = (Condvar::new(), Condvar::new(), Condvar::new());
-        let shared = Arc::new(WriterState { store, queue, work, room, noting, on_fatal, on_due });
+        let shared = Arc::new(WriterState {
+            store,
+            queue,
+            work,
+            room,
+            noting,
+            on_fatal,
+            on_due,
+            syncs: AtomicU64::new(0),
+        });
         Arc::new(Self { shared, threads: Mutex::default(), stepped })
     }
 
@@ -306,6 +318,11 @@ impl LogWriter {
     /// Returns the size in bytes of the tasks that wait to be written or synced.
     pub fn queued_bytes(&self) -> usize {
         self.shared.queue.lock().bytes
+    }
+
+    /// Returns the number of syncs since the writer was created. Each makes the tasks of any number of shards durable.
+    pub fn syncs(&self) -> u64 {
+        self.shared.syncs.load(Ordering::Relaxed)
     }
 
     /// Returns the error that poisoned the store, if any.
@@ -491,7 +508,10 @@ impl WriterState {
             Some(error) => Err(error),
             None if nobody_waits => Ok(()),
             None if planted::has(Bug::SyncErrorIgnored) => self.store.db().sync_wal().or(Ok(())),
-            None => self.store.db().sync_wal(),
+            None => {
+                self.syncs.fetch_add(1, Ordering::Relaxed);
+                self.store.db().sync_wal()
+            }
         };
         if let Err(error) = &result {
             self.fail(error);

@@ -150,6 +150,11 @@ impl<D: Domain> Node<D> {
         self.inner.log.bytes()
     }
 
+    /// Returns the number of times that the log was synced to disk since it was opened.
+    pub fn log_syncs(&self) -> u64 {
+        self.inner.log.syncs()
+    }
+
     /// Returns the sizes of the log and of the data derived from it.
     pub fn log_sizes(&self) -> LogSizes {
         self.inner.log.sizes()

@@ -299,6 +299,10 @@ impl ShardLog for DirectoryLog {
         self.store.shard_bytes(shard)
     }
 
+    fn syncs(&self) -> u64 {
+        self.writer.syncs()
+    }
+
     fn bytes(&self) -> u64 {
         self.store.bytes()
     }

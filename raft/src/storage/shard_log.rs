@@ -107,6 +107,11 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     /// Returns the approximate total size of the logs, in bytes.
     fn bytes(&self) -> u64;
 
+    /// Returns the number of syncs to disk since the logs were opened.
+    fn syncs(&self) -> u64 {
+        0
+    }
+
     /// Returns the approximate size of one shard's log on disk, in bytes.
     fn shard_bytes(&self, shard: ShardId) -> u64;
 
