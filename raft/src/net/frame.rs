@@ -25,6 +25,9 @@ pub const FRAME_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + (1 << 20);
 /// The frame size at which further messages go into the next frame.
 pub const FRAME_BYTES_FULL: usize = 512 << 10;
 
+/// The size of a connection's read buffer, with which a small frame needs one system call.
+pub(super) const READ_BUFFER_BYTES: usize = 16 << 10;
+
 const LENGTH_BYTES: usize = 4;
 
 /// The message kinds. Their numbers are part of the protocol.

@@ -14,6 +14,7 @@ use openraft::base::BoxFuture;
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest, VoteRequest};
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::varint::Reader;
+use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -83,7 +84,8 @@ async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> 
     if hello.purpose == Purpose::Guest {
         return serve_guest(shared, connection).await;
     }
-    let (mut reading, mut writing) = tokio::io::split(connection);
+    let (reading, mut writing) = tokio::io::split(connection);
+    let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);
     let visit = IncomingConnection {
         shared: Arc::clone(shared),
         outbox: Arc::default(),

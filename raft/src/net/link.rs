@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::sync::{Notify, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -255,7 +255,8 @@ impl Link {
         {
             shared.found(self.target);
         }
-        let (mut reading, mut writing) = tokio::io::split(connection);
+        let (reading, mut writing) = tokio::io::split(connection);
+        let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);
         let linger =
             if self.purpose == Purpose::Control { HEARTBEAT_WINDOW } else { Duration::ZERO };
         let write = write_frames(&live.outbox, &mut writing, linger, &live.traffic);

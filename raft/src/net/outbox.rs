@@ -12,6 +12,9 @@ use super::frame::{self, FRAME_BYTES_FULL, PAYLOAD_BYTES_MAX};
 /// The maximum size of the messages queued on one connection. Streamed appends have a separate limit.
 pub const OUTBOX_BYTES_MAX: usize = 64 << 20;
 
+/// The maximum number of times that the writer yields to other tasks before it writes a frame.
+const YIELDS_MAX: usize = 4;
+
 /// A queued message.
 #[derive(Debug)]
 pub(super) struct Message {
@@ -94,9 +97,29 @@ impl Outbox {
                 let _ = tokio::time::timeout(linger, self.send_now.notified()).await;
             }
             if waiting {
+                if linger.is_zero() {
+                    self.let_runnable_tasks_push().await;
+                }
                 return self.take();
             }
             self.filled.notified().await;
+        }
+    }
+
+    /// Yields while that adds messages. One event often wakes many senders, such as the statements of a committed entry,
+    /// and the first of them wakes the writer. A task that is not runnable yet is not awaited.
+    async fn let_runnable_tasks_push(&self) {
+        let mut queued = 0;
+        for _ in 0..YIELDS_MAX {
+            let (messages, is_full) = {
+                let state = self.state.lock();
+                let bytes = state.messages.back().map_or(0, |last| last.payload.len());
+                (state.messages.len(), state.bytes.max(bytes) >= FRAME_BYTES_FULL)
+            };
+            if is_full || messages == std::mem::replace(&mut queued, messages) {
+                return;
+            }
+            tokio::task::yield_now().await;
         }
     }
 

@@ -257,3 +257,58 @@ async fn peers_are_notified_when_a_node_stops_and_returns() {
     }
     cluster.stop().await;
 }
+
+/// A service whose responses pass through up to two other tasks.
+#[derive(Debug)]
+struct Staggered;
+
+impl Service for Staggered {
+    fn open(&self) -> Box<dyn Session> {
+        Box::new(Self)
+    }
+
+    fn lost(&self, _: MachineId) {}
+
+    fn found(&self, _: MachineId) {}
+
+    fn is_led_by(&self, _: MachineId) -> bool {
+        true
+    }
+}
+
+impl Session for Staggered {
+    fn call(&self, request: Bytes) -> futures::future::BoxFuture<'static, Bytes> {
+        Box::pin(async move {
+            for _ in 0..request[0] % 3 {
+                tokio::spawn(std::future::ready(())).await.unwrap();
+            }
+            request
+        })
+    }
+}
+
+#[tokio::test]
+async fn responses_of_runnable_tasks_share_a_frame() {
+    let (mut networks, mut members) = (Vec::new(), Members::new());
+    for id in 1..=2 {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        members.insert(MachineId(id), listener.local_addr().unwrap().to_string());
+        networks.push(Network::start(&identity(1, id), listener, Arc::new(Plain)));
+    }
+    networks[1].space(9).serve(Arc::new(Staggered));
+    networks[0].set_members(members);
+    let (client, traffic) = (networks[0].space(9), networks[1].traffic());
+    let frames = || traffic.frames.load(std::sync::atomic::Ordering::Relaxed);
+    let until = tokio::time::Instant::now() + PATIENCE;
+    // An attempt fails if the connection is not up yet, or if a keepalive adds a frame.
+    loop {
+        let before = frames();
+        let calls = (0..30).map(|number| client.call(MachineId(2), vec![number].into()));
+        if join_all(calls).await.iter().all(Result::is_ok) && frames() - before == 1 {
+            break;
+        }
+        assert!(tokio::time::Instant::now() < until, "{} frames", frames() - before);
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    join_all(networks.iter().map(Network::stop)).await;
+}
