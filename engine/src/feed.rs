@@ -47,6 +47,10 @@ pub trait Feed: Debug + Send + Sync {
         Ok(entries.into_iter().find(|entry| entry.index == index))
     }
 
+    /// Records that a client reads the feed's events or waits for them. A cluster member then receives new entries
+    /// without a batching delay. This is cheap.
+    fn note_reader(&self) {}
+
     /// Returns a counter that increases with each commit of any shard.
     fn generation(&self) -> u64;
 

@@ -266,11 +266,12 @@ impl Projections {
         self.shared.current.read().snapshot.clone()
     }
 
-    /// Records that a statement is reading, which shortens the delay between batches. This is cheap.
+    /// Records that a statement is reading, which shortens the delays of replication and between batches. This is cheap.
     pub fn note_reader(&self) {
         if !self.shared.read.load(Ordering::Relaxed) {
             self.shared.read.store(true, Ordering::Relaxed);
         }
+        self.shared.feed.note_reader();
     }
 
     /// Returns the state at a point in time: the result of all events up to `at` that were applied before the call. A
@@ -320,6 +321,7 @@ impl Projections {
         ready: Ready,
     ) -> Result<WaitGuard, TooManyWaiters> {
         if !self.shared.waiters.reached(positions) {
+            self.shared.feed.note_reader();
             self.shared.apply_inline();
         }
         self.shared.waiters.wait_for(positions, ready)
@@ -437,6 +439,9 @@ impl ProjectionState {
             let listener = self.options.violations.as_deref();
             let listening =
                 listener.is_some_and(super::new_violations::ViolationListener::is_listening);
+            if listening {
+                self.feed.note_reader();
+            }
             let read = self.read.swap(false, Ordering::Relaxed) || listening;
             let linger = pace.linger_after(since, self.waiters.asked(), read);
             if !linger.is_zero() && !is_behind {

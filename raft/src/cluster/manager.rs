@@ -250,6 +250,7 @@ pub(super) async fn reconcile<D: Domain>(
     for shard in node.inner.shards.iter().filter(|shard| shard.leads()) {
         let voters = voters.get(usize::from(shard.id.0));
         let wanted = TargetMembership { state, voters, write_nodes, catching_up: &catching_up };
+        node.inner.pacing.set_target_voters(shard.id, wanted.voters.cloned().unwrap_or_default());
         let step = Replicas::of(&shard).and_then(|replicas| replicas.next(wanted, reaches));
         if let Some(step) = step {
             changed = true;

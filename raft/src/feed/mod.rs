@@ -22,6 +22,7 @@ use tokio::sync::watch;
 use crate::feed::row_subscription::RowSubscription;
 use crate::feed::subscription::Subscription;
 use crate::node_type::NodeType;
+use crate::pacing::demand::Demand;
 use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, read_row, resolve, resolve_all};
 
 /// The committed entries of all shards of a node.
@@ -36,6 +37,7 @@ pub struct NodeFeed {
     generation: Mutex<u64>,
     grown: Condvar,
     watch: watch::Sender<u64>,
+    demand: Arc<Demand>,
 }
 
 #[derive(Debug, Default)]
@@ -80,7 +82,22 @@ impl NodeFeed {
         let shard_bytes_max = bytes_max / shards.len().max(1);
         let (generation, grown, watch) = (Mutex::new(0), Condvar::new(), watch::Sender::new(0));
         let is_partial = NodeType::of(&*log)? == NodeType::Write;
-        Ok(Arc::new(Self { log, shards, shard_bytes_max, is_partial, generation, grown, watch }))
+        let demand = Arc::default();
+        Ok(Arc::new(Self {
+            log,
+            shards,
+            shard_bytes_max,
+            is_partial,
+            generation,
+            grown,
+            watch,
+            demand,
+        }))
+    }
+
+    /// Returns the activity of the feed's readers and writers.
+    pub(crate) fn demand(&self) -> &Arc<Demand> {
+        &self.demand
     }
 
     /// Discards the progress of a shard that a write node has deleted.
@@ -106,6 +123,7 @@ impl NodeFeed {
         voids: Vec<LogIndex>,
         committed: LogIndex,
     ) {
+        self.demand.note_entries(entries.len());
         let entries = if self.is_partial { Vec::new() } else { entries };
         self.shard(shard).lock().publish(entries, voids, committed, self.shard_bytes_max);
         let generation = {
@@ -231,6 +249,10 @@ impl Feed for NodeFeed {
         }
         let row = read_row(&*self.log, shard, index)?;
         Ok(happened(shard, &row, resolve(&*self.log, shard, &row)?))
+    }
+
+    fn note_reader(&self) {
+        self.demand.note_reader();
     }
 
     fn generation(&self) -> u64 {

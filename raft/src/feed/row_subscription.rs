@@ -13,6 +13,7 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use tokio::sync::watch;
 
 use crate::feed::NodeFeed;
+use crate::pacing::demand::ReaderGuard;
 
 /// A stream of committed raw log entries after a position: first the stored ones, then new ones.
 #[derive(Debug)]
@@ -23,6 +24,8 @@ pub struct RowSubscription {
     /// The shard to read next, in round-robin order.
     turn: usize,
     published: watch::Receiver<u64>,
+    /// Keeps replication to this node immediate.
+    _reader: ReaderGuard,
 }
 
 impl RowSubscription {
@@ -36,7 +39,8 @@ impl RowSubscription {
             position if planted::has(Bug::RowsResumeGap) => LogIndex(position.index().0 + 2),
             position => LogIndex(position.index().0 + 1),
         });
-        Self { next: next.collect(), turn: 0, published, feed }
+        let reader = feed.demand().subscribe();
+        Self { next: next.collect(), turn: 0, published, feed, _reader: reader }
     }
 
     /// Returns the next available entries of one shard without waiting. The list is empty if there are none. This

@@ -13,6 +13,7 @@ use rotabase_engine::position::{ENTRY_EVENTS_MAX, LogIndex, Position, Positions,
 use tokio::sync::watch;
 
 use crate::feed::NodeFeed;
+use crate::pacing::demand::ReaderGuard;
 
 /// A stream of committed entries after a position: first the stored ones, then new ones.
 #[derive(Debug)]
@@ -25,6 +26,8 @@ pub struct Subscription {
     /// Which shard is read next, so that a busy one does not starve the others.
     next: usize,
     published: watch::Receiver<u64>,
+    /// Keeps replication to this node immediate. `None` in a passive subscription.
+    _reader: Option<ReaderGuard>,
 }
 
 impl Subscription {
@@ -45,7 +48,15 @@ impl Subscription {
             }
             LogIndex(position.index().0.saturating_sub(1))
         });
-        Self { after: after.collect(), within, next: 0, published, feed }
+        let reader = Some(feed.demand().subscribe());
+        Self { after: after.collect(), within, next: 0, published, feed, _reader: reader }
+    }
+
+    /// Stops counting as a reader of this node. Under write load, entries may then arrive up to 100 ms later, in batches
+    /// that cost the cluster less.
+    #[must_use]
+    pub fn passive(self) -> Self {
+        Self { _reader: None, ..self }
     }
 
     /// Waits for the next entries, which are in order within each shard. Entries are returned whole, so if the starting

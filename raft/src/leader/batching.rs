@@ -6,7 +6,7 @@
 //! proposed immediately.
 //!
 //! This applies only to shards with a single replica, because they all wait for the node's one log writer. Replicated
-//! shards wait for their followers independently. No shard waits for a large statement, which has entries in flight for
+//! shards use [`super::waves`]. No shard waits for a large statement, which has entries in flight for
 //! its whole duration.
 
 use std::sync::Arc;
@@ -15,12 +15,16 @@ use parking_lot::Mutex;
 use rotabase_engine::position::ShardId;
 use tokio::sync::Notify;
 
+use super::waves::Waves;
+
 /// Decides when the leaders of a node's shards may propose their batches.
 #[derive(Debug)]
 pub(crate) struct Batching {
     /// The wakeup signal of each leader task, indexed by shard.
     wakes: Vec<Arc<Notify>>,
     counts: Mutex<Counts>,
+    /// The coordination of the shards that have other replicas.
+    pub(super) waves: Waves,
 }
 
 #[derive(Debug)]
@@ -44,11 +48,18 @@ enum BatchState {
 }
 
 impl Batching {
+    #[cfg(test)]
     pub(crate) fn new(shards: u16) -> Self {
-        let wakes = (0..shards).map(|_| Arc::default()).collect();
+        Self::with_waves(shards, usize::MAX)
+    }
+
+    /// Creates the state of a node whose replicated shards form waves from `wave_statements` concurrent statements.
+    pub(crate) fn with_waves(shards: u16, wave_statements: usize) -> Self {
+        let wakes: Vec<Arc<Notify>> = (0..shards).map(|_| Arc::default()).collect();
+        let waves = Waves::new(wakes.clone(), wave_statements);
         let shards = vec![BatchState::None; usize::from(shards)];
         let counts = Mutex::new(Counts { under_way: 0, gathered: 0, shards });
-        Self { wakes, counts }
+        Self { wakes, counts, waves }
     }
 
     /// Returns the signal that wakes a shard's leader task.

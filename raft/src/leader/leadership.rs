@@ -17,10 +17,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::ReadPolicy;
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
+use openraft::{ReadPolicy, ServerState};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::EntryBuilder;
 use rotabase_engine::env::Timestamp;
@@ -34,6 +34,7 @@ use super::timestamps::Times;
 use super::two_phase::Attempts;
 use super::{BATCH_COMMANDS_MAX, LeaderTask};
 use crate::error::WriteError;
+use crate::pacing::stream::may_vote;
 use crate::replica::sole_voter::SoleVoter;
 use crate::replica::type_config::{LeaderId, TypeConfig};
 use crate::shard::{Group, Shard};
@@ -107,6 +108,7 @@ impl<D: Domain> LeaderTask<D> {
             entry: EntryBuilder::new(),
             answers: Vec::new(),
             last_batch: 0,
+            wave_deadline: None,
             times: Times::new(Timestamp::default()),
         }
     }
@@ -119,6 +121,7 @@ impl<D: Domain> LeaderTask<D> {
                     self.shard.leading.store(true, Ordering::Release);
                     self.lead(leader).await;
                     self.shard.batching.leave(self.shard.id);
+                    self.shard.batching.waves.leave(self.shard.id);
                     self.shard.leading.store(false, Ordering::Release);
                     self.drain().await;
                 }
@@ -140,6 +143,7 @@ impl<D: Domain> LeaderTask<D> {
                 return Next::Stop;
             }
             self.refuse_part_orders();
+            self.tick_unless_learner();
             let yields = self.shard.yields();
             if self.leads() && !yields {
                 return Next::Lead;
@@ -161,6 +165,19 @@ impl<D: Domain> LeaderTask<D> {
             }
             self.forget_all_given_up();
         }
+    }
+
+    /// Disables openraft's ticks while the replica is a learner, which neither campaigns nor sends heartbeats. A demoted
+    /// voter may still campaign until its demotion is committed.
+    fn tick_unless_learner(&self) {
+        let (Some(metrics), Some(replica)) = (&self.metrics.0, self.shard.group.raft()) else {
+            return;
+        };
+        let is_learner = {
+            let metrics = metrics.borrow_watched();
+            metrics.state == ServerState::Learner && !may_vote(&metrics, self.shard.replica_id)
+        };
+        replica.runtime_config().tick(!is_learner);
     }
 
     fn leads(&self) -> bool {
@@ -239,7 +256,9 @@ impl<D: Domain> LeaderTask<D> {
     /// timeouts.
     pub(super) fn update_ticks(&mut self) {
         self.alone = !self.shard.has_others();
-        if !self.alone {
+        if self.alone {
+            self.shard.batching.waves.leave(self.shard.id);
+        } else {
             self.shard.batching.leave(self.shard.id);
         }
         if let Some(replica) = self.shard.group.raft() {

@@ -17,11 +17,14 @@ pub(crate) mod reply;
 pub(crate) mod speculation;
 mod timestamps;
 mod two_phase;
+mod waves;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures::future::OptionFuture;
 use openraft::ReadPolicy;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
@@ -29,6 +32,7 @@ use rotabase_engine::entry::{CommitStep, EntryBuilder};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::LogIndex;
 use tokio::sync::mpsc;
+use tokio::time::Sleep;
 
 use self::leadership::Metrics;
 use self::parts::StatementPart;
@@ -37,6 +41,7 @@ use self::reply::{Job, Statement, StatementReply};
 use self::speculation::{DecideError, Draft, Speculation};
 use self::timestamps::{Floors, Times, time_of};
 use self::two_phase::Attempts;
+use self::waves::Turn;
 use crate::error::WriteError;
 use crate::metrics::add;
 use crate::replica::sole_voter::SoleVoter;
@@ -49,10 +54,10 @@ use crate::transactions::reservation::WriteId;
 /// own limits below. A larger window produces smaller entries, and each entry costs one replication round regardless of
 /// its size.
 ///
-/// Within the window, [`batching`] decides when a shard with a single replica proposes. A replicated shard proposes if
-/// nothing is in flight, or once as many statements have accumulated as are in flight. Waiting for the previous entry
-/// would miss the sync that other shards have started, and proposing immediately would give each statement its own
-/// entry.
+/// Within the window, [`batching`] decides when a shard with a single replica proposes. A replicated shard follows
+/// the node's [`waves`] under load. Otherwise it proposes once as many statements have accumulated as are in flight.
+/// Waiting for the previous entry would miss the sync that other shards have started, and proposing immediately would
+/// give each statement its own entry.
 const WINDOW_ENTRIES: usize = 2;
 
 /// The maximum number of in-flight entries for pipelined statements. Each of these waits only until its predecessor
@@ -65,6 +70,9 @@ const WINDOW_LONG_STATEMENT_ENTRIES: usize = 8;
 /// The number of commands at which a batch takes no more jobs. Jobs are not split, so the last one may take the batch
 /// above this number.
 const BATCH_COMMANDS_MAX: usize = 2048;
+
+/// The number of queued commands from which a shard does not wait for a wave, because its entry is large already.
+const WAVE_COMMANDS_MAX: usize = 256;
 
 /// The state of a shard's leader task. Most of it is discarded when leadership is lost.
 pub(crate) struct LeaderTask<D: Domain> {
@@ -94,6 +102,8 @@ pub(crate) struct LeaderTask<D: Domain> {
     answers: Vec<Answer<D>>,
     /// The number of jobs in the last batch.
     last_batch: usize,
+    /// The deadline of the wave that the backlog waits for. The timer is kept, because each new job wakes the task.
+    wave_deadline: Option<Pin<Box<Sleep>>>,
     /// The timestamps of logged and in-flight entries.
     times: Times<D>,
 }
@@ -142,6 +152,10 @@ impl<D: Domain> LeaderTask<D> {
         self.shard.parts.store(self.parts.len() + self.attempts.count(), Ordering::Release);
         tokio::select! { biased;
             () = self.shard.wake.notified() => true,
+            Some(()) = OptionFuture::from(self.wave_deadline.as_mut()) => {
+                self.wave_deadline = None;
+                true
+            }
             more = self.metrics.changed() => {
                 let leads = more && self.still_leads(leader);
                 if leads {
@@ -176,8 +190,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Returns whether to decide the backlog now. If not, a finished proposal or a new job wakes the task.
-    fn may_propose(&self) -> bool {
+    /// Returns whether to decide the backlog now. If not, a finished proposal, a new job or a wave wakes the task.
+    fn may_propose(&mut self) -> bool {
         let unfinished = self.pipeline.unfinished();
         if self.sole.is_some() && self.backlog.iter().any(Job::has_successors) {
             self.shard.batching.leave(self.shard.id);
@@ -191,7 +205,35 @@ impl<D: Domain> LeaderTask<D> {
         if self.alone && !is_part {
             return self.shard.batching.may_propose(self.shard.id, self.backlog.len());
         }
-        unfinished == 0 || self.backlog.len() >= self.pipeline.statements()
+        match self.wave_turn(is_part) {
+            Turn::Independent => {
+                unfinished == 0 || self.backlog.len() >= self.pipeline.statements()
+            }
+            Turn::Now => {
+                add(&self.shard.metrics.wave_batches, 1);
+                true
+            }
+            Turn::Wait(_) => false,
+        }
+    }
+
+    /// Asks whether the backlog's wave has been released, and sets the timer if it has not.
+    fn wave_turn(&mut self, is_part: bool) -> Turn {
+        let waves = &self.shard.batching.waves;
+        let turn = if is_part || self.shard.queue.commands() >= WAVE_COMMANDS_MAX {
+            waves.leave(self.shard.id);
+            Turn::Independent
+        } else {
+            waves.turn(self.shard.id, self.backlog.len())
+        };
+        match (turn, &self.wave_deadline) {
+            (Turn::Wait(deadline), Some(timer)) if timer.deadline() <= deadline => {}
+            (Turn::Wait(deadline), _) => {
+                self.wave_deadline = Some(Box::pin(tokio::time::sleep_until(deadline)));
+            }
+            (Turn::Independent | Turn::Now, _) => self.wave_deadline = None,
+        }
+        turn
     }
 
     /// Decides a batch from the backlog and proposes it. Returns an error if an aggregate could not be read, but every

@@ -25,6 +25,7 @@ use uuid::Uuid;
 use super::batching::Batching;
 use super::part_progress::PartProgress;
 use super::reply::{ReplySender, StatementReply};
+use super::waves::Ticket;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::metrics::{NodeMetrics, add};
@@ -191,17 +192,21 @@ impl Pipeline {
         self.refused_from.load(Ordering::Acquire) != u64::MAX || self.lost.load(Ordering::Acquire)
     }
 
-    /// Starts tracking a proposal. If `paced` is set, other shards accumulate statements while it is in flight. Parts
-    /// of large statements are never paced, because they have entries in flight continuously.
+    /// Starts tracking a proposal. Other shards accumulate statements while it is in flight: in batches if the shard
+    /// has a single replica (`alone`), and otherwise in waves. Parts of large statements delay no other shard, because
+    /// they have entries in flight continuously.
     pub(crate) fn begin<D: Domain>(
         self: &Arc<Self>,
         content: ProposalContent<D>,
-        paced: bool,
+        alone: bool,
     ) -> (Proposal<D>, Arc<WaitingAnswers<D>>) {
         self.unfinished.fetch_add(1, Ordering::AcqRel);
         let whole = |answer: &Answer<D>| matches!(answer, Answer::Statement { .. });
-        let paced = paced && content.answers.iter().all(whole);
+        let are_whole = content.answers.iter().all(whole);
+        let paced = alone && are_whole;
         let statements = content.answers.len();
+        let is_wave = !alone && are_whole && content.sequence.is_some();
+        let ticket = is_wave.then(|| self.batching.waves.proposed(statements));
         self.statements.fetch_add(statements, Ordering::AcqRel);
         self.batching.proposed(if paced { statements } else { 0 });
         let waiting = Arc::new(WaitingAnswers(Mutex::new(Some(content.answers))));
@@ -210,6 +215,7 @@ impl Pipeline {
             waiting: Arc::clone(&waiting),
             statements,
             paced,
+            ticket,
             sequence: content.sequence,
             events: content.events,
             timestamp: content.timestamp,
@@ -262,6 +268,8 @@ pub(crate) struct Proposal<D: Domain> {
     statements: usize,
     /// Whether the statements of other shards wait for this proposal.
     paced: bool,
+    /// The proposal's share of a wave, in a replicated shard.
+    ticket: Option<Ticket>,
     sequence: Option<u64>,
     events: usize,
     timestamp: Timestamp,
@@ -304,6 +312,10 @@ impl<D: Domain> Proposal<D> {
                 | ProposalOutcome::Unknown,
                 _,
             ) => {}
+        }
+        // Before responding, so that a client's next statement is not counted together with its last.
+        if let Some(ticket) = self.ticket {
+            self.pipeline.batching.waves.ended(ticket);
         }
         let waiting = self.waiting.0.lock().take().unwrap_or_default();
         for answer in waiting {

@@ -39,6 +39,7 @@ use crate::feed::subscription::Subscription;
 use crate::hybrid_clock::HybridClock;
 use crate::metrics::NodeMetrics;
 use crate::node_type::NodeType;
+use crate::pacing::{Pacing, PacingConfig};
 use crate::placement;
 use crate::remote::peer::PeerHandlerSlot;
 use crate::replica::config::Timing;
@@ -72,6 +73,8 @@ pub struct NodeConfig {
     pub joins: bool,
     /// Raft's heartbeat and election timeouts.
     pub timing: Timing,
+    /// The load at which replication is batched.
+    pub pacing: PacingConfig,
     /// The size of the feed's cache of recent entries, in bytes across all shards.
     pub feed_bytes: usize,
     /// The maximum memory that one uncommitted statement may use, in bytes.
@@ -91,6 +94,7 @@ impl Default for NodeConfig {
             networked: false,
             joins: false,
             timing: Timing::default(),
+            pacing: PacingConfig::default(),
             feed_bytes: 16 << 20,
             statement_bytes_max: STATEMENT_BYTES_MAX,
             clock_offset_max: CLOCK_OFFSET_DEFAULT,
@@ -133,6 +137,7 @@ pub(crate) struct NodeInner<D: Domain> {
     pub(crate) clock: Arc<HybridClock>,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) metrics: Arc<NodeMetrics>,
+    pub(crate) pacing: Arc<Pacing>,
     pub(crate) orphaned: Arc<Notify>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
@@ -229,6 +234,8 @@ impl<D: Domain> Node<D> {
             shard.wake.notify_one();
         }
         self.inner.orphaned.notify_one();
+        self.inner.pacing.revoke_all();
+        self.inner.feed.demand().wake();
         let tasks = std::mem::take(&mut *self.inner.tasks.lock());
         let mut tasks = join_all(self.inner.shards.take_tasks().into_iter().chain(tasks));
         // A shard without a quorum would wait forever. Closing its replica ends the wait.

@@ -30,6 +30,9 @@ use crate::node::read_replica::refuse_follower;
 use crate::node::shard_moves::follow_memberships;
 use crate::node::{Environment, Node, NodeConfig, NodeInner};
 use crate::node_type::NodeType;
+use crate::pacing::Pacing;
+use crate::pacing::demand::manage_leases;
+use crate::pacing::stream::ReplicaPacing;
 use crate::placement::first_replica_id;
 use crate::remote::peer::PeerHandlerSlot;
 use crate::remote::service::NodeService;
@@ -67,6 +70,7 @@ pub(super) struct Common<D: Domain> {
     clock: Arc<HybridClock>,
     random: Arc<dyn Random>,
     metrics: Arc<NodeMetrics>,
+    pacing: Arc<Pacing>,
     orphaned: Arc<Notify>,
     batching: Arc<Batching>,
 }
@@ -82,6 +86,9 @@ impl<D: Domain> Node<D> {
         if node.inner.config.networked {
             let service = NodeService { node: Arc::downgrade(&node.inner) };
             node.inner.transport.serve(Arc::new(service));
+            let demand = Arc::clone(node.inner.feed.demand());
+            let leasing = manage_leases(Arc::downgrade(&node.inner), demand);
+            node.inner.tasks.lock().push(crate::runtime::spawn(leasing));
         }
         let orphaned = Arc::clone(&node.inner.orphaned);
         let resolving = resolve_orphans(Arc::downgrade(&node.inner), orphaned);
@@ -121,15 +128,17 @@ impl<D: Domain> Common<D> {
             return Err(NodeError::Config("the data directory belongs to a write node, which can only run as a cluster member".to_owned()));
         }
         let clock = Arc::new(HybridClock::of(&config, clock));
+        let metrics = Arc::<NodeMetrics>::default();
         Ok(Self {
             node_type,
             raft_config: raft_config(config.timing),
             feed: NodeFeed::open(Arc::clone(&log), config.feed_bytes)?,
             clock,
             random,
-            metrics: Arc::default(),
+            pacing: Arc::new(Pacing::new(Arc::clone(&metrics))),
+            metrics,
             orphaned: Arc::default(),
-            batching: Arc::new(Batching::new(log.shards())),
+            batching: Arc::new(Batching::with_waves(log.shards(), config.pacing.wave_statements)),
             config,
             store,
             log,
@@ -155,6 +164,7 @@ impl<D: Domain> Common<D> {
                 clock: Arc::clone(&self.clock),
                 random: Arc::clone(&self.random),
                 metrics: Arc::clone(&self.metrics),
+                pacing: Arc::clone(&self.pacing),
                 orphaned: Arc::clone(&self.orphaned),
                 transport: Arc::clone(&self.transport),
                 tasks: Mutex::default(),
@@ -265,10 +275,13 @@ impl<D: Domain> Common<D> {
         replica_log: &ReplicaLog,
         machine: StateMachine,
     ) -> Result<Replica, NodeError> {
+        let pacing = ReplicaPacing::new(Arc::clone(&self.pacing), Arc::clone(&self.log));
+        let transport = Arc::clone(&self.transport);
         let network = ReplicaNetwork {
             shard,
             from: replica,
-            transport: Arc::clone(&self.transport),
+            transport,
+            pacing: pacing.clone(),
             log: replica_log.clone(),
         };
         let opened = Replica::new(
@@ -280,6 +293,7 @@ impl<D: Domain> Common<D> {
         );
         let raft = with_seed(self.random.next_u64(), opened).await;
         let raft = raft.map_err(|error| self.not_started(shard, &error))?;
+        pacing.watch(&raft);
         self.transport.host(shard, replica, raft.clone());
         self.start(shard, &raft).await?;
         Ok(raft)

@@ -28,6 +28,7 @@ use crate::error::NodeError;
 use crate::feed::{NodeFeed, Published};
 use crate::hybrid_clock::HybridClock;
 use crate::node_type::NodeType;
+use crate::pacing::Pacing;
 use crate::remote::peer::PeerHandlerSlot;
 use crate::replica::identity;
 use crate::shard::ShardStatus;
@@ -223,6 +224,7 @@ impl<D: Domain> Node<D> {
                 clock,
                 random: Arc::clone(&random),
                 metrics: Arc::default(),
+                pacing: Arc::new(Pacing::new(Arc::default())),
                 transport,
                 tasks: parking_lot::Mutex::default(),
                 open_writes: AtomicUsize::new(0),

@@ -51,6 +51,8 @@ pub(crate) enum LeaderRequest<D: Domain> {
     Unlock { shard: ShardId, transaction: Uuid, only_waits: bool },
     /// Return the edges of the row lock wait-for graph.
     Waits,
+    /// Grant or revoke the lease under which the receiver batches its appends to node `from`. The response is empty.
+    Lease { from: MachineId, granted: bool },
 }
 
 /// A request to decide one shard's part of a statement.
@@ -223,6 +225,11 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 only_waits.put(out);
             }
             Self::Waits => out.push(11),
+            Self::Lease { from, granted } => {
+                out.push(12);
+                from.put(out);
+                granted.put(out);
+            }
         }
     }
 
@@ -259,6 +266,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 only_waits: Codec::get(from)?,
             },
             11 => Self::Waits,
+            12 => Self::Lease { from: Codec::get(from)?, granted: Codec::get(from)? },
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }

@@ -50,6 +50,8 @@ impl<D: Domain> Service for NodeService<D> {
 
     fn found(&self, machine: MachineId) {
         if let Some(node) = self.node.upgrade() {
+            // A restarted node does not know the lease that its previous process granted.
+            node.pacing.set_lease(machine, false);
             crate::runtime::spawn(resume_replication(node, machine));
         }
     }
@@ -122,7 +124,7 @@ impl<D: Domain> LeaderRequest<D> {
             | Self::Transfer { shard, .. }
             | Self::Lock { shard, .. }
             | Self::Unlock { shard, .. } => vec![*shard],
-            Self::Waits => Vec::new(),
+            Self::Waits | Self::Lease { .. } => Vec::new(),
             Self::ReadIndex { shards, .. } => shards.clone(),
         }
     }
@@ -205,6 +207,10 @@ impl<D: Domain> NodeSession<D> {
                     pack(&answer)
                 }
                 .boxed()
+            }
+            LeaderRequest::Lease { from, granted } => {
+                node.inner.pacing.set_lease(from, granted);
+                futures::future::ready(Bytes::new()).boxed()
             }
             LeaderRequest::Transfer { shard, to } => {
                 let node = node.clone();

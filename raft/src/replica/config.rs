@@ -88,8 +88,8 @@ pub fn raft_config(timing: Timing) -> Arc<Config> {
         // The log is the data: it is never compacted into a snapshot and never purged.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // An entry is already a batch of commands, and the log reader limits the bytes per request.
-        max_payload_entries: 64,
+        // One request holds a busy shard's entries of a pacing round. The log reader limits the bytes per request.
+        max_payload_entries: 512,
         max_append_entries: Some(64),
         replication_lag_threshold: 100,
         api_channel_size: Some(1024),

@@ -25,6 +25,7 @@ use openraft::{AnyError, OptionalSend, Raft, RaftNetworkFactory, RaftNetworkV2, 
 use rotabase_engine::position::ShardId;
 
 use crate::net::handshake::PROTOCOL_VERSION;
+use crate::pacing::stream::ReplicaPacing;
 use crate::replica::log::ReplicaLog;
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{LogId, Machine, MachineId, ReplicaId, TypeConfig, Vote};
@@ -168,6 +169,7 @@ pub(crate) struct ReplicaNetwork {
     pub(crate) from: ReplicaId,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) log: ReplicaLog,
+    pub(crate) pacing: ReplicaPacing,
 }
 
 impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
@@ -175,12 +177,8 @@ impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
 
     async fn new_client(&mut self, target: ReplicaId, node: &Machine) -> Peer {
         let route = Route { shard: self.shard, from: self.from, to: target, machine: node.clone() };
-        Peer {
-            route,
-            transport: Arc::clone(&self.transport),
-            log: self.log.clone(),
-            heartbeats: false,
-        }
+        let (transport, pacing) = (Arc::clone(&self.transport), self.pacing.clone());
+        Peer { route, transport, log: self.log.clone(), pacing, heartbeats: false }
     }
 
     async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &Machine) -> Peer {
@@ -194,6 +192,7 @@ pub(crate) struct Peer {
     route: Route,
     transport: Arc<dyn Transport>,
     log: ReplicaLog,
+    pacing: ReplicaPacing,
     /// Whether this client is for heartbeats, each of which openraft sends as a separate stream.
     heartbeats: bool,
 }
@@ -245,6 +244,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             return Box::pin(std::future::ready(Ok(answers)));
         }
         let (transport, route) = (Arc::clone(&self.transport), self.route.clone());
+        let pacing = self.pacing.clone();
         Box::pin(async move {
             // openraft applies its backoff only while producing the next request. Failing before taking one would cause
             // a busy retry loop.
@@ -263,9 +263,14 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 .next()
                 .await
                 .ok_or_else(|| unreachable("the log archive is unavailable"))?;
-            let requests = futures::stream::iter([first]).chain(requests);
-            let answers: AppendAnswers<'s> =
-                transport.stream_append(route, Box::pin(requests), option).await?;
+            let (acknowledge, acknowledged) = tokio::sync::watch::channel(None);
+            let requests = pacing.pace(route.clone(), (first, requests), acknowledged);
+            let answers = transport.stream_append(route, requests, option).await?;
+            let answers: AppendAnswers<'s> = Box::pin(answers.inspect(move |answer| {
+                if let Ok(Ok(matching)) = answer {
+                    acknowledge.send_replace(*matching);
+                }
+            }));
             Ok(answers)
         })
     }

@@ -10,6 +10,7 @@ mod failover;
 mod forwarding;
 mod history;
 mod membership;
+mod pacing;
 mod pipelining;
 mod restart;
 mod single_node;

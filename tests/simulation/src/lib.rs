@@ -131,6 +131,8 @@ pub struct Report {
     pub simulated: Duration,
     /// The numbers of committed, rejected and unknown statements.
     pub statements: [usize; 3],
+    /// The numbers of held appends and of batches in waves, on the members that run at the end.
+    pub batched: [u64; 2],
     /// The number of injected faults of each kind.
     pub faults: BTreeMap<Fault, u32>,
     /// The errors that caused processes to restart.
@@ -142,9 +144,10 @@ pub struct Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [stored, refused, unknown] = self.statements;
+        let [held, waves] = self.batched;
         write!(
             f,
-            "trace {:016x}, {} steps, {:.1} s, {stored} stored, {refused} refused, {unknown} unknown, {:?}",
+            "trace {:016x}, {} steps, {:.1} s, {stored} stored, {refused} refused, {unknown} unknown, {held} held appends, {waves} wave batches, {:?}",
             self.trace,
             self.steps,
             self.simulated.as_secs_f64(),
@@ -204,6 +207,7 @@ fn run_here(options: Options) -> Report {
         steps: 0,
         simulated: Duration::ZERO,
         statements: [0; 3],
+        batched: [0; 2],
         faults: BTreeMap::new(),
         restarts: Vec::new(),
         notes: Vec::new(),
@@ -283,10 +287,20 @@ impl Simulation {
             steps,
             simulated: self.tasks.elapsed(),
             statements: history.counts(),
+            batched: self.batched(),
             faults,
             restarts: restarts.collect(),
             notes: self.tasks.take_notes(),
         }
+    }
+
+    /// Returns the value of [`Report::batched`].
+    fn batched(&self) -> [u64; 2] {
+        self.world.processes(Role::Member).iter().fold([0; 2], |[held, waves], process| {
+            let metrics = process.node.metrics();
+            let held = held + metrics.appends_held.load(Ordering::Relaxed);
+            [held, waves + metrics.wave_batches.load(Ordering::Relaxed)]
+        })
     }
 
     /// Boots all machines and loads the initial schedule. Returns whether that succeeded.

@@ -401,7 +401,7 @@ impl Machine {
         let (clock, random) = (Arc::clone(&environment.clock), Arc::clone(&environment.random));
         let cluster = Cluster::open(options, cluster_network, control, clock, random).await;
         let cluster = cluster.map_err(|error| error.to_string())?;
-        let config = NodeConfig { feed_bytes: FEED_BYTES, ..cluster.node_config() };
+        let config = NodeConfig { feed_bytes: FEED_BYTES, pacing: PACING, ..cluster.node_config() };
         let environment = Environment { transport: cluster.transport(), ..environment };
         let node = Node::open(config, environment).await.map_err(|error| error.to_string())?;
         cluster.reconcile(&node);
@@ -507,6 +507,13 @@ async fn write(machine: Arc<Machine>, writer: Arc<LogWriter>, due: Arc<Notify>) 
     }
 }
 
+/// Thresholds at which the simulation's few clients cause leases and waves.
+const PACING: rotabase_raft::PacingConfig =
+    rotabase_raft::PacingConfig { busy_entries: 1, wave_statements: 2 };
+
+/// The polling pause from which a waiting client counts as a reader. It is reached after about 50 ms.
+const READER_PAUSE: Duration = Duration::from_millis(5);
+
 /// Applies newly committed entries to the projections.
 async fn fold(
     machine: Arc<Machine>,
@@ -514,7 +521,7 @@ async fn fold(
     node: Node<Schedule>,
     mut stepped: Stepped,
 ) {
-    let mut changes = node.subscribe(&node.applied());
+    let mut changes = node.subscribe(&node.applied()).passive();
     loop {
         loop {
             match stepped.step() {
@@ -537,6 +544,10 @@ pub(crate) async fn wait_for(process: &Process, positions: &Positions, patience:
     while !process.projections.reached(positions) {
         if tokio::time::Instant::now() >= until {
             return false;
+        }
+        // A server revokes its leases at once. The delay lets short waits cover paced streams too.
+        if pause >= READER_PAUSE {
+            process.node.feed().note_reader();
         }
         tokio::time::sleep(pause).await;
         // Back off, to keep long waits cheap.

@@ -63,6 +63,10 @@ fn nodes_converge_without_data_loss_under_all_faults() {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times > 0, "{fault:?} never came");
     }
+    for (counter, name) in ["held appends", "waves"].into_iter().enumerate() {
+        let seeds = reports.iter().filter(|(_, report)| report.batched[counter] > 0).count();
+        assert!(seeds >= 40, "only {seeds} seeds had {name}");
+    }
     let lone =
         (0..SEEDS).filter(|seed| Options { seed: *seed, ..Options::default() }.is_single_node());
     assert!(lone.count() >= 48, "one seed in four simulates a single node");
