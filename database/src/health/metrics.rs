@@ -186,7 +186,7 @@ fn register_logs(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     metrics.gauge(
         "rotabase_shards_stored",
         "Shards whose log this node stores. Only a write node stores fewer than all of them.",
-        reading(watched, |watched| f64::from(watched.database.node().shards())),
+        reading(watched, |watched| float(count(watched.database.node().stored_shards().len()))),
     );
     metrics.counter_read(
         "rotabase_log_syncs_total",

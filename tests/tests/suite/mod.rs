@@ -92,3 +92,4 @@ mod unresponsive_node;
 mod verdicts;
 mod weekly;
 mod workload;
+mod write_cost;

@@ -1,0 +1,68 @@
+//! Tests of the metrics that show the cost of writes, and of reads on a learner whose replication is batched.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::server::Server;
+
+fn metric(server: &Server, name: &str) -> f64 {
+    let (_, metrics) = server.http("/metrics");
+    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.and_then(|value| value.parse().ok()).unwrap_or_else(|| panic!("no {name} in {metrics}"))
+}
+
+#[test]
+fn metrics_count_syncs_cpu_time_and_stored_shards() {
+    let server = Server::start_sharded();
+    assert!((metric(&server, "rotabase_shards_stored") - 4.0).abs() < 0.5);
+    let syncs = metric(&server, "rotabase_log_syncs_total");
+    server
+        .psql(&"INSERT INTO rotations (id) VALUES (gen_random_uuid());\n".repeat(20))
+        .expect_success();
+    let synced = metric(&server, "rotabase_log_syncs_total") - syncs;
+    assert!(synced >= 20.0, "{synced} syncs for 20 consecutive statements");
+    let cpu = metric(&server, "process_cpu_seconds_total");
+    eventually("a query adds CPU time", || {
+        server.psql("SELECT sum(g) FROM generate_series(1, 100000) g").expect_success();
+        let now = metric(&server, "process_cpu_seconds_total");
+        if now > cpu { Ok(()) } else { Err(format!("still {now} seconds")) }
+    });
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn learner_without_readers_returns_a_sessions_own_writes() {
+    let mut cluster = Cluster::start_with_shards(3, 2);
+    let learner = cluster.add();
+    cluster.command(1, &["drain", &learner.to_string()]).expect_success();
+    cluster.wait_for_voters(&[1, 2, 3]);
+    let (writer, stop) = (cluster.node(1).connect().await, Arc::new(AtomicBool::new(false)));
+    let stopped = Arc::clone(&stop);
+    let load = tokio::spawn(async move {
+        while !stopped.load(Ordering::Relaxed) {
+            // The load only has to make the learner request batches, so a leader change may fail a statement.
+            let _ =
+                writer.batch_execute("INSERT INTO rotations (id) VALUES (gen_random_uuid())").await;
+        }
+    });
+    let session = cluster.node(learner).connect().await;
+    let mut checked = 0;
+    for number in 0..100 {
+        // Long enough without a reader for the learner to request batches again.
+        tokio::time::sleep(Duration::from_millis(700)).await;
+        let insert = format!("INSERT INTO airplanes (registration) VALUES ('D-{number}')");
+        if session.batch_execute(&insert).await.is_err() {
+            continue;
+        }
+        let query = format!("SELECT 1 FROM airplanes WHERE registration = 'D-{number}'");
+        assert_eq!(session.query(&query, &[]).await.expect("a result").len(), 1);
+        checked += 1;
+        if checked == 4 {
+            break;
+        }
+    }
+    stop.store(true, Ordering::Relaxed);
+    load.await.expect("the load ends");
+    assert_eq!(checked, 4);
+}
