@@ -131,7 +131,7 @@ pub struct Report {
     pub simulated: Duration,
     /// The numbers of committed, rejected and unknown statements.
     pub statements: [usize; 3],
-    /// The numbers of held appends and of batches in waves, on the members that run at the end.
+    /// The numbers of held appends and of batches in waves, on the members that run after the last fault.
     pub batched: [u64; 2],
     /// The number of injected faults of each kind.
     pub faults: BTreeMap<Fault, u32>,
@@ -264,7 +264,7 @@ impl Simulation {
     }
 
     async fn run(mut self) -> Report {
-        let mut faults = BTreeMap::new();
+        let (mut faults, mut batched) = (BTreeMap::new(), [0; 2]);
         if self.found().await {
             let (world, operator) = (Arc::clone(&self.world), Arc::clone(&self.operator));
             self.begin();
@@ -273,6 +273,7 @@ impl Simulation {
                 FaultInjector::new(world, Arc::clone(&self.conditions), operator, random);
             injector.make(self.options.steps).await;
             faults.clone_from(injector.counts());
+            batched = self.batched();
             self.end(injector.damaged()).await;
         }
         let (trace, steps) = self.tasks.trace();
@@ -287,7 +288,7 @@ impl Simulation {
             steps,
             simulated: self.tasks.elapsed(),
             statements: history.counts(),
-            batched: self.batched(),
+            batched,
             faults,
             restarts: restarts.collect(),
             notes: self.tasks.take_notes(),
