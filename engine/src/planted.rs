@@ -82,8 +82,8 @@ pub enum Bug {
     /// A write waits in the queue for its key locks but sets no fences in its own shards, so a leader change can lose
     /// the locks unnoticed.
     KeyFencesSkipped,
-    /// A write node deletes a replica as soon as it has no vote, although it is still a member of the shard.
-    LearnerDeleted,
+    /// A replica that returns to a write node gets the id of the deleted one.
+    ReplicaIdReused,
     /// A commit that is coordinated on a write node is acknowledged before recovery has logged its outcomes.
     OutcomeAssumed,
 }
@@ -127,7 +127,7 @@ impl Bug {
         Self::CascadeSkipped,
         Self::KeyLocksSkipped,
         Self::KeyFencesSkipped,
-        Self::LearnerDeleted,
+        Self::ReplicaIdReused,
         Self::OutcomeAssumed,
     ];
 }

@@ -1,6 +1,7 @@
 //! Maps aggregates to shards, and assigns the initial replica ids.
 
 use rotabase_engine::domain::Domain;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
 
 use crate::replica::type_config::{MachineId, ReplicaId};
@@ -42,6 +43,7 @@ pub fn first_replica_id(machine: MachineId, shard: ShardId) -> ReplicaId {
 /// the ids of [`first_replica_id`].
 pub(crate) fn placed_replica_id(machine: MachineId, membership: LogIndex) -> ReplicaId {
     const NODE_BITS: u32 = 20;
+    let membership = if planted::has(Bug::ReplicaIdReused) { LogIndex(0) } else { membership };
     ReplicaId(1 << 62 | membership.0 << NODE_BITS | u64::from(machine.0 % (1 << NODE_BITS)))
 }
 

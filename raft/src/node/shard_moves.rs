@@ -48,15 +48,13 @@ fn next_step(
 ) -> Option<MoveStep> {
     let listed = membership.replicas.iter().find(|replica| replica.machine == here);
     if let Some(stored) = records.stored {
-        let is_kept = |id| id == stored.id;
-        let listed = listed.filter(|it| it.is_voter || !planted::has(Bug::LearnerDeleted));
         let is_removed =
-            membership.index > stored.since && !listed.is_some_and(|it| is_kept(it.id));
+            membership.index > stored.since && listed.is_none_or(|it| it.id != stored.id);
         return is_removed.then_some(MoveStep::Delete(stored));
     }
     // A voter that is not stored here was lost, for example by restoring the disk from a snapshot.
-    let is_new = |id, is_voter: bool| !is_voter && Some(id) > records.deleted;
-    let new = listed.filter(|it| is_new(it.id, it.is_voter))?;
+    let is_new = |id| Some(id) > records.deleted || planted::has(Bug::ReplicaIdReused);
+    let new = listed.filter(|it| !it.is_voter && is_new(it.id))?;
     Some(MoveStep::Create(PlacedReplica { id: new.id, since: membership.index }))
 }
 

@@ -12,6 +12,7 @@ use rotabase_engine::position::{Position, Positions, ShardId};
 use super::Node;
 use crate::metrics::NodeMetrics;
 use crate::node_type::NodeType;
+use crate::replica::type_config::ReplicaId;
 use crate::shard::ShardStatus;
 
 /// The polling interval for leader reachability.
@@ -36,6 +37,11 @@ impl<D: Domain> Node<D> {
     /// Returns whether this node stores a shard. Only a write node lacks some.
     pub fn stores(&self, shard: ShardId) -> bool {
         self.inner.node_type == NodeType::Full || self.inner.shard(shard).is_some()
+    }
+
+    /// Returns the Raft id of this node's replica of a shard, if it has one.
+    pub fn replica_id(&self, shard: ShardId) -> Option<ReplicaId> {
+        self.inner.shard(shard).map(|here| here.replica_id)
     }
 
     /// Returns the shards that this node stores, in ascending order.

@@ -35,6 +35,10 @@ pub(crate) struct World {
     pub(crate) tasks: Arc<Tasks>,
     /// Whether the database is single-node.
     pub(crate) is_lone: bool,
+    /// Whether the cluster has write nodes.
+    pub(crate) has_write_nodes: bool,
+    /// The number of replicas that write nodes have deleted.
+    pub(crate) deleted_replicas: AtomicUsize,
     pub(crate) machines: Mutex<Vec<Arc<Machine>>>,
     pub(crate) workload: Workload,
     pub(crate) history: Arc<History>,
@@ -74,6 +78,11 @@ impl World {
         let machines = self.machines();
         let machines = machines.iter().filter(|machine| machine.role == role);
         machines.filter_map(|machine| machine.process()).collect()
+    }
+
+    /// Returns the serving processes of the full nodes and the write nodes.
+    pub(crate) fn member_processes(&self) -> Vec<Process> {
+        [self.processes(Role::Member), self.processes(Role::WriteNode)].concat()
     }
 
     /// Records a failure if a process exceeds a memory limit.
@@ -130,7 +139,7 @@ impl World {
 
     /// Undoes a random recent change on a process and records the result.
     async fn undo(&self, random: &SeededRandom, process: &Process) -> Option<Answer> {
-        let (change, requests) = self.undoable.undo(random, &process.projections.snapshot())?;
+        let (change, requests) = self.undoable.undo(random, &process.projections().snapshot())?;
         let transaction = random.uuid();
         let aggregates = aggregates(&requests).iter().map(encoded).collect();
         let metadata = Metadata { undoes: [change].into(), ..metadata(transaction) };
@@ -355,7 +364,7 @@ async fn ask_on(world: &World, random: &SeededRandom) {
             }
             continue;
         }
-        let statement = world.workload.any(random, &process.projections.snapshot());
+        let statement = world.workload.any(random, &process.projections().snapshot());
         let aggregates: Vec<_> = statement.iter().map(|(id, _)| *id).collect();
         let answer = world.execute(random, &process, statement).await;
         if let Answer::Stored { versions: told, positions, .. } = answer {
@@ -381,7 +390,7 @@ async fn read_own(
         if world.ask(process, wait).await != Some(true) {
             return;
         }
-        let snapshot = process.projections.snapshot();
+        let snapshot = process.projections().snapshot();
         for (aggregate, version) in versions {
             match snapshot.version(aggregate) {
                 Ok(seen) if seen.0 >= *version => {}
@@ -392,13 +401,13 @@ async fn read_own(
             }
         }
     }
-    if let Some(half) = world.workload.half(&process.projections.snapshot()) {
+    if let Some(half) = world.workload.half(&process.projections().snapshot()) {
         world.history.wrong(format!("machine {}: {half}", process.life.machine));
     }
 }
 
 /// Checks that a read barrier covers every write acknowledged before it.
-async fn read_strongly(world: &World, process: &Process) {
+pub(crate) async fn read_strongly(world: &World, process: &Process) {
     let acknowledged = world.history.acknowledged();
     let node = process.node.clone();
     let barrier = world.ask(process, async move { node.read_barrier(DEADLINE).await }).await;

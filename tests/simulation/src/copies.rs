@@ -104,7 +104,9 @@ async fn take(
 /// Restores the backup and recovers one machine's disk, then compares both with the committed events.
 pub(crate) async fn check(world: &World, copies: &Backups, site: &Site, random: &SeededRandom) {
     let machines = world.machines();
-    let sound = machines.iter().find_map(|machine| {
+    let complete: Vec<_> =
+        machines.iter().filter(|machine| machine.role != Role::WriteNode).collect();
+    let sound = complete.iter().find_map(|machine| {
         let process = machine.process()?;
         Some(happened(&entries(&*process.node.feed()).ok()?))
     });
@@ -112,7 +114,7 @@ pub(crate) async fn check(world: &World, copies: &Backups, site: &Site, random: 
     for machine in &machines {
         machine.kill(false, |unsynced| unsynced);
     }
-    let left = random.pick(&machines);
+    let left = *random.pick(&complete);
     match of_disk(left, site, random).await {
         Ok(events) if same(&events) == same(&all) => {}
         Ok(events) => {

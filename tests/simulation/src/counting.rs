@@ -43,7 +43,7 @@ struct Step {
 
 impl Step {
     fn request(&self) -> Result<Request<Schedule>, Answer> {
-        increment(&self.process.projections.snapshot(), self.counter)
+        increment(&self.process.projections().snapshot(), self.counter)
     }
 }
 

@@ -20,6 +20,9 @@ const KINDS: usize = 6;
 /// The maximum time that a crash is delayed to hit a vulnerable moment.
 const AMBUSH_MILLISECONDS: u32 = 300;
 
+/// The maximum time that a crash waits for a write node to open or close a replica.
+const MOVE_AMBUSH_MILLISECONDS: u32 = 2000;
+
 /// The delay before a machine whose process failed is restarted.
 const RESTART: Duration = Duration::from_millis(300);
 
@@ -72,10 +75,17 @@ pub enum Fault {
     Remove,
     /// A machine's disk is lost, and a new machine replaces it.
     DiskLoss,
+    /// A vote moves, and a write node loses power just as it opens or deletes a replica.
+    CrashDuringMove,
+    /// All full nodes are lost for good, and a new one is rebuilt from the write nodes.
+    FullNodeLoss,
 }
 
 impl Fault {
-    /// All kinds.
+    /// The kinds that only a cluster with write nodes has, in addition to [`Fault::ALL`].
+    pub const OF_WRITE_NODES: [Self; 2] = [Self::CrashDuringMove, Self::FullNodeLoss];
+
+    /// All kinds that any cluster can have.
     pub const ALL: [Self; 23] = [
         Self::Loss,
         Self::Duplication,
@@ -163,6 +173,9 @@ impl FaultInjector {
         }
         while kinds.len() > KINDS {
             kinds.remove(self.random.index(kinds.len()));
+        }
+        if self.world.has_write_nodes {
+            kinds.extend(Fault::OF_WRITE_NODES.into_iter().chain([Fault::MoveShard]));
         }
         for _ in 0..steps {
             tokio::time::sleep(self.random.milliseconds(20, 500)).await;
@@ -256,6 +269,12 @@ impl FaultInjector {
                 return self.damaged.is_none() && self.operator.begin(AdminOperation::Remove);
             }
             Fault::DiskLoss => return self.lose_disk(machine),
+            Fault::CrashDuringMove => return self.crash_during_move().await,
+            Fault::FullNodeLoss => {
+                return self.damaged.is_none()
+                    && self.operator.is_settled()
+                    && self.operator.lose_full_nodes();
+            }
         }
         true
     }
@@ -276,6 +295,35 @@ impl FaultInjector {
         let away = if self.random.chance(500) { 20 } else { 1500 };
         tokio::time::sleep(self.random.milliseconds(1, away)).await;
         machine.boot();
+    }
+
+    /// Starts a move, and crashes the first write node whose shards change. Returns false if none changes in time.
+    async fn crash_during_move(&self) -> bool {
+        let stored =
+            |machine: &Machine| machine.process().map(|process| process.node.stored_shards());
+        let machines = self.world.machines().into_iter().filter(|it| it.role == Role::WriteNode);
+        let before: Vec<_> = machines.map(|machine| (stored(&machine), machine)).collect();
+        self.operator.begin(AdminOperation::Move);
+        // A move first opens a replica and later deletes another. Wait for one of the two.
+        let waits_for_deletion = self.random.chance(500);
+        let has_changed = |(before, machine): &&(Option<Vec<ShardId>>, Arc<Machine>)| {
+            let counts =
+                before.as_ref().zip(stored(machine)).map(|(before, now)| (before.len(), now.len()));
+            counts.is_some_and(
+                |(before, now)| if waits_for_deletion { now < before } else { now > before },
+            )
+        };
+        for _ in 0..MOVE_AMBUSH_MILLISECONDS {
+            if let Some((_, machine)) = before.iter().find(has_changed) {
+                tokio::time::sleep(self.random.milliseconds(0, 6)).await;
+                machine.kill(self.random.chance(300), |unsynced| self.random.index(unsynced + 1));
+                tokio::time::sleep(self.random.milliseconds(1, 1000)).await;
+                machine.boot();
+                return true;
+            }
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        false
     }
 
     async fn cut_power(&self) {
@@ -308,7 +356,9 @@ impl FaultInjector {
             Some(damaged) => damaged == machine.id,
             None => self.operator.is_settled(),
         };
-        let flipped = may && machine.flip_bit(self.random.index(usize::MAX >> 1));
+        // A corrupt full node may be the only source of the read replicas and the oracles.
+        let is_spared = self.world.has_write_nodes && machine.role == Role::Member;
+        let flipped = may && !is_spared && machine.flip_bit(self.random.index(usize::MAX >> 1));
         if flipped {
             self.damaged = Some(machine.id);
         }
@@ -327,7 +377,7 @@ impl FaultInjector {
     }
 
     async fn transfer(&self, machine: &Arc<Machine>) {
-        let Some(process) = machine.process().filter(|_| machine.role == Role::Member) else {
+        let Some(process) = machine.process().filter(|_| machine.role.is_member()) else {
             return;
         };
         let shard = ShardId(u16::try_from(self.random.below(u64::from(SHARDS))).expect("small"));

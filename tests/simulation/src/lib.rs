@@ -13,6 +13,7 @@
 //!
 //! 1. A cluster is bootstrapped, grows to three members and loads a schedule. One seed in four uses a single node
 //!    instead ([`Options::is_single_node`]), which has its own commit protocol, and its clients pipeline statements.
+//!    With [`Options::write_nodes`], four write nodes join the first member, which usually becomes a query node.
 //! 2. Clients run while a few kinds of faults, chosen by the seed, are injected ([`faults`]). These may include
 //!    membership changes and shard moves ([`operator`]). With [`Options::contention`], most clients compete for keys,
 //!    references and row locks ([`contention`]).
@@ -37,6 +38,7 @@ mod random;
 mod tasks;
 mod transactions;
 mod workload;
+mod write_nodes;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -69,11 +71,20 @@ use tasks::Tasks;
 use transactions::Transactions;
 use workload::{Statement, Workload};
 
+/// The planted bugs that only a cluster with write nodes can have.
+pub const WRITE_NODE_BUGS: [Bug; 2] = [Bug::ReplicaIdReused, Bug::OutcomeAssumed];
+
 /// The default number of faults per run.
 pub const STEPS_DEFAULT: u32 = 20;
 
 /// The initial number of cluster members.
 const MEMBERS: usize = 3;
+
+/// The initial number of members in a cluster with write nodes, of which one is a full node.
+const MEMBERS_WITH_WRITE_NODES: usize = 5;
+
+/// The number of additional clients that write through the write nodes.
+const WRITE_NODE_CLIENTS: usize = 3;
 
 /// The maximum number of restarts that a report prints.
 const RESTARTS_SHOWN: usize = 5;
@@ -101,6 +112,8 @@ pub struct Options {
     pub planted: Option<Bug>,
     /// Whether clients compete for unique keys, references and row locks.
     pub contention: bool,
+    /// Whether the cluster has write nodes.
+    pub write_nodes: bool,
     /// Whether to record a timeline in [`Report::notes`].
     pub notes: bool,
 }
@@ -108,13 +121,20 @@ pub struct Options {
 impl Options {
     /// Whether this seed simulates a single node instead of a cluster. One seed in four does, in runs of seven.
     pub fn is_single_node(&self) -> bool {
-        self.seed / 7 % 4 == 1
+        !self.write_nodes && self.seed / 7 % 4 == 1
     }
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { seed: 0, steps: STEPS_DEFAULT, planted: None, contention: false, notes: false }
+        Self {
+            seed: 0,
+            steps: STEPS_DEFAULT,
+            planted: None,
+            contention: false,
+            write_nodes: false,
+            notes: false,
+        }
     }
 }
 
@@ -135,6 +155,8 @@ pub struct Report {
     pub batched: [u64; 2],
     /// The number of injected faults of each kind.
     pub faults: BTreeMap<Fault, u32>,
+    /// The number of replicas that write nodes deleted.
+    pub deleted_replicas: usize,
     /// The errors that caused processes to restart.
     pub restarts: Vec<String>,
     /// The timeline, if [`Options::notes`] is set.
@@ -153,6 +175,9 @@ impl fmt::Display for Report {
             self.simulated.as_secs_f64(),
             self.faults
         )?;
+        if self.deleted_replicas > 0 {
+            write!(f, ", {} replicas deleted", self.deleted_replicas)?;
+        }
         for note in &self.notes {
             write!(f, "\n  {note}")?;
         }
@@ -209,6 +234,7 @@ fn run_here(options: Options) -> Report {
         statements: [0; 3],
         batched: [0; 2],
         faults: BTreeMap::new(),
+        deleted_replicas: 0,
         restarts: Vec::new(),
         notes: Vec::new(),
     });
@@ -249,6 +275,8 @@ impl Simulation {
         let world = Arc::new(World {
             tasks: Arc::clone(&tasks),
             is_lone,
+            has_write_nodes: options.write_nodes,
+            deleted_replicas: AtomicUsize::new(0),
             machines: Mutex::new(machines),
             workload: Workload::new(),
             history: Arc::default(),
@@ -290,6 +318,7 @@ impl Simulation {
             statements: history.counts(),
             batched,
             faults,
+            deleted_replicas: self.world.deleted_replicas.load(Ordering::Relaxed),
             restarts: restarts.collect(),
             notes: self.tasks.take_notes(),
         }
@@ -314,8 +343,9 @@ impl Simulation {
                 self.tasks.start(None, Box::pin(task));
             }
         }
+        let members = if self.options.write_nodes { MEMBERS_WITH_WRITE_NODES } else { MEMBERS };
         if !self.world.is_lone
-            && tokio::time::timeout(CONVERGENCE, self.operator.grow(MEMBERS)).await.is_err()
+            && tokio::time::timeout(CONVERGENCE, self.operator.grow(members)).await.is_err()
         {
             self.world.history.wrong("the cluster does not start".to_owned());
             return false;
@@ -340,6 +370,13 @@ impl Simulation {
                 self.tasks.start(None, Box::pin(contention::client(world, random)));
             } else {
                 self.tasks.start(None, Box::pin(client(world, random)));
+            }
+        }
+        if self.options.write_nodes {
+            self.tasks.start(None, Box::pin(write_nodes::watch_replicas(Arc::clone(&self.world))));
+            for _ in 0..WRITE_NODE_CLIENTS {
+                let client = write_nodes::client(Arc::clone(&self.world), self.random.split());
+                self.tasks.start(None, Box::pin(client));
             }
         }
         for shown in &self.shown {

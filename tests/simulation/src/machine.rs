@@ -20,9 +20,10 @@ use rotabase_raft::cluster::{
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::Members;
+use rotabase_raft::placement::first_replica_id;
 use rotabase_raft::simulated::SimulatedNetwork;
 use rotabase_raft::type_config::{Machine as Address, MachineId};
-use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig};
+use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeType};
 use tokio::sync::Notify;
 use uuid::Uuid;
 
@@ -43,7 +44,7 @@ const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(2 * 3600 + 60);
 const BEGINNING: i64 = 827_000_000_000_000;
 
 /// The log directory, relative to a machine's home.
-const LOG: &str = "log";
+pub(crate) const LOG: &str = "log";
 
 /// The size of the in-memory log tail. It is small so that older entries are read from disk.
 const TAIL_BYTES: usize = 48 << 10;
@@ -82,10 +83,19 @@ impl Clock for MachineClock {
 /// The role of a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// A cluster member, or the node of a single-node database.
+    /// A full node of a cluster, or the node of a single-node database.
     Member,
+    /// A write node of a cluster.
+    WriteNode,
     /// A read replica.
     Replica,
+}
+
+impl Role {
+    /// Whether the machine has Raft replicas, unlike a read replica.
+    pub(crate) fn is_member(self) -> bool {
+        self != Self::Replica
+    }
 }
 
 /// A simulated host, whose disk and clock outlive its process.
@@ -130,13 +140,19 @@ struct MachineState {
 pub(crate) struct Process {
     pub(crate) life: Incarnation,
     pub(crate) node: Node<Schedule>,
-    pub(crate) projections: Arc<Projections>,
+    /// The projections, unless this is a write node.
+    projections: Option<Arc<Projections>>,
     pub(crate) store: Arc<DirectoryStore>,
     /// Its cluster membership, if it is a member.
     pub(crate) cluster: Option<Cluster>,
 }
 
 impl Process {
+    /// Returns the projections. Panics on a write node.
+    pub(crate) fn projections(&self) -> &Arc<Projections> {
+        self.projections.as_ref().expect("clients do not read on a write node")
+    }
+
     /// Whether it is a cluster member that has not been removed.
     pub(crate) fn is_member(&self) -> bool {
         self.cluster.as_ref().is_some_and(|cluster| !cluster.is_removed())
@@ -350,7 +366,7 @@ impl Machine {
         self.check_log(&store);
         let cluster_network = self.site.network.attach(self.id, (CLUSTER, SHARDS));
         let (node, cluster) = match self.role {
-            Role::Member if !self.site.is_lone => {
+            Role::Member | Role::WriteNode if !self.site.is_lone => {
                 self.open_member(life, &store, cluster_network).await?
             }
             role => {
@@ -362,25 +378,36 @@ impl Machine {
                 };
                 let environment = self.environment(&store, &*cluster_network);
                 let node = match role {
-                    Role::Member => Node::open(config, environment).await,
+                    Role::Member | Role::WriteNode => Node::open(config, environment).await,
                     Role::Replica => Node::open_read_replica(config, environment).await,
                 };
                 (node.map_err(|error| error.to_string())?, None)
             }
         };
+        let has_projections = self.role != Role::WriteNode;
+        let projections =
+            has_projections.then(|| self.start_projections(life, &node)).transpose()?;
+        let process = Process { life, node, projections, store, cluster };
+        self.check_promises(&process);
+        self.site.tasks.note(format!("machine {} serves", self.id));
+        self.state().process = Some(process);
+        Ok(())
+    }
+
+    fn start_projections(
+        self: &Arc<Self>,
+        life: Incarnation,
+        node: &Node<Schedule>,
+    ) -> Result<Arc<Projections>, String> {
         let retention = Retention { microseconds: None, after: Timestamp(0) };
         let options =
             ProjectionOptions { db: self.db(), retention, ..ProjectionOptions::default() };
         let stepped = Projections::stepped(&self.home.join("projections"), node.feed(), options)
             .map_err(|error| error.to_string())?;
         let projections = Arc::clone(&stepped.projections);
-        let folding = fold(Arc::clone(&self), life, node.clone(), stepped);
+        let folding = fold(Arc::clone(self), life, node.clone(), stepped);
         self.site.tasks.start(Some(life), Box::pin(folding));
-        let process = Process { life, node, projections, store, cluster };
-        self.check_promises(&process);
-        self.site.tasks.note(format!("machine {} serves", self.id));
-        self.state().process = Some(process);
-        Ok(())
+        Ok(projections)
     }
 
     async fn open_member(
@@ -389,6 +416,9 @@ impl Machine {
         store: &Arc<DirectoryStore>,
         cluster_network: Arc<dyn ClusterNetwork>,
     ) -> Result<(Node<Schedule>, Option<Cluster>), String> {
+        if self.role == Role::WriteNode && store.is_new().map_err(|error| error.to_string())? {
+            store.claim_as(self.id, NodeType::Write).await.map_err(|error| error.to_string())?;
+        }
         let control = self.open_store(life, "cluster", 1)?;
         let members = std::mem::take(&mut self.state().told);
         let options = ClusterOptions {
@@ -424,7 +454,10 @@ impl Machine {
         let Some(had) = self.state().had.take() else { return };
         for shard in (0..SHARDS).map(ShardId) {
             let has = store.log_store().last(shard).map_or(LogIndex(0), |(index, _)| index);
-            if has > had.get(shard).index() {
+            // A write node keeps a shard whose deletion failed.
+            let was_deleting =
+                self.role == Role::WriteNode && had.get(shard).index() == LogIndex(0);
+            if has > had.get(shard).index() && !was_deleting {
                 let wrong = format!(
                     "machine {} had {had:?}, and has {has:?} of shard {shard} when it starts again",
                     self.id
@@ -442,7 +475,12 @@ impl Machine {
         for (space, status) in
             process.node.status().into_iter().map(|status| (DATA_SPACE, status)).chain(system)
         {
-            let promised = self.site.conditions.promised_term(self.id, (space, status.shard));
+            let replica = match space {
+                DATA_SPACE => process.node.replica_id(status.shard),
+                _ => Some(first_replica_id(self.id, status.shard)),
+            };
+            let Some(replica) = replica else { continue };
+            let promised = self.site.conditions.promised_term(replica, (space, status.shard));
             if promised > status.term {
                 wrong.push(format!(
                     "machine {} voted in term {promised} of shard {space}/{} and knows of term {}",
@@ -541,7 +579,7 @@ async fn fold(
 pub(crate) async fn wait_for(process: &Process, positions: &Positions, patience: Duration) -> bool {
     let until = tokio::time::Instant::now() + patience;
     let mut pause = Duration::from_millis(1);
-    while !process.projections.reached(positions) {
+    while !process.projections().reached(positions) {
         if tokio::time::Instant::now() >= until {
             return false;
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rotabase_engine::position::ShardId;
 use rotabase_raft::simulated::NetworkConditions;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::{MachineId, ReplicaId};
 
 use crate::random::SeededRandom;
 use crate::tasks::Tasks;
@@ -18,8 +18,8 @@ pub(crate) struct Conditions {
     tasks: Arc<Tasks>,
     random: SeededRandom,
     state: Mutex<MessageFates>,
-    /// The highest term that each machine has voted in, by shard space and shard.
-    promises: Mutex<BTreeMap<(MachineId, u8, ShardId), u64>>,
+    /// The highest term that each replica has voted in, by shard space and shard.
+    promises: Mutex<BTreeMap<(ReplicaId, u8, ShardId), u64>>,
 }
 
 #[derive(Debug, Default)]
@@ -57,10 +57,10 @@ impl Conditions {
         self.state().cut.insert((from, to));
     }
 
-    /// Returns the highest term in which a machine has sent a vote.
-    pub(crate) fn promised_term(&self, machine: MachineId, (node, shard): (u8, ShardId)) -> u64 {
+    /// Returns the highest term in which a replica has sent a vote.
+    pub(crate) fn promised_term(&self, replica: ReplicaId, (node, shard): (u8, ShardId)) -> u64 {
         let promises = self.promises.lock().expect("nothing panics while it holds them");
-        promises.get(&(machine, node, shard)).copied().unwrap_or_default()
+        promises.get(&(replica, node, shard)).copied().unwrap_or_default()
     }
 
     /// Removes all network faults.
@@ -102,9 +102,9 @@ impl NetworkConditions for Conditions {
         self.tasks.start_on(machine, task);
     }
 
-    fn promised(&self, machine: MachineId, (node, shard): (u8, ShardId), term: u64) {
+    fn promised(&self, replica: ReplicaId, (node, shard): (u8, ShardId), term: u64) {
         let mut promises = self.promises.lock().expect("nothing panics while it holds them");
-        let newest = promises.entry((machine, node, shard)).or_default();
+        let newest = promises.entry((replica, node, shard)).or_default();
         *newest = term.max(*newest);
     }
 }

@@ -6,9 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rotabase_engine::position::ShardId;
+use rotabase_raft::NodeType;
 use rotabase_raft::cluster::control::ClusterState;
-use rotabase_raft::cluster::voter_placement::Placement;
-use rotabase_raft::cluster::{AdminRequest, AdminResponse, Admission, Cluster, ClusterStatus};
+use rotabase_raft::cluster::voter_placement::{Placement, Voters};
+use rotabase_raft::cluster::{
+    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterStatus,
+};
 use rotabase_raft::type_config::MachineId;
 
 use crate::clients::World;
@@ -17,6 +20,9 @@ use crate::random::SeededRandom;
 
 /// The number of members at which the operator stops adding more.
 const MEMBERS_MAX: usize = 5;
+
+/// The same limit for a cluster with write nodes.
+const MEMBERS_MAX_WITH_WRITE_NODES: usize = 7;
 
 /// The number of voters per shard.
 const VOTERS: usize = 3;
@@ -59,8 +65,12 @@ impl Operator {
         while self.members().is_empty() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
+        let role = if self.world.has_write_nodes { Role::WriteNode } else { Role::Member };
         for _ in self.members().len()..count {
-            self.join().await;
+            self.join(role).await;
+        }
+        if self.world.has_write_nodes && self.random.chance(700) {
+            while !matches!(self.ask(&AdminRequest::Drain(BOOTSTRAP_NODE)).await, Some(Ok(_))) {}
         }
         while !self.is_settled() {
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -80,15 +90,44 @@ impl Operator {
 
     /// Retires a member whose disk is lost and starts to replace it. Returns false if that is not possible now.
     pub(crate) fn lose(self: &Arc<Self>, machine: &Arc<Machine>) -> bool {
-        let (operator, lost) = (Arc::clone(self), machine.id);
-        if self.is_busy() || machine.role != Role::Member {
-            return false;
-        }
-        machine.retire();
+        !self.is_busy() && machine.role.is_member() && self.replace(std::slice::from_ref(machine))
+    }
+
+    /// Retires all full nodes and starts to replace them with one. Returns false unless the write nodes alone form a quorum
+    /// in every shard. The cluster must be settled.
+    pub(crate) fn lose_full_nodes(self: &Arc<Self>) -> bool {
+        let lost = self.full_nodes();
+        let Some(status) = self.statuses().into_iter().next() else { return false };
+        let has_quorum = |voters: &Voters| {
+            lost.iter().filter(|it| voters.contains(&it.id)).count() * 2 < voters.len()
+        };
+        let Placement { system, shards } = &status.placement;
+        shards.iter().chain([system]).all(has_quorum) && self.replace(&lost)
+    }
+
+    /// Retires machines of one role, and starts to remove them and to add a new one.
+    fn replace(self: &Arc<Self>, machines: &[Arc<Machine>]) -> bool {
+        machines.iter().for_each(|machine| machine.retire());
+        let (operator, role) = (Arc::clone(self), machines[0].role);
+        let lost: Vec<MachineId> = machines.iter().map(|machine| machine.id).collect();
+        // The last full node can be removed only after its replacement has joined.
+        let joins_first = self.full_nodes().is_empty();
         self.start(async move {
-            while !operator.remove(lost).await {}
-            operator.join().await;
+            if joins_first {
+                tokio::time::sleep(operator.random.milliseconds(0, 2000)).await;
+                operator.join(role).await;
+            }
+            for machine in lost {
+                while !operator.remove(machine).await {}
+            }
+            if !joins_first {
+                operator.join(role).await;
+            }
         })
+    }
+
+    fn full_nodes(&self) -> Vec<Arc<Machine>> {
+        self.world.machines().into_iter().filter(|machine| machine.role == Role::Member).collect()
     }
 
     fn start(self: &Arc<Self>, work: impl Future<Output = ()> + Send + 'static) -> bool {
@@ -106,7 +145,7 @@ impl Operator {
 
     /// Returns the serving members.
     fn members(&self) -> Vec<Process> {
-        let processes = self.world.processes(Role::Member);
+        let processes = self.world.member_processes();
         processes.into_iter().filter(Process::is_member).collect()
     }
 
@@ -114,7 +153,7 @@ impl Operator {
     /// placement, and each shard has enough voters.
     pub(crate) fn is_settled(&self) -> bool {
         let machines = self.world.machines();
-        let members = machines.iter().filter(|machine| machine.role == Role::Member).count();
+        let members = machines.iter().filter(|machine| machine.role.is_member()).count();
         let status = self.statuses();
         let same = |it: &ClusterStatus| {
             it.is_settled() && it.placement == status[0].placement && it.members.len() == members
@@ -141,8 +180,10 @@ impl Operator {
         let drained = status.members.iter().find(|member| member.draining);
         let draining = drained.map(|member| member.machine);
         let machine = *self.random.pick(&members);
+        let has_write_nodes = self.world.has_write_nodes;
+        let members_max = if has_write_nodes { MEMBERS_MAX_WITH_WRITE_NODES } else { MEMBERS_MAX };
         match act {
-            AdminOperation::Join if members.len() >= MEMBERS_MAX => {}
+            AdminOperation::Join if members.len() >= members_max => {}
             AdminOperation::Remove if members.len() > VOTERS => self.let_go(machine).await,
             AdminOperation::Drain if members.len() > VOTERS => {
                 let question = draining.map_or(AdminRequest::Drain(machine), AdminRequest::Restore);
@@ -151,7 +192,8 @@ impl Operator {
             }
             AdminOperation::Move if members.len() > VOTERS => self.move_shard(&status).await,
             // The other operations need more members, so add one.
-            _ => self.join().await,
+            _ if has_write_nodes && self.random.chance(700) => self.join(Role::WriteNode).await,
+            _ => self.join(Role::Member).await,
         }
     }
 
@@ -171,12 +213,16 @@ impl Operator {
     }
 
     /// Adds a member, retrying until it is admitted or the cluster is full.
-    async fn join(&self) {
+    async fn join(&self, role: Role) {
+        let node_type = if role == Role::WriteNode { NodeType::Write } else { NodeType::Full };
         let token = self.random.below(u64::MAX);
         let machine = loop {
-            let question = AdminRequest::Join { address: address(MachineId(0)).address, token };
+            let question =
+                AdminRequest::JoinAs { address: address(MachineId(0)).address, token, node_type };
             match self.ask(&question).await {
-                Some(Ok(AdminResponse::Admitted(admission))) => break self.admitted(admission),
+                Some(Ok(AdminResponse::Admitted(admission))) => {
+                    break self.admitted(admission, role);
+                }
                 Some(Err(refusal)) if refusal.contains("at most") => return,
                 _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }
@@ -185,10 +231,10 @@ impl Operator {
         self.world.add(machine);
     }
 
-    fn admitted(&self, admission: Admission) -> Arc<Machine> {
+    fn admitted(&self, admission: Admission, role: Role) -> Arc<Machine> {
         let Admission { machine, members, .. } = admission;
         let members = members.into_iter().collect();
-        Machine::new((machine, Role::Member), members, &self.site, self.random.split())
+        Machine::new((machine, role), members, &self.site, self.random.split())
     }
 
     /// Tries to remove a member, and on success retires its machine after a random delay.
@@ -223,7 +269,7 @@ impl Operator {
 
     /// Retires the machines that the cluster state lists as removed.
     pub(crate) fn retire_removed(&self) {
-        let processes = self.world.processes(Role::Member);
+        let processes = self.world.member_processes();
         let clusters = processes.iter().filter_map(|process| process.cluster.as_ref());
         let states: Vec<_> = clusters.map(Cluster::state).collect();
         for machine in processes.iter().map(|process| process.life.machine) {

@@ -22,6 +22,7 @@ use crate::counting::lost;
 use crate::following::ReceivedEvents;
 use crate::history::happened;
 use crate::machine::{Machine, Process, Role, SHARDS};
+use crate::write_nodes;
 
 /// Returns the reason why the machines have not converged, if any. The corrupt machine is exempt, because it may be
 /// unable to serve.
@@ -41,7 +42,7 @@ pub(crate) fn apart(world: &World, damaged: Option<MachineId>) -> Option<String>
                 "machine {id} has {written:?} and has applied {applied:?}, another {newest:?}"
             ));
         }
-        if machine.role == Role::Member
+        if machine.role.is_member()
             && let Some(status) =
                 status.iter().find(|it| it.leader.is_none() || it.last_index != it.applied)
         {
@@ -62,11 +63,17 @@ pub(crate) fn apart(world: &World, damaged: Option<MachineId>) -> Option<String>
         if let Some(unfinished) = process.node.unfinished().first() {
             return Some(format!("machine {id} holds {unfinished}"));
         }
-        if !process.projections.reached(&process.node.applied()) {
+        if machine.role == Role::WriteNode {
+            if let Some(shard) = write_nodes::misplaced(&process).filter(|_| damaged.is_none()) {
+                return Some(format!(
+                    "machine {id} has not followed the move of shard {shard}: {status:?}"
+                ));
+            }
+        } else if !process.projections().reached(&process.node.applied()) {
             return Some(format!("the projections of machine {id} are behind"));
         }
     }
-    let members = machines.iter().filter(|machine| machine.role == Role::Member);
+    let members = machines.iter().filter(|machine| machine.role.is_member());
     let members: Vec<MachineId> = members.map(|machine| machine.id).collect();
     let known: Vec<MachineId> = state?.members.keys().copied().collect();
     (members != known).then(|| format!("there are {members:?}, and members are {known:?}"))
@@ -84,13 +91,6 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
     let machines = world.machines();
     for machine in machines.iter().filter(|machine| damaged != Some(machine.id)) {
         let (id, Some(process)) = (machine.id, machine.process()) else { continue };
-        let entries = match entries(&*process.node.feed()) {
-            Ok(entries) => entries,
-            Err(error) => {
-                history.wrong(format!("machine {id} cannot read its log: {error}"));
-                continue;
-            }
-        };
         if let Some(cluster) = &process.cluster {
             match self::entries(&*cluster.feed()) {
                 Ok(told) if *system.get_or_insert_with(|| told.clone()) == told => {}
@@ -98,6 +98,20 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
                 Err(error) => history.wrong(format!("machine {id} cannot read them: {error}")),
             }
         }
+        if machine.role == Role::WriteNode {
+            for full in world.processes(Role::Member) {
+                write_nodes::check(world, machine, &process, &full);
+            }
+            check_log(world, &process);
+            continue;
+        }
+        let entries = match entries(&*process.node.feed()) {
+            Ok(entries) => entries,
+            Err(error) => {
+                history.wrong(format!("machine {id} cannot read its log: {error}"));
+                continue;
+            }
+        };
         let rows = rows(&machine.disk);
         match &first {
             None => first = Some((id, entries, rows)),
@@ -127,12 +141,18 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
             }
         }
     }
+    check_rebuild(world, id, &rows);
+}
+
+/// Checks that rebuilding the projections from a machine's log yields `rows`.
+fn check_rebuild(world: &World, id: MachineId, rows: &StoredRows) {
+    let (history, machines) = (&world.history, world.machines());
     let source = machines.iter().find(|machine| machine.id == id);
     if let Some(process) = source.and_then(|machine| machine.process()) {
         match rebuild_projections(process.node.feed()) {
-            Ok(folded) if folded == rows => {}
+            Ok(folded) if folded == *rows => {}
             Ok(folded) => {
-                let differs = difference(&folded, &rows);
+                let differs = difference(&folded, rows);
                 history.wrong(format!("the rows are not the fold of the log: {differs}"));
             }
             Err(error) => history.wrong(format!("the log cannot be folded: {error}")),
@@ -143,21 +163,27 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
 /// Checks the internal consistency of one machine's log and projections.
 fn check_alone(world: &World, process: &Process) {
     let (history, id) = (&world.history, process.life.machine);
-    match verify(&process.projections.snapshot()) {
+    match verify(&process.projections().snapshot()) {
         Ok(report) if report.is_clean() => {}
         Ok(report) => {
             history.wrong(format!("the projections of machine {id}: {:?}", report.findings));
         }
         Err(error) => history.wrong(format!("the projections of machine {id}: {error}")),
     }
-    if let Some(lost) = lost(&process.projections.snapshot(), world.workload.counter) {
+    if let Some(lost) = lost(&process.projections().snapshot(), world.workload.counter) {
         history.wrong(format!("machine {id}: {lost}"));
     }
     contention::check(world, process);
     let lists = &world.workload.lists;
-    if let Err(why) = world.transactions.check(lists, &process.projections.snapshot()) {
+    if let Err(why) = world.transactions.check(lists, &process.projections().snapshot()) {
         history.wrong(format!("machine {id}, transactions: {why}"));
     }
+    check_log(world, process);
+}
+
+/// Closes a machine's log and verifies it against its index and snapshots.
+fn check_log(world: &World, process: &Process) {
+    let (history, id) = (&world.history, process.life.machine);
     process.store.writer().shutdown();
     match verify_log::<Schedule>(process.store.log_store(), 5) {
         Ok(report) if report.is_sound() => {}

@@ -97,7 +97,15 @@ impl Tasks {
             };
             let (ready, kept): (BTreeSet<u64>, BTreeSet<u64>) =
                 std::mem::take(&mut state.ready).into_iter().partition(may);
-            state.ready = kept;
+            // The tasks of an ended process never run again. Dropping them keeps this scan short.
+            let is_alive = |id: &u64| {
+                state
+                    .tasks
+                    .get(id)
+                    .and_then(|task| task.life)
+                    .is_some_and(|life| state.alive.contains(&life))
+            };
+            state.ready = kept.into_iter().filter(is_alive).collect();
             for id in ready {
                 let Some(task) = state.tasks.get_mut(&id) else { continue };
                 task.may_go_on = true;

@@ -140,7 +140,7 @@ async fn try_write(
     let on = |seen: &Snapshot| plan.on(seen).map_err(Answer::Refused);
     let metadata = metadata(transaction);
     if !plan.holds {
-        let (requests, operations) = on(&process.projections.snapshot())?;
+        let (requests, operations) = on(&process.projections().snapshot())?;
         let outcome = process.node.execute(requests, metadata, DEADLINE).await.map_err(ended)?;
         let emitted = outcome.emitted.iter().sum();
         let (versions, positions) = (outcome.versions, outcome.positions);
@@ -154,7 +154,7 @@ async fn try_write(
     if !wait_for(process, &after, DEADLINE).await {
         return Err(late());
     }
-    let (requests, operations) = on(&process.projections.snapshot())?;
+    let (requests, operations) = on(&process.projections().snapshot())?;
     let decided = write.decide(requests, DEADLINE).await.map_err(ended)?;
     let positions = write.commit(DEADLINE).await.map_err(ended)?.positions;
     let emitted = decided.emitted.iter().sum();
@@ -163,7 +163,7 @@ async fn try_write(
 
 /// Reads all lists as of one timestamp. Returns `None` if that timestamp cannot be closed in time.
 pub(crate) async fn look(process: Process, lists: Vec<RotationId>) -> Option<Vec<Operation>> {
-    let at = process.projections.snapshot().newest();
+    let at = process.projections().snapshot().newest();
     if process.node.is_in_future(at) {
         // The timestamp came from a clock that was ahead.
         return None;
@@ -172,7 +172,7 @@ pub(crate) async fn look(process: Process, lists: Vec<RotationId>) -> Option<Vec
     if !wait_for(&process, &closed, DEADLINE).await {
         return None;
     }
-    let seen = process.projections.as_of_lately(at, &|| false).ok()??;
+    let seen = process.projections().as_of_lately(at, &|| false).ok()??;
     let list = |(number, id)| Some(Operation::List(number, read(&seen, id).ok()?));
     lists.into_iter().enumerate().map(list).collect()
 }

@@ -2,13 +2,16 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use rotabase_simulation::{Bug, CONTENTION_BUGS, Fault, Options, Report, run};
+use rotabase_simulation::{Bug, CONTENTION_BUGS, Fault, Options, Report, WRITE_NODE_BUGS, run};
 
 /// The number of seeds to run.
 const SEEDS: u64 = 200;
 
 /// The number of seeds that also run with the contention workloads.
 const CONTENTION_SEEDS: u64 = 56;
+
+/// The number of seeds that run a cluster with write nodes, without and with the contention workloads.
+const WRITE_NODE_SEEDS: [u64; 2] = [16, 6];
 
 /// Maps `work` over `items` on all cores, preserving their order.
 fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<O> {
@@ -35,9 +38,9 @@ fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<
 }
 
 /// Runs the first `count` seeds, and asserts that no oracle fails.
-fn run_all(count: u64, contention: bool) -> Vec<(u64, Report)> {
+fn run_all(count: u64, options: Options) -> Vec<(u64, Report)> {
     let seeds: Vec<u64> = (0..count).collect();
-    let options = |seed| Options { seed, contention, ..Options::default() };
+    let options = |seed| Options { seed, ..options };
     let reports = for_all(&seeds, |seed| (*seed, run(options(*seed))));
     let wrong: Vec<String> = reports
         .iter()
@@ -51,14 +54,14 @@ fn run_all(count: u64, contention: bool) -> Vec<(u64, Report)> {
 /// Replay a failure with `cargo simulate --seed N --contention yes`.
 #[test]
 fn keys_references_and_row_locks_hold_under_faults() {
-    let reports = run_all(CONTENTION_SEEDS, true);
+    let reports = run_all(CONTENTION_SEEDS, Options { contention: true, ..Options::default() });
     let stored: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
     assert!(stored > 3000, "only {stored} statements were stored");
 }
 
 #[test]
 fn nodes_converge_without_data_loss_under_all_faults() {
-    let reports = run_all(SEEDS, false);
+    let reports = run_all(SEEDS, Options::default());
     for fault in Fault::ALL {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times > 0, "{fault:?} never came");
@@ -74,6 +77,27 @@ fn nodes_converge_without_data_loss_under_all_faults() {
     assert!(stored > 5000, "clients are served: {stored}");
 }
 
+/// Replay a failure with `cargo simulate --seed N --write-nodes yes`.
+#[test]
+fn write_nodes_lose_no_data_when_shards_move_or_full_nodes_are_lost() {
+    let reports = run_all(WRITE_NODE_SEEDS[0], Options { write_nodes: true, ..Options::default() });
+    for fault in Fault::OF_WRITE_NODES {
+        let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
+        assert!(times >= 3, "{fault:?} was injected only {times} times");
+    }
+    let deleted: usize = reports.iter().map(|(_, report)| report.deleted_replicas).sum();
+    assert!(deleted >= 16, "only {deleted} replicas were deleted");
+}
+
+/// Replay a failure with `cargo simulate --seed N --write-nodes yes --contention yes`.
+#[test]
+fn keys_references_and_row_locks_hold_with_write_nodes() {
+    run_all(
+        WRITE_NODE_SEEDS[1],
+        Options { write_nodes: true, contention: true, ..Options::default() },
+    );
+}
+
 #[test]
 fn same_seed_reproduces_the_same_run() {
     for seed in [1, 4, 11] {
@@ -82,6 +106,8 @@ fn same_seed_reproduces_the_same_run() {
     }
     let contended = Options { seed: 1, contention: true, ..Options::default() };
     assert_eq!(run(contended), run(contended), "seed 1 with contention");
+    let partial = Options { seed: 1, write_nodes: true, ..Options::default() };
+    assert_eq!(run(partial), run(partial), "seed 1 with write nodes");
     let other = run(Options { seed: 2, ..Options::default() });
     assert_ne!(run(Options { seed: 1, ..Options::default() }).trace, other.trace);
 }
@@ -121,6 +147,8 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::CascadeSkipped, 7),
     (Bug::KeyLocksSkipped, 7),
     (Bug::KeyFencesSkipped, 1),
+    (Bug::ReplicaIdReused, 0),
+    (Bug::OutcomeAssumed, 0),
 ];
 
 #[test]
@@ -128,8 +156,14 @@ fn planted_bugs_are_detected() {
     let found = for_all(PLANTED, |(bug, hint)| {
         let finds = |seed: &u64| {
             let contention = CONTENTION_BUGS.contains(bug);
-            let options =
-                Options { seed: *seed, planted: Some(*bug), contention, ..Options::default() };
+            let write_nodes = WRITE_NODE_BUGS.contains(bug);
+            let options = Options {
+                seed: *seed,
+                planted: Some(*bug),
+                contention,
+                write_nodes,
+                ..Options::default()
+            };
             !run(options).wrong.is_empty()
         };
         std::iter::once(*hint).chain(0..SEEDS).find(finds)

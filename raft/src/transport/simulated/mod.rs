@@ -49,8 +49,8 @@ pub trait NetworkConditions: Debug + Send + Sync + 'static {
     /// Spawns a task that belongs to `machine`.
     fn start(&self, machine: MachineId, task: BoxFuture<'static, ()>);
 
-    /// Reports that a node's replica granted a vote in `term`. `shard` includes the network space.
-    fn promised(&self, machine: MachineId, shard: (u8, ShardId), term: u64);
+    /// Reports that a replica granted a vote in `term`. `shard` includes the network space.
+    fn promised(&self, replica: ReplicaId, shard: (u8, ShardId), term: u64);
 }
 
 /// A simulated network of nodes in one process.
@@ -462,7 +462,7 @@ impl Transport for Attachment {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        let (conditions, to) = (Arc::clone(&self.network.conditions), route.machine.id);
+        let (conditions, to) = (Arc::clone(&self.network.conditions), route.to);
         let shard = (self.space, route.shard);
         self.ask((RPCTypes::Vote, route), request, option, move |replica, request| {
             let conditions = Arc::clone(&conditions);

@@ -4,18 +4,22 @@
 //! - `--planted NAME` (or `all`) enables a planted bug and prints the first seed that detects it.
 //! - `--notes yes` prints a timeline of the run.
 //! - `--contention yes` makes clients compete for unique keys, references and row locks.
+//! - `--write-nodes yes` simulates a cluster with write nodes.
 
 use std::process::ExitCode;
 
-use rotabase_simulation::{Bug, CONTENTION_BUGS, Options, Report, STEPS_DEFAULT, run};
+use rotabase_simulation::{
+    Bug, CONTENTION_BUGS, Options, Report, STEPS_DEFAULT, WRITE_NODE_BUGS, run,
+};
 
-const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--contention yes]";
+const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--contention yes] [--write-nodes yes]";
 
 struct Arguments {
     seeds: std::ops::Range<u64>,
     steps: u32,
     planted: Vec<Bug>,
     contention: bool,
+    write_nodes: bool,
     notes: bool,
 }
 
@@ -25,6 +29,7 @@ fn arguments() -> Option<Arguments> {
         steps: STEPS_DEFAULT,
         planted: Vec::new(),
         contention: false,
+        write_nodes: false,
         notes: false,
     };
     let mut given = std::env::args().skip(1);
@@ -45,6 +50,7 @@ fn arguments() -> Option<Arguments> {
             }
             "--notes" => arguments.notes = value == "yes",
             "--contention" => arguments.contention = value == "yes",
+            "--write-nodes" => arguments.write_nodes = value == "yes",
             "--steps" => arguments.steps = value.parse().ok()?,
             "--planted" if value == "all" => arguments.planted = Bug::ALL.to_vec(),
             "--planted" => {
@@ -59,14 +65,15 @@ fn arguments() -> Option<Arguments> {
 
 #[expect(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 fn main() -> ExitCode {
-    let Some(Arguments { seeds, steps, planted, contention, notes }) = arguments() else {
+    let Some(Arguments { seeds, steps, planted, contention, write_nodes, notes }) = arguments()
+    else {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
     let mut code = ExitCode::SUCCESS;
     if planted.is_empty() {
         for seed in seeds {
-            let options = Options { seed, steps, planted: None, contention, notes };
+            let options = Options { seed, steps, planted: None, contention, write_nodes, notes };
             let what = if options.is_single_node() { "a single node" } else { "a cluster" };
             let report = run(options);
             println!("seed {seed}, {what}: {report}");
@@ -78,7 +85,9 @@ fn main() -> ExitCode {
     }
     for bug in planted {
         let contention = contention || CONTENTION_BUGS.contains(&bug);
-        let options = |seed| Options { seed, steps, planted: Some(bug), contention, notes };
+        let write_nodes = write_nodes || WRITE_NODE_BUGS.contains(&bug);
+        let options =
+            |seed| Options { seed, steps, planted: Some(bug), contention, write_nodes, notes };
         let found = seeds.clone().find_map(|seed| {
             Some((seed, run(options(seed))))
                 .filter(|(_, report): &(_, Report)| !report.wrong.is_empty())

@@ -63,7 +63,7 @@ async fn insert(process: Process, transaction: Uuid, leg: Leg, pause: Duration) 
             }
         };
         catch_up(&process, &positions).await?;
-        if ids.first_taken(&process.projections.snapshot()).map_err(refused)?.is_some() {
+        if ids.first_taken(&process.projections().snapshot()).map_err(refused)?.is_some() {
             return Err(refused("the leg id is taken"));
         }
         tokio::time::sleep(pause).await;

@@ -51,7 +51,7 @@ pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
 
 /// Checks the final rows of one node.
 pub(crate) fn check(world: &World, process: &Process) {
-    let snapshot = process.projections.snapshot();
+    let snapshot = process.projections().snapshot();
     for check in [keys::check, references::check, row_locks::check] {
         if let Err(failure) = check(&snapshot) {
             world.history.wrong(format!("node {}: {failure}", process.life.machine));
@@ -70,14 +70,26 @@ struct Contender<'a> {
 type Written = Result<Outcome, Answer>;
 
 impl Contender<'_> {
-    /// Runs one write on a random member after a short delay, and records it in the history. Returns whether it was
-    /// acknowledged.
+    /// Runs one write that reads the projections, on a random full node. See [`Self::write_on`].
     async fn write<F>(self, work: impl FnOnce(Process, Uuid) -> F) -> bool
     where
         F: Future<Output = Written> + Send + 'static,
     {
+        self.write_on(|world| world.processes(Role::Member), work).await
+    }
+
+    /// Runs one write on one of the `candidates` after a short delay, and records it in the history. Returns whether it was
+    /// acknowledged.
+    async fn write_on<F>(
+        self,
+        candidates: fn(&World) -> Vec<Process>,
+        work: impl FnOnce(Process, Uuid) -> F,
+    ) -> bool
+    where
+        F: Future<Output = Written> + Send + 'static,
+    {
         tokio::time::sleep(self.random.milliseconds(0, 15)).await;
-        let processes = self.world.processes(Role::Member);
+        let processes = candidates(self.world);
         if processes.is_empty() {
             return false;
         }

@@ -12,7 +12,7 @@ use rotabase_raft::{Outcome, Request};
 use uuid::Uuid;
 
 use super::{Contender, Written, read_newest, refused, write_failed};
-use crate::clients::{DEADLINE, metadata};
+use crate::clients::{DEADLINE, World, metadata};
 use crate::machine::Process;
 
 /// The airplanes that get the rotations. No other workload uses them.
@@ -26,7 +26,7 @@ pub(super) async fn race(contender: Contender<'_>) {
     let rotation = RotationId(contender.random.uuid());
     let id = AggregateId::Rotation(rotation);
     let store = |requests: Vec<Request<Schedule>>| {
-        contender.write(|process, transaction| async move {
+        contender.write_on(World::member_processes, |process, transaction| async move {
             let stored = process.node.execute(requests, metadata(transaction), DEADLINE).await;
             stored.map_err(write_failed)
         })
@@ -51,7 +51,7 @@ async fn delete(process: Process, transaction: Uuid, id: AggregateId, pause: Dur
     let remove = vec![Request::new(id, Command::RemoveRotation)];
     let mut emitted = write.decide(remove, DEADLINE).await.map_err(write_failed)?.emitted;
     read_newest(&process).await?;
-    let cascade = references.cascade(&process.projections.snapshot()).map_err(refused)?;
+    let cascade = references.cascade(&process.projections().snapshot()).map_err(refused)?;
     let cascade = cascade.into_iter().map(|it| Request::new(it.id, it.command)).collect();
     emitted.extend(write.decide(cascade, DEADLINE).await.map_err(write_failed)?.emitted);
     tokio::time::sleep(pause).await;

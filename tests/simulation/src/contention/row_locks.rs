@@ -93,7 +93,7 @@ impl Locker {
         };
         tokio::time::timeout(DEADLINE, locking).await.map_err(refused)??;
         read_newest(&process).await?;
-        let request = increment(&process.projections.snapshot(), counter)?;
+        let request = increment(&process.projections().snapshot(), counter)?;
         tokio::time::sleep(self.pause).await;
         let stored = node.execute(vec![request], metadata(transaction), DEADLINE).await;
         // A lock may be lost with its leader or with the connection to it. Neither happened if this node led throughout.
@@ -114,7 +114,7 @@ pub(super) fn check(snapshot: &Snapshot) -> Result<(), String> {
 /// Exactly one transaction must fail, and the other must get its row. That also requires that no earlier transaction has
 /// left a lock behind, that holders lock their rows again at the new leader, and that waiters keep waiting.
 pub(crate) async fn check_deadlock_detection(world: &World, random: &SeededRandom) {
-    let processes = world.processes(Role::Member);
+    let processes = world.member_processes();
     let [first, second] = counters();
     let lock_both = |[own, other]: [AirportCode; 2]| {
         let process = random.pick(&processes);
