@@ -175,7 +175,10 @@ impl Operator {
     }
 
     async fn act(&self, act: AdminOperation) {
-        let Some(status) = self.statuses().into_iter().next() else { return };
+        // A node that has just joined knows no members yet.
+        let Some(status) = self.statuses().into_iter().find(|it| !it.members.is_empty()) else {
+            return;
+        };
         let members: Vec<MachineId> = status.members.iter().map(|member| member.machine).collect();
         let drained = status.members.iter().find(|member| member.draining);
         let draining = drained.map(|member| member.machine);
