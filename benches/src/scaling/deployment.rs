@@ -154,7 +154,7 @@ impl Deployment {
 
     /// Waits until every shard has its voters on the `nodes` voting nodes, and leaderships are even or stable.
     fn settle(&self, nodes: u32, shards: u16) {
-        let query = "SELECT count(*) FILTER (WHERE (role = 'voter') <> placed), \
+        let query = "SELECT count(*) FILTER (WHERE (role = 'learner') = placed), \
                      count(*) FILTER (WHERE placed), count(DISTINCT node) FILTER (WHERE placed) \
                      FROM rotabase.replicas";
         let placed = format!("0|{}|{nodes}", u32::from(shards) * VOTERS.min(nodes));
