@@ -3,6 +3,10 @@
 #   docker compose -f packaging/compose.yaml up --build --detach
 #   psql "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase"
 # The console is at http://127.0.0.1:7480, for the role rotabase with that password.
+#
+# `--profile write-nodes` adds three write nodes and turns the three full nodes into query nodes. Send INSERTs to
+#   psql "host=127.0.0.1,127.0.0.1,127.0.0.1 port=7632,7642,7652 user=rotabase dbname=rotabase"
+# Other containers reach the write nodes at write:7432, and the full nodes at query:7432.
 name: rotabase
 
 x-node: &node
@@ -14,9 +18,18 @@ x-node: &node
     # Browsers on this host connect through Docker's bridge networks.
     ROTABASE_CONSOLE_PLAIN_NETWORKS: 172.16.0.0/12,192.168.0.0/16
 
+x-full-node: &full-node
+  <<: *node
+  networks: { default: { aliases: [query] } }
+
+x-write-node: &write-node
+  <<: *node
+  profiles: [write-nodes]
+  networks: { default: { aliases: [write] } }
+
 services:
   node1:
-    <<: *node
+    <<: *full-node
     build:
       context: ..
       dockerfile: packaging/container/Containerfile
@@ -26,12 +39,12 @@ services:
     ports: ["127.0.0.1:7432:7432", "127.0.0.1:7480:7480"]
     volumes: ["node1:/var/lib/rotabase"]
   node2:
-    <<: *node
+    <<: *full-node
     command: [start, --peer, "node2:7433", --join, "node1:7433"]
     ports: ["127.0.0.1:7442:7432", "127.0.0.1:7490:7480"]
     volumes: ["node2:/var/lib/rotabase"]
   node3:
-    <<: *node
+    <<: *full-node
     command: [start, --peer, "node3:7433", --join, "node1:7433"]
     ports: ["127.0.0.1:7452:7432", "127.0.0.1:7500:7480"]
     volumes: ["node3:/var/lib/rotabase"]
@@ -40,12 +53,36 @@ services:
     command: [start, --replica-of, "node1:7432,node2:7432,node3:7432"]
     ports: ["127.0.0.1:7532:7432", "127.0.0.1:7580:7480"]
     volumes: ["replica:/var/lib/rotabase"]
+  write1:
+    <<: *write-node
+    command: [start, --node-type, write, --peer, "write1:7433", --join, "node1:7433"]
+    ports: ["127.0.0.1:7632:7432", "127.0.0.1:7680:7480"]
+    volumes: ["write1:/var/lib/rotabase"]
+  write2:
+    <<: *write-node
+    command: [start, --node-type, write, --peer, "write2:7433", --join, "node1:7433"]
+    ports: ["127.0.0.1:7642:7432", "127.0.0.1:7690:7480"]
+    volumes: ["write2:/var/lib/rotabase"]
+  write3:
+    <<: *write-node
+    command: [start, --node-type, write, --peer, "write3:7433", --join, "node1:7433"]
+    ports: ["127.0.0.1:7652:7432", "127.0.0.1:7700:7480"]
+    volumes: ["write3:/var/lib/rotabase"]
+  drain:
+    image: rotabase
+    profiles: [write-nodes]
+    restart: on-failure
+    entrypoint: [/usr/lib/rotabase/drain-full-nodes, "node1:7433", "3", "3"]
+    healthcheck: { disable: true }
 
 volumes:
   node1:
   node2:
   node3:
   replica:
+  write1:
+  write2:
+  write3:
 
 secrets:
   rotabase-password:

@@ -4,8 +4,18 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 
-# The number of cluster nodes. Shards have three voters, or five after `rotabase cluster voters 5`.
+# The number of full nodes. Shards have three voters, or five after `rotabase cluster voters 5`.
 nodes: 3
+
+# Write nodes accept INSERTs at the service RELEASE-rotabase-write. The full nodes (`nodes`) serve all statements at
+# RELEASE-rotabase. Before you lower `count`, drain and remove the nodes of the last pods.
+writeNodes:
+  # 0, or at least 3.
+  count: 0
+  # The volume size of each write node. Defaults to `storage.size`.
+  storageSize: ""
+  # Runs a job that moves all votes to the write nodes, so that the full nodes become query nodes.
+  drainFullNodes: true
 
 # A Secret whose key `password` holds the password of the role `rotabase`. If empty, a password is generated and kept.
 existingSecret: ""
@@ -28,7 +38,8 @@ settings:
 
 # A Secret whose files are mounted at /etc/rotabase/certificates, for settings such as
 # `tls_certificate: /etc/rotabase/certificates/tls.crt`. Use absolute paths. A peer certificate must be valid for the
-# nodes' names, `*.RELEASE-rotabase-nodes.NAMESPACE.svc`. Read replicas and the backup job present it too.
+# nodes' names, `*.RELEASE-rotabase-nodes.NAMESPACE.svc`. With write nodes, it must also be valid for
+# `*.RELEASE-rotabase-write-nodes.NAMESPACE.svc`. Read replicas and the jobs present it too.
 certificatesSecret: ""
 
 logArchive:

@@ -3,6 +3,16 @@
 {{- else }}{{ printf "%s-rotabase" (.Release.Name | trunc 40 | trimSuffix "-") }}{{ end }}
 {{- end }}
 
+{{/* The name of the write nodes' service and StatefulSet. A StatefulSet's name has at most 52 characters. */}}
+{{- define "rotabase.writeName" -}}
+{{ include "rotabase.name" . | trunc 46 | trimSuffix "-" }}-write
+{{- end }}
+
+{{/* The peer address of the first full node. */}}
+{{- define "rotabase.firstPeer" -}}
+{{ include "rotabase.hosts" (dict "root" . "suffix" ":7433") | splitList "," | first }}
+{{- end }}
+
 {{- define "rotabase.secret" -}}
 {{ .Values.existingSecret | default (include "rotabase.name" .) }}
 {{- end }}

@@ -10,4 +10,7 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      {{- include "rotabase.selector" $part | nindent 6 }}
+      app.kubernetes.io/name: rotabase
+      app.kubernetes.io/instance: {{ .Release.Name }}
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [node, write-node] }

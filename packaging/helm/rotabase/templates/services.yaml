@@ -1,6 +1,6 @@
 {{- $name := include "rotabase.name" . }}
 {{- $part := dict "root" . "part" "node" }}
-# Clients connect to any node.
+# The endpoint for all statements, including queries. It selects the full nodes.
 apiVersion: v1
 kind: Service
 metadata:

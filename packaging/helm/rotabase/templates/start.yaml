@@ -13,8 +13,13 @@ data:
     host() { echo "{{ $name }}-$1.{{ $name }}-nodes.{{ .Release.Namespace }}.svc"; }
     address() { echo "$(host "$1"):7433"; }
     responding_node() {
-        for other in $(seq 1 $(({{ .Values.nodes }} - 1))); do
-            if rotabase cluster status --peer "$(address "$other")" > /dev/null; then address "$other"; return; fi
+        others=$(for other in $(seq 1 $(({{ .Values.nodes }} - 1))); do address "$other"; done)
+        {{- $write := include "rotabase.writeName" . }}
+        {{- range until (int (.Values.writeNodes).count) }}
+        others="$others {{ $write }}-{{ . }}.{{ $write }}-nodes.{{ $.Release.Namespace }}.svc:7433"
+        {{- end }}
+        for other in $others; do
+            if rotabase cluster status --peer "$other" > /dev/null; then echo "$other"; return; fi
         done
     }
     # This name resolves only while the bootstrap job runs.
