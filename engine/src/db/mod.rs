@@ -79,6 +79,9 @@ pub enum StoreError {
     /// The directory was written by an incompatible version, or is not a Rotabase directory.
     #[error("{0}")]
     Incompatible(String),
+    /// The operation reads projections, which a write node does not have.
+    #[error("cannot read tables on a write node")]
+    NoProjections,
 }
 
 impl StoreError {
@@ -93,6 +96,7 @@ impl From<StoreError> for std::io::Error {
     fn from(error: StoreError) -> Self {
         let kind = match error {
             StoreError::Corrupted(_) => std::io::ErrorKind::InvalidData,
+            StoreError::NoProjections => std::io::ErrorKind::Unsupported,
             StoreError::Io(_) | StoreError::Locked(_) | StoreError::Incompatible(_) => {
                 std::io::ErrorKind::Other
             }

@@ -25,7 +25,8 @@
 //! - A published snapshot contains all of a transaction or none of it.
 //! - After every batch, the maintained violations equal those [recomputed](mod@recompute) from scratch.
 
-pub(crate) mod apply;
+pub(crate) mod absent;
+mod apply;
 mod archive_wait;
 pub(crate) mod assignment;
 mod batch;

@@ -7,6 +7,7 @@
 //! builds a new generation in the background, and switches to it when it has caught up.
 
 mod inline_step;
+mod without_store;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -143,6 +144,8 @@ impl Stepped {
 struct ProjectionState {
     root: PathBuf,
     options: ProjectionOptions,
+    // Whether the node keeps no projections.
+    is_absent: bool,
     feed: Arc<dyn Feed>,
     current: RwLock<Published>,
     past: Past,
@@ -171,7 +174,8 @@ struct StepOutcome {
 #[derive(Clone, Debug)]
 struct Published {
     snapshot: Snapshot,
-    store: Store,
+    // `None` if the projections are absent.
+    store: Option<Store>,
     folded: Folded,
     complete: bool,
     open_transactions: usize,
@@ -189,7 +193,7 @@ impl Published {
             } else {
                 Snapshot::empty()
             },
-            store: follower.store().clone(),
+            store: Some(follower.store().clone()),
             folded: follower.folded(),
             complete: complete && follower.is_publishable(),
             open_transactions,
@@ -244,6 +248,7 @@ impl Projections {
         let shared = Arc::new(ProjectionState {
             root: root.to_owned(),
             options,
+            is_absent: false,
             feed,
             current: RwLock::new(current),
             past,
@@ -278,6 +283,9 @@ impl Projections {
     /// future timestamp gives the current state. This may block while the feed is replayed, and is cancelled when
     /// `stopped` returns true.
     pub fn as_of(&self, at: Timestamp, stopped: &dyn Fn() -> bool) -> Result<Snapshot, PastError> {
+        if self.shared.is_absent {
+            return Ok(self.snapshot());
+        }
         self.shared.past.as_of(at, || self.snapshot(), stopped)
     }
 
@@ -298,14 +306,16 @@ impl Projections {
 
     /// Returns whether every snapshot taken from now on covers `positions`. This is cheap.
     pub fn reached(&self, positions: &Positions) -> bool {
-        planted::has(Bug::ReadOlder) || self.shared.waiters.reached(positions)
+        planted::has(Bug::ReadOlder)
+            || self.shared.is_absent
+            || self.shared.waiters.reached(positions)
     }
 
     /// Like [`Self::reached`], for positions that other threads advance. If only a few events are missing, first
     /// applies them on the calling thread.
     pub fn catch_up_with(&self, positions: &SharedPositions) -> bool {
         let reached = || self.shared.waiters.reached_all(positions.iter());
-        if planted::has(Bug::ReadOlder) || reached() {
+        if planted::has(Bug::ReadOlder) || self.shared.is_absent || reached() {
             return true;
         }
         self.shared.apply_inline();
@@ -320,6 +330,9 @@ impl Projections {
         positions: &Positions,
         ready: Ready,
     ) -> Result<WaitGuard, TooManyWaiters> {
+        if self.shared.is_absent {
+            return self.shared.waiters.wait_for(&Positions::default(), ready);
+        }
         if !self.shared.waiters.reached(positions) {
             self.shared.feed.note_reader();
             self.shared.apply_inline();
@@ -346,26 +359,26 @@ impl Projections {
             open_transactions: current.open_transactions,
             awaited: current.awaited,
             folded: current.folded,
-            bytes: current.store.bytes(),
-            cache_bytes: current.store.cache_bytes(),
-            columns_bytes: current.store.columns_bytes(),
+            bytes: current.store.as_ref().map_or(0, Store::bytes),
+            cache_bytes: current.store.as_ref().map_or(0, Store::cache_bytes),
+            columns_bytes: current.store.as_ref().map_or(0, Store::columns_bytes),
             rebuilding: self.shared.rebuilding.load(Ordering::Acquire),
             failure: self.shared.failure.read().clone(),
-            damage: current.store.corruption(),
+            damage: current.store.as_ref().and_then(Store::corruption),
         }
     }
 
     /// Returns the approximate disk sizes of a relation and of its indexes, in bytes.
     pub fn relation_bytes(&self, relation: &str) -> Option<(u64, u64)> {
         let (rows, indexes) = super::key::tables_of(relation)?;
-        let store = self.shared.current.read().store.clone();
+        let store = self.shared.current.read().store.clone()?;
         Some((store.table_bytes(rows), store.table_bytes(indexes)))
     }
 
     /// Starts to rebuild the projections in the background. The current generation serves reads until the new one has
     /// caught up. Returns false if a rebuild is already running.
     pub fn rebuild(&self) -> Result<bool> {
-        if self.shared.rebuilding.swap(true, Ordering::AcqRel) {
+        if self.shared.is_absent || self.shared.rebuilding.swap(true, Ordering::AcqRel) {
             return Ok(false);
         }
         let shared = Arc::clone(&self.shared);

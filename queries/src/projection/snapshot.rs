@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, Version};
@@ -10,6 +11,7 @@ use rotabase_engine::schedule::{AggregateId, Event, Schedule};
 
 use rotabase_engine::domain::Domain as _;
 
+use super::absent::Absent;
 use super::fold::Fold;
 use super::key::Key;
 use super::overlay::{Overlay, Pending};
@@ -40,6 +42,8 @@ struct SnapshotInner {
 pub(crate) enum Base {
     Nothing,
     Store(StoreSnapshot),
+    /// The node has no projections, so every read fails.
+    Absent(Arc<Absent>),
 }
 
 impl fmt::Debug for Snapshot {
@@ -60,6 +64,20 @@ impl Snapshot {
             as_of: None,
             feed: None,
         }))
+    }
+
+    /// Returns the snapshot of a node without projections. Reads of its rows fail, and those of `feed` must fail too.
+    pub(super) fn absent(feed: Arc<dyn Feed>) -> Self {
+        let (base, feed) = (Base::Absent(Arc::default()), Some(feed));
+        Self(Arc::new(SnapshotInner { base, feed, ..SnapshotInner::clone(&Self::empty().0) }))
+    }
+
+    /// Returns the state of a node without projections, if this is its snapshot.
+    pub(super) fn as_absent(&self) -> Option<&Absent> {
+        match &self.0.base {
+            Base::Absent(absent) => Some(absent),
+            Base::Nothing | Base::Store(_) => None,
+        }
     }
 
     /// Creates a snapshot of a store that is applied up to `positions`. `newest` is the newest applied timestamp.
@@ -132,7 +150,7 @@ impl Snapshot {
     /// Returns the underlying store snapshot, if there is one.
     pub(crate) fn stored(&self) -> Option<&StoreSnapshot> {
         match &self.0.base {
-            Base::Nothing => None,
+            Base::Nothing | Base::Absent(_) => None,
             Base::Store(rows) => Some(rows),
         }
     }
@@ -213,6 +231,7 @@ impl ReadRows for Base {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
         match self {
             Self::Nothing => Ok(None),
+            Self::Absent(_) => Err(StoreError::NoProjections),
             Self::Store(rows) => rows.get(key, read),
         }
     }
@@ -220,6 +239,7 @@ impl ReadRows for Base {
     fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
         match self {
             Self::Nothing => Ok(()),
+            Self::Absent(_) => Err(StoreError::NoProjections),
             Self::Store(rows) => rows.walk(keys, read),
         }
     }
@@ -227,6 +247,7 @@ impl ReadRows for Base {
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
         match self {
             Self::Nothing => Ok(()),
+            Self::Absent(_) => Err(StoreError::NoProjections),
             Self::Store(rows) => rows.visit(range, direction, visitor),
         }
     }

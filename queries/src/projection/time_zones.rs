@@ -1,12 +1,14 @@
 //! Fast lookup of airport time zones, which every write of a leg needs.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use rotabase_engine::schedule::{AirportCode, UtcTime};
+use rotabase_engine::schedule::{AirportCode, TimeZoneName, UtcTime};
 
 use super::key::{Key, table};
-use super::rows::{Range, Result};
+use super::row::AirportRow;
+use super::rows::{Direction, Range, ReadRows as _, Result};
 use super::snapshot::Snapshot;
 use super::zone_table::{Zones, zone_of};
 use crate::types::datetime::{MINUTE, SECOND, zone};
@@ -25,6 +27,11 @@ impl TimeZones {
         self.own.is_none() && self.stored.is_empty()
     }
 
+    /// Returns whether both values come from the same cached read, which implies that no airport has changed in between.
+    pub fn is(&self, other: &Self) -> bool {
+        self.own.is_none() && other.own.is_none() && Arc::ptr_eq(&self.stored, &other.stored)
+    }
+
     /// Returns an airport's UTC offset at a point in time, in minutes, or `None` if its time zone is unknown.
     pub fn offset(&self, airport: AirportCode, at: UtcTime) -> Result<Option<i32>> {
         let minutes = |zone: &TimeZone| {
@@ -40,6 +47,9 @@ impl TimeZones {
 impl Snapshot {
     /// Returns the time zones of the airports in this snapshot.
     pub fn time_zones(&self) -> Result<TimeZones> {
+        if let Some(absent) = self.as_absent() {
+            return Ok(TimeZones { stored: absent.time_zones()?, own: None });
+        }
         let airports = Range::prefix(Key::table(table::AIRPORTS));
         let own = self.own(&airports).next().is_some().then(|| self.clone());
         let stored = match self.stored() {
@@ -47,5 +57,17 @@ impl Snapshot {
             _ => Arc::default(),
         };
         Ok(TimeZones { stored, own })
+    }
+
+    /// Returns each airport that has a time zone, with the zone's name.
+    pub fn time_zone_names(&self) -> Result<Vec<(AirportCode, TimeZoneName)>> {
+        let mut names = Vec::new();
+        let airports = Range::prefix(Key::table(table::AIRPORTS));
+        self.visit(&airports, Direction::Forward, &mut |key, value| {
+            let row = AirportRow::decode(key, value)?;
+            names.extend(row.time_zone.map(|name| (row.code, name)));
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(names)
     }
 }

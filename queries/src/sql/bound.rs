@@ -85,6 +85,13 @@ pub struct Returning {
     pub ctes: Vec<(usize, Arc<Plan>)>,
 }
 
+impl Returning {
+    /// Returns whether an expression refers to a column of the written row.
+    pub fn reads_column(&self, column: usize) -> bool {
+        self.expressions.iter().any(|it| crate::plan::references::columns(it).contains(&column))
+    }
+}
+
 /// A statement whose `WITH` clause contains data-modifying statements. All parts read the same snapshot and commit
 /// atomically.
 #[derive(Clone, Debug)]

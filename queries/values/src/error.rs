@@ -248,6 +248,10 @@ impl<E: Into<io::Error>> From<E> for SqlError {
         let error = error.into();
         let state = match error.kind() {
             io::ErrorKind::InvalidData => SqlState::DATA_CORRUPTED,
+            // The storage rejected the operation. The same kind from the operating system is an I/O failure.
+            io::ErrorKind::Unsupported if error.raw_os_error().is_none() => {
+                SqlState::FEATURE_NOT_SUPPORTED
+            }
             _ => SqlState::IO_ERROR,
         };
         Self::new(state, error.to_string())
