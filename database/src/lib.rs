@@ -118,6 +118,7 @@ mod transaction;
 pub mod types;
 mod utility;
 mod write;
+mod write_node;
 
 #[doc(inline)]
 pub use database::{Consistency, Database, DatabaseConfig};

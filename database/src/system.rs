@@ -261,6 +261,7 @@ impl SystemState for RunningSystem {
             let status = shared.node.status();
             let sizes = shard_sizes(shared, &status);
             let row = |it: rotabase_raft::ShardStatus| ShardRow {
+                stored: it.stored,
                 shard: i32::from(it.shard.0),
                 leader: it.leader.as_ref().map(|machine| i64::from(machine.id.0)),
                 leading: it.leading,
@@ -291,6 +292,7 @@ impl SystemState for RunningSystem {
                 version: Some(env!("CARGO_PKG_VERSION").to_owned()),
                 shards_voted: led,
                 draining: false,
+                node_type: shared.node.node_type().as_str(),
             }]
         })
     }
@@ -304,7 +306,7 @@ impl SystemState for RunningSystem {
 
     fn projections(&self) -> Vec<ProjectionRow> {
         self.with(|shared| {
-            let status = shared.projections.status();
+            let status = shared.projection_status();
             let lag_of_replica = shared.replica().map(|replica| replica.lag(&shared.projections));
             let row = |(shard, folded, committed): &(
                 rotabase_engine::position::ShardId,
@@ -413,7 +415,7 @@ impl SystemState for RunningSystem {
 fn shard_sizes(shared: &DatabaseState, status: &[rotabase_raft::ShardStatus]) -> Vec<u64> {
     let on_disk: Vec<u64> = status.iter().map(|it| shared.node.shard_log_bytes(it.shard)).collect();
     let in_memory = shared.node.log_bytes().saturating_sub(on_disk.iter().sum());
-    let entries: u64 = status.iter().map(|it| it.last_index.0).sum();
+    let entries: u64 = status.iter().filter(|it| it.stored).map(|it| it.last_index.0).sum();
     let part = |entry: &rotabase_raft::ShardStatus| {
         let part =
             u128::from(in_memory) * u128::from(entry.last_index.0) / u128::from(entries.max(1));
@@ -439,6 +441,7 @@ fn members(status: &ClusterStatus) -> Vec<NodeRow> {
             version: this_node.then(|| env!("CARGO_PKG_VERSION").to_owned()),
             shards_voted: i64::try_from(voted).unwrap_or(i64::MAX),
             draining: member.draining,
+            node_type: member.node_type.as_str(),
         }
     };
     status.members.iter().map(row).collect()

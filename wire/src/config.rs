@@ -19,7 +19,7 @@ use tokio_rustls::rustls::ServerConfig;
 
 use crate::address;
 use crate::backup::{ArchiveOptions, LocationError};
-use crate::cluster::{PeerTls, TlsError};
+use crate::cluster::{NodeType, PeerTls, TlsError};
 pub use crate::database::Consistency;
 use crate::log_filter;
 use crate::protocol::AuthMethod;
@@ -87,6 +87,10 @@ pub struct Config {
     /// node runs without a cluster.
     #[serde(deserialize_with = "peer_address")]
     pub peer: Option<String>,
+    /// The type with which a new node joins its cluster: `full` or `write`. By default an existing node keeps its
+    /// recorded type, and a new one is a full node.
+    #[serde(with = "crate::node_type")]
+    pub node_type: Option<NodeType>,
     /// The PEM file with the certificate chain that this node presents to other nodes. Relative to the data directory.
     /// By default connections between nodes use no TLS.
     pub peer_certificate: Option<PathBuf>,
@@ -189,6 +193,7 @@ impl Default for Config {
             console_trusted_proxies: Vec::new(),
             console_directory: None,
             peer: None,
+            node_type: None,
             peer_certificate: None,
             peer_key: None,
             peer_ca: None,
@@ -382,8 +387,9 @@ impl Config {
 
     /// Returns the value of each setting as text, by name, for `rotabase.settings`.
     pub fn values(&self) -> BTreeMap<String, String> {
-        let table =
+        let mut table =
             toml::Table::try_from(self).expect("the configuration contains only plain values");
+        table.entry("node_type").or_insert(NodeType::Full.as_str().into());
         let text = |value: toml::Value| match value {
             toml::Value::String(text) => text,
             other => other.to_string(),

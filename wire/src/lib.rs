@@ -18,6 +18,7 @@ mod descriptors;
 pub mod http;
 mod http_connections;
 mod log_filter;
+mod node_type;
 pub mod protocol;
 mod setting_table;
 mod units;

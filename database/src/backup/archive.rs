@@ -1,7 +1,7 @@
 //! Log archiving. Moves entries older than `log_keep` to the archive, from which they are then read on demand.
 //!
-//! In a cluster, the leader of the first shard writes the archive. Every node deletes its local entries once the
-//! archive has them.
+//! In a cluster, the connected full node with the lowest number writes the archive. Every full node deletes its local
+//! entries once the archive has them. Write nodes keep their whole shards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -84,7 +84,7 @@ async fn archive_once(
         return Ok(());
     }
     options.place.mark_as_archive(&database.cluster().to_string()).await.map_err(backup_error)?;
-    if database.leads_first_shard() {
+    if database.writes_archive() {
         write(database, log, options, &old, until).await?;
     }
     let (log, archive) = (Arc::clone(log), Arc::clone(archive));

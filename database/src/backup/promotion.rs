@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_raft::DirectoryStore;
+use rotabase_raft::{DirectoryStore, NodeType};
 
 use super::archive::{attach, check_readable};
 use super::completeness::CompletenessRecord;
@@ -45,6 +45,7 @@ pub struct Survivor {
 /// Inspects the data directory of a stopped node.
 pub fn inspect_directory(data: &Path) -> Result<Survivor> {
     let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    reject_write_node(&store, data)?;
     let kind = if rotabase_raft::is_read_replica(&store)? {
         SurvivorKind::Replica
     } else if is_member(data) {
@@ -56,6 +57,19 @@ pub fn inspect_directory(data: &Path) -> Result<Survivor> {
     let (complete, database) =
         (CompletenessRecord::read(data), store.identity().cluster.to_string());
     Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
+}
+
+/// Fails if the log belongs to a write node, which lacks some shards.
+fn reject_write_node(store: &LogStore, data: &Path) -> Result<()> {
+    if rotabase_raft::recorded_node_type(store)? == NodeType::Full {
+        return Ok(());
+    }
+    let message = format!(
+        "data directory \"{}\" belongs to a write node, which stores only some shards",
+        data.display()
+    );
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_hint("Use the data directory of a full node, or restore a backup."))
 }
 
 /// Checks that an archive holds the entries that the log in a stopped node's directory has dropped.
@@ -84,6 +98,7 @@ pub async fn convert_with_archive(
 ) -> Result<()> {
     let (log, failures) = (data.join(LOG_DIRECTORY), FailurePolicy::poison());
     let store = DirectoryStore::open(&log, &LogOptions::default(), failures.on_fatal())?;
+    reject_write_node(store.log_store(), data)?;
     attach(store.log_store(), archive)?;
     let name = random.uuid_v7(clock.now_microseconds());
     let founded = rotabase_raft::rebootstrap(&store, name, clock).await;

@@ -72,6 +72,9 @@ impl From<StreamError> for SqlError {
     fn from(ended: StreamError) -> Self {
         match ended {
             StreamError::Source(error) => {
+                if let Some(refusal) = error.write_node_refusal("back up") {
+                    return refusal;
+                }
                 let message = format!("could not stream the log from the node: {error}");
                 Self::new(SqlState::CANNOT_CONNECT_NOW, message)
             }
@@ -135,12 +138,13 @@ impl Run {
     }
 }
 
-/// Whether a certificate file is unusable, or the node rejected the role, its privileges or the database name.
+/// Whether a certificate file is unusable, or the node rejected the role, its privileges or the database name, or is
+/// a write node.
 fn is_misconfigured(error: &UpstreamError) -> bool {
     match error {
         UpstreamError::Secure(_) => true,
         UpstreamError::Protocol(error) => error.code().is_some_and(|state| {
-            ["28", "3D", "42"].iter().any(|class| state.code().starts_with(class))
+            ["0A", "28", "3D", "42"].iter().any(|class| state.code().starts_with(class))
         }),
         _ => false,
     }

@@ -10,12 +10,12 @@ use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::cluster::{
     AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ask, ask_time,
-    join, known_members,
+    join_as, known_members,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};
 use rotabase_raft::type_config::{Machine, MachineId};
-use rotabase_raft::{DirectoryStore, NodeConfig};
+use rotabase_raft::{DirectoryStore, NodeConfig, NodeType};
 use tokio::net::TcpListener;
 
 use super::options::PeerOptions;
@@ -110,7 +110,10 @@ async fn open_data(
         let (cluster, shards) = (admission.cluster, admission.shards);
         let store = open_log(config, reserve, failures, Some(Identity { cluster, shards }))?;
         // Persist the node id, so that after a crash here the node keeps it instead of bootstrapping a new cluster.
-        store.claim(admission.machine).await.map_err(SqlError::from)?;
+        store
+            .claim_as(admission.machine, config.node_type.unwrap_or_default())
+            .await
+            .map_err(SqlError::from)?;
         return Ok((store, admission));
     }
     let new = || {
@@ -140,6 +143,7 @@ async fn ask_to_join(
     address: &str,
 ) -> Result<Admission> {
     let token = config.random.next_u64();
+    let node_type = config.node_type.unwrap_or_default();
     let mut may_join = false;
     loop {
         match ask_time(seed, &*peer.security).await {
@@ -149,10 +153,10 @@ async fn ask_to_join(
         }
         let asked = async {
             if !may_join {
-                reject_member_address(peer, seed, address).await?;
+                reject_member_address(peer, seed, address, node_type).await?;
                 may_join = true;
             }
-            join(seed, &*peer.security, address.to_owned(), token).await
+            join_as(seed, &*peer.security, address.to_owned(), token, node_type).await
         };
         match asked.await {
             Ok(admission) => {
@@ -187,13 +191,26 @@ fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Resul
 }
 
 /// Fails if a member already has `address`. In that case this node is that member, but has lost its data directory.
-async fn reject_member_address(peer: &PeerOptions, seed: &str, address: &str) -> io::Result<()> {
+async fn reject_member_address(
+    peer: &PeerOptions,
+    seed: &str,
+    address: &str,
+    node_type: NodeType,
+) -> io::Result<()> {
     let answer = ask(seed, &*peer.security, &AdminRequest::Status).await?;
     let Ok(AdminResponse::Status(status)) = answer else { return Ok(()) };
     let Some(member) = status.members.iter().find(|member| member.address == address) else {
         return Ok(());
     };
     let node = member.machine;
+    // The last full node cannot be removed until its replacement has joined.
+    let mut full_nodes = status.members.iter().filter(|it| it.node_type == NodeType::Full);
+    if node_type == NodeType::Full && !member.connected && full_nodes.all(|it| it.machine == node) {
+        tracing::warn!(
+            "replacing node {node}, the last full node; run `rotabase cluster remove {node} --peer {seed}` afterwards"
+        );
+        return Ok(());
+    }
     Err(io::Error::other(format!(
         "{address} is the address of node {node}, whose data is not in this directory. If its disk is not mounted, mount \
          it. If it is lost, run `rotabase cluster remove {node} --peer {seed}` and start this node again"

@@ -26,5 +26,6 @@ pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_rep
 pub use member::{CLUSTER_DIRECTORY, is_member};
 pub(crate) use member::{alone, open};
 pub use options::PeerOptions;
+pub use rotabase_raft::NodeType;
 pub use security::{NODE_PROTOCOL, PeerTls, TlsError};
 pub(crate) use security::{certificates, private_key};

@@ -12,7 +12,7 @@ use rotabase_raft::node::CLOCK_OFFSET_DEFAULT;
 use serde::{Deserialize, Serialize};
 
 use crate::backup::ArchiveOptions;
-use crate::cluster::PeerOptions;
+use crate::cluster::{NodeType, PeerOptions};
 use crate::env::{SystemClock, SystemRandom};
 use crate::replica::ReplicaOptions;
 
@@ -132,6 +132,9 @@ pub struct DatabaseConfig {
     pub archive: Option<ArchiveOptions>,
     /// The peer settings, if this node is a cluster member.
     pub peer: Option<PeerOptions>,
+    /// The type with which a new node joins its cluster. `None` selects the recorded type of an existing node, and
+    /// [`NodeType::Full`] for a new one.
+    pub node_type: Option<NodeType>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
     /// The source of random numbers.
@@ -176,6 +179,7 @@ impl DatabaseConfig {
             replica: None,
             archive: None,
             peer: None,
+            node_type: None,
             clock: Arc::new(SystemClock),
             random: Arc::new(SystemRandom::default()),
         }

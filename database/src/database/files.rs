@@ -81,6 +81,9 @@ pub(crate) fn open_log(
     let options =
         LogOptions { create, db: db_options(config, reserve, failures), ..LogOptions::default() };
     let store = DirectoryStore::open(&path, &options, on_log_failure(&config.path, failures))?;
+    if options.create.is_none() {
+        crate::write_node::startup::check_recorded(config, &store)?;
+    }
     Ok(store.with_aggregate_bytes(config.aggregate_cache_bytes))
 }
 

@@ -17,7 +17,7 @@ use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::{Catalog, Entry, ServerSettingRow, System};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Resources;
-use rotabase_queries::projection::Projections;
+use rotabase_queries::projection::{ProjectionStatus, Projections};
 use rotabase_queries::relation::Relation;
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::net::{Claim, Traffic};
@@ -41,7 +41,11 @@ use crate::roles::{ObjectStore, Objects};
 use crate::sqlstate;
 use crate::system::{Reload, RunningSystem, Terminate};
 use crate::transaction::open::BlockMemory;
+use crate::write_node::time_zones::TimeZoneCopies;
 use rotabase_backup::Archive;
+
+/// The first peer protocol version that supports write nodes.
+const WRITE_NODE_PROTOCOL: u16 = 6;
 
 /// A handle to an open database. Clones are cheap and refer to the same database.
 ///
@@ -108,6 +112,8 @@ pub(crate) struct DatabaseState {
     /// Log positions that cover all acknowledged changes of airport time zones. An insert of legs waits for them before
     /// it derives UTC offsets.
     pub(crate) time_zones: SharedPositions,
+    /// The time zones that full nodes have sent, if this node is a write node.
+    pub(crate) time_zone_copies: TimeZoneCopies,
     /// The plan cache that sessions share.
     pub(crate) plans: Plans,
     /// The catalog and runtime state that system relations and functions read.
@@ -250,7 +256,7 @@ impl Database {
         self.shared.node.status()
     }
 
-    /// Returns the projections.
+    /// Returns the projections. On a write node, every read of their snapshots fails.
     #[doc(hidden)]
     pub fn projections(&self) -> &Arc<Projections> {
         &self.shared.projections
@@ -376,10 +382,25 @@ impl Database {
         (saved > 0).then(|| Duration::from_micros(u64::try_from(age).unwrap_or(0)))
     }
 
-    /// Returns whether this node leads the first shard. That leader runs the tasks that only one node of a cluster
-    /// should run.
-    pub(crate) fn leads_first_shard(&self) -> bool {
-        self.shared.node.status().first().is_some_and(|shard| shard.leading)
+    /// Returns whether this node writes the log archive: the connected full node with the lowest number does. During an
+    /// upgrade from a release without write nodes, the leader of the first shard does, as those nodes expect.
+    pub(crate) fn writes_archive(&self) -> bool {
+        let node = &self.shared.node;
+        let is_upgraded = |membership: &&Cluster| {
+            node.protocol_level() >= WRITE_NODE_PROTOCOL
+                || !membership.state().write_nodes.is_empty()
+        };
+        match self.shared.membership().filter(is_upgraded) {
+            Some(membership) => {
+                let (state, this_node) = (membership.state(), membership.machine().id);
+                let mut full_nodes = state.full_nodes().map(|(id, _)| id);
+                // A partitioned node cannot know whether a node with a lower number is running.
+                node.reaches_leaders()
+                    && full_nodes.find(|id| *id == this_node || membership.reaches(*id))
+                        == Some(this_node)
+            }
+            None => node.status().first().is_some_and(|shard| shard.leading),
+        }
     }
 
     /// Returns a timestamp and the writable node's log positions at that time. A replica returns the last heartbeat
@@ -447,6 +468,21 @@ impl DatabaseState {
     /// Returns the replication state, or `None` on a writable node.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
         self.replica.as_ref()
+    }
+
+    /// Returns the status of the projections. Its commit indexes include entries that the leaders have announced and this
+    /// node has not received. A write node reports no shards.
+    pub(crate) fn projection_status(&self) -> ProjectionStatus {
+        let mut status = self.projections.status();
+        if self.projections.is_absent() {
+            status.shards.clear();
+        } else if self.membership.is_some() {
+            let announced = self.node.leader_commits();
+            for (shard, _, committed) in &mut status.shards {
+                *committed = announced.get(*shard).index().max(*committed);
+            }
+        }
+        status
     }
 
     /// Returns the revision of the session defaults, and the defaults.

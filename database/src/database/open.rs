@@ -21,7 +21,7 @@ use rotabase_queries::projection::{
 };
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::router::Router;
-use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeError};
+use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeError, NodeType};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot, watch};
 
@@ -47,6 +47,7 @@ use crate::session::panics::panic_error;
 use crate::sqlstate::utc;
 use crate::system::RunningSystem;
 use crate::transaction::open::BlockMemory;
+use crate::write_node::time_zones::{self, TimeZoneCopies};
 
 /// How often an offline check looks at the progress of the projections.
 const PROGRESS_POLL: Duration = Duration::from_millis(20);
@@ -165,6 +166,7 @@ impl Database {
 
     /// Opens the database. Repairs corruption that is already recorded, or that the open itself finds.
     async fn open_with_repair(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
+        crate::write_node::startup::check_config(&config)?;
         make_directory(&config.path)?;
         let mut repairs = 0;
         repair(&config).await?;
@@ -200,7 +202,10 @@ impl Database {
             None => (open_store(&config, &reserve, &failures).await?, None),
         };
         let log = Arc::clone(store.log_store());
-        let archive = crate::backup::archive::attach(&log, config.archive.as_ref())?;
+        let archive = match store.node_type()? {
+            NodeType::Full => crate::backup::archive::attach(&log, config.archive.as_ref())?,
+            NodeType::Write => None,
+        };
         let node = match open_node(&config, store, membership.as_ref()).await {
             Ok(node) => node,
             Err(error) => {
@@ -232,7 +237,10 @@ impl Database {
             clock: Some(Arc::clone(&config.clock)),
         };
         let path = config.path.join(PROJECTIONS_DIRECTORY);
-        let projections = open_projections(&path, node.feed(), options)?;
+        let projections = match node.node_type() {
+            NodeType::Full => open_projections(&path, node.feed(), options)?,
+            NodeType::Write => Projections::absent(&path, node.shards())?,
+        };
         let relations = rotabase_queries::tables::relations(&projections);
         let base = rotabase_queries::catalog::with_system_relations(relations);
         let running = RunningSystem::new(config.clock.now_microseconds());
@@ -243,6 +251,7 @@ impl Database {
             runtime: Handle::current(),
             failures,
             time_zones: time_zones_before(&acknowledged, node.shards()),
+            time_zone_copies: TimeZoneCopies::default(),
             acknowledged,
             node,
             cluster: log.identity().cluster,
@@ -302,6 +311,9 @@ impl Database {
     /// Starts the tasks that record how current the local data is and that archive the log. They stop when the database
     /// closes.
     fn start_backup_tasks(&self) {
+        if self.is_write_node() {
+            return;
+        }
         if self.shared.replica.is_some() || self.shared.membership.is_some() {
             self.spawn_task(crate::backup::completeness::note);
         }
@@ -319,6 +331,7 @@ impl Database {
         membership.reconcile(&self.shared.node);
         crate::cluster::publish_initial_catalog(self, &membership).await?;
         crate::cluster::attach(self, &membership);
+        time_zones::start(self);
         let following =
             crate::cluster::follow(self.clone(), membership, self.shared.stop.subscribe());
         *self.shared.following.lock() = Some(tokio::spawn(following));
@@ -486,7 +499,7 @@ async fn open_store(
         _ if Db::exists(&path) => None,
         // A replica's log takes the cluster ID and shard count of its upstream.
         Some(options) => {
-            let hello = crate::replica::fetch_hello(options).await;
+            let hello = crate::replica::fetch_hello(options).await?;
             crate::replica::seeding::begin(&config.path)?;
             let cluster = hello.cluster.parse().map_err(|_| {
                 let message = format!("invalid cluster ID \"{}\"", hello.cluster);

@@ -20,6 +20,10 @@ const SETTLED_AFTER: Duration = Duration::from_secs(60);
 /// Resolves the changes abandoned by sessions of other nodes or by a crash. `at_once` ignores their age, which is safe
 /// on a single node that has just opened and has no sessions.
 pub(crate) async fn resolve_pending(database: &Database, at_once: bool) -> Result<()> {
+    if database.is_write_node() {
+        // The search needs the logs of all shards, so a full node resolves the change.
+        return Ok(());
+    }
     let shared = database.shared();
     let oldest = shared.config.clock.now_microseconds()
         - i64::try_from(SETTLED_AFTER.as_micros()).unwrap_or(i64::MAX);

@@ -116,7 +116,7 @@ fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     metrics.gauge(
         "rotabase_projection_lag_entries",
         "Committed log entries that are not yet applied to the projections.",
-        read(|watched| float(watched.database.projections().status().lag_entries())),
+        read(|watched| float(watched.database.shared().projection_status().lag_entries())),
     );
     metrics.gauge(
         "rotabase_replica_connected",

@@ -1,12 +1,12 @@
 //! Monitors an open database. Provides liveness, readiness and metrics, starts repairs of corruption, and signals
 //! failures that require the server to close the database.
 
+mod lag;
 mod metrics;
 mod process;
 mod stall;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -15,6 +15,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_queries::projection::ProjectionStatus;
 use tokio::sync::watch;
 
+use self::lag::ProjectionLag;
 use self::stall::Stalls;
 use crate::cluster::is_marked_for_repair;
 use crate::database::{Corruption, Database, needs_repair};
@@ -114,9 +115,7 @@ impl Leaders {
 #[derive(Debug)]
 pub struct DatabaseHealth {
     database: Database,
-    started: Instant,
-    /// When the projections had last caught up, in milliseconds since `started`.
-    caught_up: AtomicU64,
+    lag: Mutex<ProjectionLag>,
     held_back: Mutex<BlockedProjections>,
     leaders: Mutex<Leaders>,
     stalls: Mutex<Stalls>,
@@ -133,8 +132,7 @@ impl DatabaseHealth {
         let (failure, _) = watch::channel(None);
         let watched = Arc::new(Self {
             database,
-            started: Instant::now(),
-            caught_up: AtomicU64::new(0),
+            lag: Mutex::new(ProjectionLag::new(Instant::now())),
             held_back: Mutex::default(),
             leaders: Mutex::default(),
             stalls: Mutex::default(),
@@ -175,9 +173,7 @@ impl DatabaseHealth {
 
     fn look(&self) {
         let projections = self.database.projections().status();
-        if projections.lag_entries() == 0 {
-            self.caught_up.store(self.elapsed(), Ordering::Relaxed);
-        }
+        self.measure_lag();
         self.held_back.lock().look(&projections);
         let node = self.database.node();
         let leaderless = node.leaderless().next();
@@ -186,7 +182,9 @@ impl DatabaseHealth {
             self.database.shared().acknowledged_positions(),
             self.database.projections().positions(),
         );
-        self.stalls.lock().observe(required, &node.applied(), (&shown, &projections));
+        if !self.database.is_write_node() {
+            self.stalls.lock().observe(required, &node.applied(), (&shown, &projections));
+        }
         self.repair_projections(projections.damage);
         self.repair_log();
         let failed_shard = self.database.shards().into_iter().find_map(|shard| shard.error);
@@ -237,8 +235,13 @@ impl DatabaseHealth {
         *self.log_damage.lock() = Some(what);
     }
 
-    fn elapsed(&self) -> u64 {
-        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+    /// Returns the time since which the projections lack entries that the leaders have committed.
+    fn measure_lag(&self) -> Duration {
+        let projections = self.database.projections();
+        let mut committed = self.database.node().leader_commits();
+        // A node that has just started may not have received any announcement yet.
+        committed.merge(&self.stalls.lock().barrier);
+        self.lag.lock().measure(Instant::now(), committed, |it| projections.reached(it))
     }
 }
 
@@ -320,9 +323,6 @@ impl Health for DatabaseHealth {
         if let Some(replica) = self.database.replica() {
             return replica.lag(self.database.projections()).time.unwrap_or(Duration::MAX);
         }
-        if self.database.projections().status().lag_entries() == 0 {
-            return Duration::ZERO;
-        }
-        Duration::from_millis(self.elapsed().saturating_sub(self.caught_up.load(Ordering::Relaxed)))
+        self.measure_lag()
     }
 }

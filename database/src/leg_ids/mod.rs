@@ -155,7 +155,7 @@ async fn run<T: Send + 'static>(
 }
 
 /// Waits until the projections cover `positions`.
-async fn wait_for_projections(
+pub(crate) async fn wait_for_projections(
     node: &Node<Schedule>,
     projections: &Projections,
     positions: &Positions,

@@ -38,7 +38,7 @@ pub(crate) fn is_repair(metadata: &Metadata) -> bool {
 /// member does not, because the repair needs a quorum.
 pub(crate) fn start(database: &Database) -> BoxFuture<'_, ()> {
     Box::pin(async move {
-        if database.replica().is_some() {
+        if database.replica().is_some() || database.is_write_node() {
             return;
         }
         let (running, ended) = oneshot::channel::<()>();

@@ -26,7 +26,7 @@ pub(super) async fn ensure_fixed_snapshot(
     statement: &running::Statement,
 ) -> Result<()> {
     let begins = access.transaction.open().is_some_and(|txn| txn.is_fixed() && !txn.has_view());
-    if !begins || access.database.node().shards() == 1 {
+    if !begins || access.database.node().shards() == 1 || access.database.is_write_node() {
         return Ok(());
     }
     Box::pin(take_fixed_snapshot(access, statement)).await

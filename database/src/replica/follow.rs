@@ -7,6 +7,7 @@ use std::time::Duration;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
+use rotabase_queries::error::SqlError;
 
 use super::options::ReplicaOptions;
 use super::seeding;
@@ -76,6 +77,10 @@ async fn follow_for_ever(database: &Database, replica: &Replica) {
         if matches!(error, FollowError::OtherHistory(_)) {
             tracing::error!(node, %error, "could not replicate from upstream");
             replica.upstreams.lock().refused = Some(format!("{node}: {error}"));
+        } else if let FollowError::Upstream(error) = &error
+            && let Some(refusal) = error.write_node_refusal("follow")
+        {
+            tracing::error!(node, hint = refusal.hint, "{refusal}");
         } else if was_connected {
             tracing::warn!(node, %error, "lost the connection to the upstream");
         } else {
@@ -202,7 +207,7 @@ fn handle_hello(
 }
 
 fn take_catalog(database: &Database, catalog: &[u8]) -> Result<(), FollowError> {
-    let refused = |error: rotabase_queries::error::SqlError| FollowError::Catalog(error.message);
+    let refused = |error: SqlError| FollowError::Catalog(error.message);
     if database.shared().objects.replace(catalog).map_err(refused)? {
         database.refresh_catalog();
     }
@@ -231,15 +236,24 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
 }
 
 /// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until
-/// one responds.
-pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Hello {
+/// one responds. Fails if all of them are write nodes.
+pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlError> {
     let mut pause = PAUSE_MIN;
     loop {
+        let mut refusals = Vec::new();
         for node in &options.nodes {
             match introduce_by(node, options).await {
-                Ok(hello) => return hello,
-                Err(error) => tracing::info!(node, %error, "could not replicate from upstream"),
+                Ok(hello) => return Ok(hello),
+                Err(error) => {
+                    tracing::info!(node, %error, "could not replicate from upstream");
+                    refusals.extend(error.write_node_refusal("follow"));
+                }
             }
+        }
+        if refusals.len() == options.nodes.len()
+            && let Some(refusal) = refusals.pop()
+        {
+            return Err(refusal);
         }
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);

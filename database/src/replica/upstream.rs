@@ -12,6 +12,7 @@ use futures::stream::ReadyChunks;
 use futures::{Stream as _, StreamExt as _};
 use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 use tokio_postgres::binary_copy::{BinaryCopyOutRow, BinaryCopyOutStream};
@@ -20,6 +21,7 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 use super::options::ReplicaOptions;
 use crate::database::DATABASE_NAME;
+use crate::write_node::refusal::is_refusal;
 
 /// The interval at which an upstream sends heartbeats.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
@@ -125,6 +127,17 @@ pub(crate) enum UpstreamError {
     Malformed(&'static str),
     #[error("upstream closed the subscription")]
     Ended,
+}
+
+impl UpstreamError {
+    /// Returns the error to report if the upstream is a write node. `action` is the verb for the attempted use of it.
+    pub(crate) fn write_node_refusal(&self, action: &str) -> Option<SqlError> {
+        let Self::Protocol(error) = self else { return None };
+        let error = error.as_db_error().filter(|it| is_refusal(it.code().code(), it.message()))?;
+        let message = format!("could not {action} the node: {}", error.message());
+        let hint = error.hint().unwrap_or("Connect to a full node.");
+        Some(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint(hint))
+    }
 }
 
 /// Formats a client error as the server's SQLSTATE and message, or else as the transport error with its cause.

@@ -23,6 +23,7 @@ use crate::database::Database;
 use crate::roles::Objects;
 use crate::transaction::Transaction;
 use crate::write::StatementParts;
+use crate::write_node::refusal::refusal;
 
 /// The first peer protocol version that can read the data stored by the planning features.
 const PLANNING_PROTOCOL: u16 = 5;
@@ -126,6 +127,9 @@ impl Access {
     pub(crate) fn check_time_zone_changes(&mut self, requests: &[Request<Schedule>]) -> Result<()> {
         let commands = || requests.iter().filter_map(|request| request.command.as_ref());
         if commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
+            if self.database.is_write_node() {
+                return Err(refusal("Only full nodes can distribute an airport's time zone."));
+            }
             self.require_planning("setting an airport's time zone")?;
             super::time_zone_names::warn_if_ambiguous(commands(), &mut self.notices);
             self.visibility.note_time_zones();

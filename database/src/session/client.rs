@@ -43,6 +43,8 @@ use crate::write::{
     StatementParts, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
     run_all_parts, takes_series, truncate, update_or_delete,
 };
+use crate::write_node::inserts::needs_assignment_check;
+use crate::write_node::{refusal, time_zones};
 
 /// One client's session.
 #[derive(Debug)]
@@ -93,7 +95,7 @@ impl Session {
         match &mut result {
             Ok(_) => {
                 self.notify()?;
-                self.report_verdict().await;
+                self.after_write().await;
             }
             Err(error) => self.statement_failed(error),
         }
@@ -130,6 +132,7 @@ impl Session {
         self.access.follow_role();
         check_may_write(&self.access, &bound.bound)?;
         self.access.names.check_statement(&bound.privileges)?;
+        refusal::check_statement(&self.access.database, bound)?;
         // A statement that both locks and writes runs in an implicit transaction, which keeps the row locks until the
         // writes are stored and checks that no lock was lost.
         let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
@@ -147,7 +150,10 @@ impl Session {
         } else {
             bound
         };
-        if needs_open_write(&bound.bound) && access.transaction.open().is_none() {
+        if (needs_open_write(&bound.bound)
+            || needs_assignment_check(&access.database, &bound.bound))
+            && access.transaction.open().is_none()
+        {
             return Box::pin(in_one_write(access, bound, parameters, &statement)).await;
         }
         match &bound.bound {
@@ -256,8 +262,18 @@ impl Session {
         Ok(())
     }
 
+    /// Completes a write that the statement has stored, if any, before it is acknowledged.
+    async fn after_write(&mut self) {
+        if self.access.visibility.take_stored_time_zones() {
+            let statement = self.running.begin(self.access.settings.statement_timeout());
+            Box::pin(time_zones::send_change(&self.access, &statement)).await;
+        }
+        self.report_verdict().await;
+    }
+
     fn statement_failed(&mut self, error: &mut SqlError) {
         redact_violation(&self.access.names, error);
+        refusal::add_hint(&self.access.database, error);
         if reveals_concurrent_write(error) {
             self.access.visibility.note_concurrent_write();
         }
@@ -345,7 +361,7 @@ impl Session {
             result = Err(error);
         }
         match &mut result {
-            Ok(_) => self.report_verdict().await,
+            Ok(_) => self.after_write().await,
             Err(error) => self.statement_failed(error),
         }
         result
@@ -439,7 +455,7 @@ impl Session {
         Box::pin(async move {
             let commit = async {
                 self.commit_implicit().await?;
-                self.report_verdict().await;
+                self.after_write().await;
                 Ok(())
             };
             let result = catch_async_panic(commit).await;

@@ -14,6 +14,7 @@ use super::running;
 use super::settings::SessionSettings;
 use crate::database::{Consistency, Database};
 use crate::sqlstate;
+use crate::write_node::time_zones::wait_for_first_copy;
 
 /// The number of commands between two throttling waits. Each wait lasts until the projections have applied the writes
 /// that preceded the previous wait, so only a fast writer is delayed.
@@ -39,6 +40,8 @@ pub(crate) struct Visibility {
     written: Positions,
     /// Whether the write in flight changes airport time zones.
     changes_time_zones: bool,
+    /// Whether a stored time zone change has yet to be sent to the write nodes.
+    has_stored_time_zones: bool,
     ahead: WriteThrottle,
 }
 
@@ -65,7 +68,14 @@ impl Visibility {
     pub(crate) fn new(database: Database) -> Self {
         let seen = database.shared().acknowledged_positions();
         let (written, ahead) = (Positions::default(), WriteThrottle::default());
-        Self { database, seen, written, changes_time_zones: false, ahead }
+        Self {
+            database,
+            seen,
+            written,
+            changes_time_zones: false,
+            has_stored_time_zones: false,
+            ahead,
+        }
     }
 
     /// Returns the positions that cover all of the session's writes.
@@ -79,7 +89,13 @@ impl Visibility {
         self.database.shared().acknowledged.note(positions);
         if std::mem::take(&mut self.changes_time_zones) {
             self.database.shared().time_zones.merge(positions);
+            self.has_stored_time_zones = true;
         }
+    }
+
+    /// Returns whether the session has stored a time zone change since the last call.
+    pub(crate) fn take_stored_time_zones(&mut self) -> bool {
+        std::mem::take(&mut self.has_stored_time_zones)
     }
 
     /// Records that the next write changes airport time zones.
@@ -122,6 +138,9 @@ impl Visibility {
         settings: &SessionSettings,
         statement: &running::Statement,
     ) -> Result<()> {
+        if self.database.is_write_node() {
+            return Ok(());
+        }
         let barrier = self.database.read_barrier();
         let mut needed = match settings.consistency() {
             Consistency::Eventual => return Ok(()),
@@ -161,6 +180,9 @@ impl Visibility {
     /// Waits until the projections include all airport time zone changes that this node has acknowledged. Usually none
     /// is pending.
     pub(crate) async fn wait_for_time_zones(&self, statement: &running::Statement) -> Result<()> {
+        if self.database.is_write_node() {
+            return wait_for_first_copy(&self.database, statement).await;
+        }
         let changed = &self.database.shared().time_zones;
         if self.database.projections().catch_up_with(changed) {
             return Ok(());

@@ -96,6 +96,9 @@ pub(crate) async fn commit_transaction(
     txn: OpenTransaction,
     statement: &running::Statement,
 ) -> Result<()> {
+    if !txn.deferred().is_empty() {
+        return Box::pin(super::deferred::commit(access, txn, statement)).await;
+    }
     let Some(mut finished) = txn.finish() else { return Ok(()) };
     finished.adds_rotations &= access.cluster_supports_planning();
     let finished = Arc::new(finished);
@@ -364,7 +367,10 @@ impl CommitRequest {
 }
 
 /// Returns the sentinel aggregate of a shard, which protects reads that no version covers.
-fn serial_aggregate(shard: ShardId, shard_of: &impl Fn(&AggregateId) -> ShardId) -> AggregateId {
+pub(super) fn serial_aggregate(
+    shard: ShardId,
+    shard_of: &impl Fn(&AggregateId) -> ShardId,
+) -> AggregateId {
     let mut ids = (SERIAL_ROTATIONS..)
         .map(|number| AggregateId::Rotation(RotationId(Uuid::from_u128(number))));
     ids.find(|id| shard_of(id) == shard).expect("some id hashes to every shard")

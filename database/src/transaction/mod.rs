@@ -4,12 +4,14 @@
 mod commit;
 mod control;
 mod current;
+mod deferred;
 mod modes;
 mod new_leg_ids;
 pub(crate) mod open;
 mod store;
 
 pub(crate) use current::{Status, Transaction};
+pub(crate) use deferred::preview_versions;
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };

@@ -53,9 +53,15 @@ async fn store_both(
     let database = access.database.clone();
     let (shared, now) = (database.shared(), access.now());
     let named = access.transaction.name();
+    // A write node has no position in the shards that it does not store.
+    let after = if database.is_write_node() {
+        statement.wait(database.read_barrier()).await??
+    } else {
+        shared.node.applied()
+    };
     let storing = CommitInfo {
         transaction: named.unwrap_or_else(|| shared.config.random.uuid_v7(now)),
-        after: shared.node.applied(),
+        after,
         now,
     };
     let pending = shared.objects.prepare(&storing, |objects| names.apply(objects))?;

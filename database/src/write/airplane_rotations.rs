@@ -16,6 +16,7 @@ use crate::read::newest_snapshot;
 use crate::session::access::Access;
 use crate::sqlstate;
 use crate::transaction::open::OpenTransaction;
+use crate::write_node::inserts::prepare_assignments;
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
 pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";
@@ -24,9 +25,13 @@ pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations 
 /// an error otherwise.
 pub(super) fn assignment_changes(
     access: &mut Access,
-    rows: Vec<Vec<Option<Datum>>>,
+    mut rows: Vec<Vec<Option<Datum>>>,
     skips: bool,
 ) -> Result<StatementCommands> {
+    if access.database.is_write_node() {
+        prepare_assignments(&mut rows)?;
+        return insert_changes(access, Target::AirplaneRotations, &rows, true);
+    }
     let snapshot = newest_snapshot(access)?;
     let reads = access.transaction.open().and_then(OpenTransaction::reads);
     let (mut given, mut new) = (BTreeSet::new(), Vec::with_capacity(rows.len()));

@@ -31,6 +31,7 @@ use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
 use crate::transaction::open::OpenTransaction;
+use crate::transaction::preview_versions;
 
 /// Executes an INSERT.
 pub(crate) async fn insert(
@@ -73,8 +74,16 @@ pub(crate) async fn insert(
     } else {
         new_rows(access, target, insert, &rows, &context)?
     };
-    let decided =
+    let mut decided =
         submit_inserts(access, target, &mut changes, skips, statement, &context.parameters).await?;
+    if access.database.is_write_node()
+        && access.transaction.open().is_some()
+        && let (Some(returning), Some(version)) = (&insert.returning, target.version_column())
+        && returning.reads_column(version)
+    {
+        let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
+        decided = Box::pin(preview_versions(access, commands, statement)).await?;
+    }
     warn_of_ground_times(access, target, &changes);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
 }

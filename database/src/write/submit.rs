@@ -19,6 +19,7 @@ use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
 use crate::transaction::open::OpenTransaction;
+use crate::write_node::inserts::check_assignments;
 
 /// The maximum number of commands that a statement in a transaction decides on the connection's task. Larger statements
 /// use a blocking thread.
@@ -92,8 +93,11 @@ pub(crate) async fn send(
     if access.parts.are_open() {
         let (metadata, node) = (access.metadata(), access.database.node());
         access.parts.note_leg_ids(leg_ids);
+        let assigning = access.database.is_write_node().then(|| requests.clone());
         let deciding = access.parts.decide(requests, node, metadata, patience.started);
-        return Ok(Box::pin(deciding).await?);
+        let decided = Box::pin(deciding).await?;
+        check_assignments(assigning.as_deref().unwrap_or_default(), &decided)?;
+        return Ok(decided);
     }
     let Some(mut txn) = access.transaction.lend_open() else {
         let (metadata, commands) = (access.metadata(), requests.len());
@@ -110,6 +114,11 @@ pub(crate) async fn send(
         access.visibility.note_commands(commands);
         return Ok(Decided { versions: outcome.versions, emitted: outcome.emitted });
     };
+    if access.database.is_write_node() {
+        let deferred = txn.defer(requests);
+        access.transaction.put_back(txn);
+        return Ok(deferred.map(|()| Decided::default())?);
+    }
     txn.note_leg_ids(leg_ids);
     if requests.len() <= DECIDED_INLINE_MAX {
         let decided = ensure_snapshot(access, &mut txn).and_then(|()| txn.decide(&requests));

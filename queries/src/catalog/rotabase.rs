@@ -20,6 +20,7 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
             "version",
             "shards_voted",
             "draining",
+            "node_type",
         ],
         nodes,
     ),
@@ -55,6 +56,7 @@ fn nodes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             text_or_null(node.version),
             int8(node.shards_voted),
             bool(node.draining),
+            text(node.node_type),
         ]);
     }
 }
@@ -72,15 +74,16 @@ fn replicas(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 
 fn shards(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for shard in scope.state.shards() {
+        let if_stored = |number| if shard.stored { int8(number) } else { Datum::Null };
         rows.push([
             int4(shard.shard),
             shard.leader.map_or(Datum::Null, int8),
             bool(shard.leading),
             int8(shard.term),
-            int8(shard.last_index),
-            int8(shard.committed),
-            int8(shard.applied),
-            int8(shard.size_bytes),
+            if_stored(shard.last_index),
+            if_stored(shard.committed),
+            if_stored(shard.applied),
+            if_stored(shard.size_bytes),
         ]);
     }
 }

@@ -225,6 +225,8 @@ pub struct ShardRow {
     pub applied: i64,
     /// The size of the shard's log in bytes.
     pub size_bytes: i64,
+    /// Whether this node stores the shard. If not, its indexes and its size are shown as null.
+    pub stored: bool,
 }
 
 /// A node of the cluster.
@@ -248,6 +250,8 @@ pub struct NodeRow {
     pub shards_voted: i64,
     /// Whether the node is being drained, which removes it as a voter from all shards.
     pub draining: bool,
+    /// `full` or `write`.
+    pub node_type: &'static str,
 }
 
 /// One node's replica of one shard.

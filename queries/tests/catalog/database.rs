@@ -97,6 +97,7 @@ impl SystemState for State {
     }
     fn shards(&self) -> Vec<ShardRow> {
         vec![ShardRow {
+            stored: true,
             shard: 0,
             leader: Some(1),
             leading: true,

@@ -185,7 +185,7 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
     }
     let header = ("node", "address", "state", "leads", "votes");
     let (node, address, state, leads, votes) = header;
-    lines.push(format!("{node:>5}  {address:<24} {state:<13} {leads:>6} {votes:>6}"));
+    lines.push(format!("{node:>5}  {address:<24} {state:<13} {leads:>6} {votes:>6}  type"));
     for member in &status.members {
         let leads = |leader: &rotabase_raft::type_config::Machine| leader.id == member.machine;
         let led =
@@ -196,11 +196,13 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
             (true, true) => "draining",
             (true, false) => "connected",
         };
-        let (node, address) = (member.machine, &member.address);
-        lines.push(format!("{node:>5}  {address:<24} {state:<13} {led:>6} {votes:>6}"));
+        let (node, address, node_type) = (member.machine, &member.address, member.node_type);
+        lines
+            .push(format!("{node:>5}  {address:<24} {state:<13} {led:>6} {votes:>6}  {node_type}"));
     }
     let list = |machines: &Vec<MachineId>| {
-        machines.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+        let sorted: std::collections::BTreeSet<_> = machines.iter().collect();
+        sorted.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     };
     let header = ("shard", "leader", "term", "last", "voters", "learners");
     let (shard, leader, term, last, voters, learners) = header;

@@ -110,7 +110,9 @@ pub(crate) fn log_contents(data: &Path, was_there: bool, database: &Database) {
     let data = data.display();
     let contents = database.contents();
     let cluster = contents.cluster;
-    if was_there {
+    if database.node_type() == crate::cluster::NodeType::Write {
+        tracing::info!("opened the write node in \"{data}\", cluster {cluster}");
+    } else if was_there {
         let (events, legs, since) = (contents.events, contents.legs, contents.founded);
         tracing::info!(
             "opened the database in \"{data}\": {events} events, {legs} legs, since {since}, cluster {cluster}"

@@ -12,7 +12,7 @@ use rotabase_engine::verify;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::projection::{self, delete_projections};
 use rotabase_raft::cluster::control::Control;
-use rotabase_raft::committed_end;
+use rotabase_raft::{NodeType, committed_end, recorded_node_type};
 
 use super::error::CliError;
 use super::{directory, print, runtime};
@@ -51,8 +51,7 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     {
         Ok(store) => {
             // Without the archive, the deleted data could not be derived again.
-            attach_archive(&store, archive_of(data)?.as_ref())?;
-            check_archive_readable(&store)?;
+            attach_readable_archive(&store, data)?;
             store
                 .shards()
                 .map(|shard| recorded_commit_index(&store, shard).ok().flatten())
@@ -79,6 +78,7 @@ pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     let data = existing(data)?;
     let store = open_log(data)?;
     let replica = rotabase_raft::is_read_replica(&store)?.then(ReplicaOptions::alone);
+    let has_projections = recorded_node_type(&store)? == NodeType::Full;
     let mut problems = verify_log::<Schedule>("log", &store)?;
     let has_uncommitted = store.shards().any(|shard| {
         store.index().applied(shard).map(|applied| applied.index) < store.marks(shard).last
@@ -90,6 +90,9 @@ pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     }
     if problems > 0 {
         return Err(CliError::Unsound(problems));
+    }
+    if !has_projections {
+        return print("projections: none on a write node");
     }
     let rows = runtime::new()?.block_on(verify_projections(data, replica, has_uncommitted))?;
     for finding in &rows.findings {
@@ -161,9 +164,17 @@ async fn verify_projections(
 
 fn open_log(data: &Path) -> Result<Arc<LogStore>, CliError> {
     let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
-    attach_archive(&store, archive_of(data)?.as_ref())?;
-    check_archive_readable(&store)?;
+    attach_readable_archive(&store, data)?;
     Ok(store)
+}
+
+/// Attaches the configured archive, and fails if it is unavailable. A write node never archives.
+fn attach_readable_archive(store: &LogStore, data: &Path) -> Result<(), CliError> {
+    if recorded_node_type(store)? == NodeType::Full {
+        attach_archive(store, archive_of(data)?.as_ref())?;
+        check_archive_readable(store)?;
+    }
+    Ok(())
 }
 
 /// Returns the log archive options from the data directory's configuration.

@@ -132,6 +132,10 @@ struct StartArguments {
     /// Peer address of a member of the cluster to join. Joining requires an empty data directory.
     #[arg(long, value_name = "HOST:PORT")]
     join: Option<String>,
+    /// Type with which a new node joins its cluster. A write node stores only the shards in which it votes, and accepts
+    /// only INSERTs. Without this option, an existing node keeps its type and a new node is a full node.
+    #[arg(long, value_name = "TYPE", value_parser = ["full", "write"])]
+    node_type: Option<String>,
     #[command(flatten)]
     replica: ReplicaArguments,
 }

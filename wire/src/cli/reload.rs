@@ -101,7 +101,8 @@ impl Reloader {
     /// Publishes the effective settings to `SHOW` and the system catalog.
     pub(crate) fn publish_settings(&self, config: &Config) {
         self.database.set_shown_settings(shown_settings(config, &self.source.data, self.address));
-        self.database.set_server_settings(setting_table::rows(config));
+        let effective = Config { node_type: Some(self.database.node_type()), ..config.clone() };
+        self.database.set_server_settings(setting_table::rows(&effective));
     }
 
     /// Returns whether the HTTP server uses TLS.

@@ -15,6 +15,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::error::CliError;
 use super::reload::{Reloader, Source};
 use super::{exposure, notify};
+use crate::cluster::NodeType;
 use crate::config::Config;
 use crate::database::Database;
 use crate::health::{DatabaseHealth, Health};
@@ -81,7 +82,7 @@ impl Serving {
         let server_config = server_config(config, random.as_ref())?;
         let tls = HttpTls::default();
         *tls.write() = server_config.tls.as_ref().map(Tls::of_http);
-        let console = config.console.then(|| {
+        let console = (config.console && database.node_type() == NodeType::Full).then(|| {
             Console::new(database.clone(), console_options(config), Arc::clone(&random), port)
         });
         let backend = Arc::new(database.clone());

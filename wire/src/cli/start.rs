@@ -22,10 +22,11 @@ use crate::env::{SystemClock, SystemRandom};
 
 /// Starts the server and serves until a signal or a fatal error stops it.
 pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
-    let StartArguments { data, server, peer, join, replica } = arguments;
+    let StartArguments { data, server, peer, join, node_type, replica } = arguments;
     let data = data.data.as_path();
     let mut settings = server.settings();
     settings.extend(peer.iter().map(|peer| ("peer".to_owned(), peer.clone())));
+    settings.extend(node_type.iter().map(|it| ("node_type".to_owned(), it.clone())));
     // Validate the configuration before creating the data directory.
     let source = Source { data: data.to_owned(), file: server.config.clone(), flags: settings };
     let mut config = source.load()?;
@@ -42,6 +43,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         let database_config = DatabaseConfig {
             replica: replica.options(&config)?,
             peer,
+            node_type: config.node_type,
             archive: config.archive_of(data)?,
             ..database_config(data, &config, &random)
         };

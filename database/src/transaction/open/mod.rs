@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use rotabase_engine::position::{Positions, Version};
-use rotabase_engine::schedule::{AggregateId, Command, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, Leg, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Part, ReadSet, Reads};
 use rotabase_queries::projection::Snapshot;
@@ -76,6 +76,10 @@ pub(crate) struct OpenTransaction {
     /// Where the ids of the legs that it inserts come from.
     leg_ids: LegIdSource,
     draft: Draft,
+    /// The commands that wait for COMMIT to be decided. A write node uses them in place of the draft.
+    deferred: Vec<Request<Schedule>>,
+    /// The approximate memory use of `deferred` in bytes.
+    deferred_bytes: usize,
     view: View,
     /// The recorded reads. They are created on first use, because their form depends on the isolation level, which can
     /// change until then.
@@ -89,6 +93,8 @@ struct Savepoint {
     name: String,
     /// The number of events when the savepoint was set.
     events: usize,
+    /// The number of deferred commands when the savepoint was set.
+    deferred: usize,
     before: SavepointState,
 }
 
@@ -131,6 +137,17 @@ pub(crate) struct CommitRequest {
     pub(crate) adds_rotations: bool,
 }
 
+/// Returns the approximate memory use of a deferred command.
+fn request_bytes(request: &Request<Schedule>) -> usize {
+    let boxed = match &request.command {
+        Some(Command::AddLeg(_) | Command::ScheduleOpenLeg(_)) => size_of::<Leg>(),
+        Some(Command::CreateRotation(Some(name))) => name.len(),
+        _ => 0,
+    };
+    // A growing vector has up to twice the capacity that it needs.
+    2 * size_of::<Request<Schedule>>() + boxed
+}
+
 impl OpenTransaction {
     /// Creates an empty transaction.
     pub(crate) fn new(started: i64, modes: Modes, implicit: bool, memory: BlockMemory) -> Self {
@@ -141,6 +158,8 @@ impl OpenTransaction {
             queried: false,
             leg_ids: LegIdSource::Generated,
             draft: Draft::default(),
+            deferred: Vec::new(),
+            deferred_bytes: 0,
             view: View::default(),
             reads: OnceLock::new(),
             savepoints: Vec::new(),
@@ -182,13 +201,36 @@ impl OpenTransaction {
         !self.savepoints.is_empty()
     }
 
-    fn is_serializable(&self) -> bool {
+    /// Whether its isolation level is SERIALIZABLE.
+    pub(crate) fn is_serializable(&self) -> bool {
         self.modes.isolation == Isolation::Serializable
     }
 
     /// Returns whether the transaction has any events to store.
     pub(crate) fn has_written(&self) -> bool {
-        !self.draft.events().is_empty()
+        !self.draft.events().is_empty() || !self.deferred.is_empty()
+    }
+
+    /// Returns the commands that COMMIT has to decide.
+    pub(crate) fn deferred(&self) -> &[Request<Schedule>] {
+        &self.deferred
+    }
+
+    /// Buffers the commands of a statement without deciding them.
+    pub(crate) fn defer(&mut self, requests: Vec<Request<Schedule>>) -> Result<()> {
+        let before = self.deferred.len();
+        self.deferred_bytes += requests.iter().map(request_bytes).sum::<usize>();
+        self.deferred.extend(requests);
+        self.charge.set(self.deferred_bytes).inspect_err(|_| self.truncate_deferred(before))
+    }
+
+    fn truncate_deferred(&mut self, length: usize) {
+        if length < self.deferred.len() {
+            self.deferred_bytes -= self.deferred[length..].iter().map(request_bytes).sum::<usize>();
+            self.deferred.truncate(length);
+            // Reducing the charge cannot fail.
+            let _ = self.charge.set(self.deferred_bytes);
+        }
     }
 
     /// Returns the number of uncommitted events.
@@ -311,7 +353,12 @@ impl OpenTransaction {
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
                 .with_hint("Release savepoints that are no longer needed."));
         }
-        self.savepoints.push(Savepoint { name, events: self.draft.events().len(), before });
+        self.savepoints.push(Savepoint {
+            name,
+            events: self.draft.events().len(),
+            deferred: self.deferred.len(),
+            before,
+        });
         Ok(())
     }
 
@@ -328,6 +375,7 @@ impl OpenTransaction {
         self.savepoints.truncate(at + 1);
         let (events, before) = (self.savepoints[at].events, self.savepoints[at].before.clone());
         self.truncate(events);
+        self.truncate_deferred(self.savepoints[at].deferred);
         Some(before)
     }
 
