@@ -69,6 +69,7 @@
 // | `procedures` | CALL of the planning procedures and of undo |
 // | `utility` | SET, SHOW, role management and other utility statements |
 // | `subscriptions` | The event stream and the replication stream |
+// | `write_node` | The refusals, INSERT checks and time zones of a node without projections |
 // | `node` | Node-wide state: advisory locks, notification channels, the session registry and the plan cache |
 //
 // # Boundaries
