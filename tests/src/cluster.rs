@@ -85,14 +85,24 @@ impl Cluster {
 
     /// Starts a new node that joins the cluster, and returns its number.
     pub fn add(&mut self) -> usize {
+        self.add_with(&[])
+    }
+
+    /// Like [`Self::add`], but passes extra arguments to this start of the node.
+    pub fn add_with(&mut self, extra: &[&str]) -> usize {
         self.peers.push(format!("127.0.0.1:{}", free_port()));
         let number = self.peers.len();
-        self.restart(number);
+        self.restart_with(number, extra);
         number
     }
 
     /// Starts or restarts a node. Nodes are numbered from 1 in the order in which they join.
     pub fn restart(&mut self, number: usize) {
+        self.restart_with(number, &[]);
+    }
+
+    /// Like [`Self::restart`], but passes extra arguments to this start of the node.
+    pub fn restart_with(&mut self, number: usize, extra: &[&str]) {
         let peer = self.peers[number - 1].clone();
         let mut arguments = vec!["--peer", &peer];
         if number > 1 {
@@ -100,6 +110,7 @@ impl Cluster {
             arguments.extend(["--join", &self.peers[seed]]);
         }
         arguments.extend(self.more.iter().map(String::as_str));
+        arguments.extend(extra);
         let server = Server::start_on(&self.data(number), &arguments);
         self.nodes.insert(number, server);
     }

@@ -158,7 +158,11 @@ impl WriteLog {
     /// Asserts that acknowledged writes are stored, rejected writes are not, and no transaction is partial.
     pub fn check(&self, server: &Server) {
         let mut counts: BTreeMap<u64, u64> = BTreeMap::new();
-        for line in server.psql("SELECT name FROM rotations;").expect_success().lines() {
+        for line in server
+            .psql("SELECT name FROM rotations WHERE name ~ '^[0-9]+$';")
+            .expect_success()
+            .lines()
+        {
             *counts.entry(line.parse().expect("a number")).or_default() += 1;
         }
         let whole = |number: u64| if number.is_multiple_of(3) { BLOCK } else { 1 };

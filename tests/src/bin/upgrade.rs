@@ -1,7 +1,12 @@
-//! Tests a rolling upgrade from the last release while clients write: `upgrade [--released PROGRAM]`.
+//! Tests a rolling upgrade from the last release, and a conversion to write nodes, while clients write:
+//! `upgrade [--released PROGRAM] [--cluster DIRECTORY PEER,PEER,…]`.
 //!
-//! Each node in turn is restarted with the workspace's binary, so the cluster runs mixed versions for a while. The
-//! released binary is built once from its commit, which takes as long as building the current one.
+//! Each node in turn is restarted with the workspace's binary, so the cluster runs mixed versions for a while. Then write
+//! nodes join, and the full nodes are drained. The released binary is built once from its commit, which takes as long as
+//! building the current one.
+//!
+//! By default the released binary creates a cluster of three nodes. `--cluster` instead starts a copy of a stopped
+//! cluster, whose data directories are `DIRECTORY/node1` and so on, at the given peer addresses.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -12,6 +17,7 @@ use rotabase_tests::cluster::{eventually, free_port};
 use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
+use tokio::task::JoinHandle;
 
 /// The commit of the last release.
 const RELEASED: &str = "25ba2c2";
@@ -26,6 +32,10 @@ const STATEMENTS: usize = 50;
 
 const CLIENTS: usize = 4;
 
+/// Summarises the legs, which the clients do not change.
+const LEGS: &str =
+    "SELECT count(*), md5(string_agg(id || ' ' || departure_time, ',' ORDER BY id)) FROM legs;";
+
 struct Node {
     data: PathBuf,
     peer: String,
@@ -34,10 +44,14 @@ struct Node {
 }
 
 impl Node {
-    /// Starts the node with the given binary. A new node joins the cluster through `seed`.
-    fn start(&mut self, program: &Path, seed: Option<&str>) {
-        let mut arguments = vec!["--peer", &self.peer];
-        arguments.extend(seed.iter().flat_map(|seed| ["--join", seed]));
+    fn new(directory: &Path, number: usize) -> Self {
+        let data = directory.join(format!("node{number}"));
+        Self { data, peer: format!("127.0.0.1:{}", free_port()), port: free_port(), server: None }
+    }
+
+    /// Starts the node with the given binary and extra arguments.
+    fn start(&mut self, program: &Path, extra: &[&str]) {
+        let arguments = [&["--peer", self.peer.as_str()], extra].concat();
         let program = Command::new(program);
         let started = Server::try_launch(program, "127.0.0.1", self.port, &self.data, &arguments);
         self.server = Some(started.unwrap_or_else(|error| panic!("it did not start: {error}")));
@@ -94,16 +108,29 @@ fn released() -> PathBuf {
     program
 }
 
-/// Waits until `asked` reports that all three nodes vote in every shard and each leads at least one.
-fn settle(program: &Path, asked: &Node) {
-    eventually("all three nodes vote and lead", || {
-        let mut status = Command::new(program);
-        let printed = tool::run(status.args(["cluster", "status", "--peer", &asked.peer]), "").out;
-        let shards = printed.lines().skip_while(|line| !line.starts_with("shard")).skip(1);
-        let words: Vec<Vec<&str>> = shards.map(|line| line.split_whitespace().collect()).collect();
-        let vote = words.iter().all(|shard| shard.get(4) == Some(&"1,2,3"));
-        let lead = ["1", "2", "3"].iter().all(|it| words.iter().any(|shard| shard[1] == *it));
-        if vote && lead { Ok(()) } else { Err(printed) }
+/// Returns the words of each node's line and of each shard's line in the output of `rotabase cluster status`.
+fn status(program: &Path, asked: &Node) -> (Vec<Vec<String>>, Vec<Vec<String>>) {
+    let mut status = Command::new(program);
+    let printed = tool::run(status.args(["cluster", "status", "--peer", &asked.peer]), "").out;
+    let words = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+    let mut lines = printed.lines().skip(2);
+    let nodes = lines.by_ref().take_while(|line| !line.starts_with("shard")).map(words).collect();
+    (nodes, lines.map(words).collect())
+}
+
+/// Waits until `asked` reports `count` connected nodes, that each voter leads a shard, and that no vote is moving.
+fn settle(program: &Path, asked: &Node, count: usize) {
+    eventually("all nodes are connected, and the voters lead", || {
+        let (nodes, shards) = status(program, asked);
+        let is_settled = |node: &Vec<String>| match node[2].as_str() {
+            "connected" => node[3] != "0",
+            state => state == "draining" && node[4] == "0",
+        };
+        let is_placed =
+            |shard: &Vec<String>| shard[1] != "-" && !shard.iter().any(|it| it.starts_with('('));
+        let has_settled =
+            nodes.len() == count && nodes.iter().all(is_settled) && shards.iter().all(is_placed);
+        has_settled.then_some(()).ok_or(format!("{nodes:?} {shards:?}"))
     });
 }
 
@@ -114,65 +141,132 @@ fn any_of(nodes: &[Node], first: usize) -> String {
     format!("host={hosts} port={} user=rotabase dbname=rotabase", ports.join(","))
 }
 
-#[expect(clippy::print_stdout, reason = "it is a program")]
-async fn upgrade(from: &Path, to: &Path) {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+/// Starts the released binary on a new cluster, or on a copy of a stopped one.
+fn start_released(from: &Path, directory: &Path, stopped: Option<(&str, &str)>) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
-    for number in 1..=3 {
-        let data = directory.path().join(format!("node{number}"));
-        let (peer, port) = (format!("127.0.0.1:{}", free_port()), free_port());
-        let mut node = Node { data, peer, port, server: None };
-        node.start(from, nodes.first().map(|first| first.peer.as_str()));
-        nodes.push(node);
+    if let Some((source, peers)) = stopped {
+        for (at, peer) in peers.split(',').enumerate() {
+            let mut node = Node { peer: peer.to_owned(), ..Node::new(directory, at + 1) };
+            let source = Path::new(source).join(format!("node{}", at + 1));
+            must(Command::new("cp").arg("-r").arg(source).arg(&node.data));
+            node.start(from, &[]);
+            nodes.push(node);
+        }
+    } else {
+        for number in 1..=3 {
+            let mut node = Node::new(directory, number);
+            let join = nodes.first().map(|first| vec!["--join", first.peer.as_str()]);
+            node.start(from, &join.unwrap_or_default());
+            nodes.push(node);
+        }
     }
-    settle(from, &nodes[0]);
-    let told = Arc::new(WriteLog::default());
-    let clients = (0..CLIENTS).map(|client| told.client_of(any_of(&nodes, client)));
-    let clients: Vec<_> = clients.collect();
-    told.wait_for_more(STATEMENTS).await;
-    // Discard the first measurement, which includes the cluster's warm-up.
-    told.longest_gap();
+    settle(from, &nodes[0], nodes.len());
+    nodes
+}
+
+/// Lets the clients write after a step, and prints and returns their longest wait since the previous step.
+#[expect(clippy::print_stdout, reason = "it is a program")]
+async fn finish_step(log: &WriteLog, step: &str, began: Instant) -> Duration {
+    let took = began.elapsed();
     tokio::time::sleep(TOGETHER).await;
-    told.wait_for_more(STATEMENTS).await;
-    let (usual, mut longest) = (told.longest_gap(), Duration::ZERO);
-    println!("clients write, and wait {usual:.1?} at most");
+    log.wait_for_more(STATEMENTS).await;
+    let gap = log.longest_gap();
+    println!("{step} in {took:.1?}; no client waited longer than {gap:.1?}");
+    gap
+}
+
+/// Asserts that a write node cannot join through `seed`, because a member runs the released binary.
+fn assert_join_is_refused(to: &Path, directory: &Path, seed: &Node) {
+    let node = Node::new(directory, 0);
+    let arguments = ["--peer", &node.peer, "--join", &seed.peer, "--node-type", "write"];
+    let started = Server::try_launch(Command::new(to), "127.0.0.1", 0, &node.data, &arguments);
+    let error = started.expect_err("a write node joined a cluster with a released node");
+    assert!(error.contains("protocol"), "{error}");
+}
+
+/// Adds one write node more than a shard has voters, each with a client, and drains the full nodes. Returns the write
+/// nodes and the longest wait of a client.
+async fn convert(
+    to: &Path,
+    directory: &Path,
+    full_nodes: &[Node],
+    (log, clients): (&Arc<WriteLog>, &mut Vec<JoinHandle<()>>),
+) -> (Vec<Node>, Duration) {
+    let (seed, began) = (&full_nodes[0], Instant::now());
+    let (members, shards) = status(to, seed);
+    let mut write_nodes = Vec::new();
+    for at in 1..=shards[0][4].split(',').count() + 1 {
+        let mut node = Node::new(directory, full_nodes.len() + at);
+        node.start(to, &["--join", &seed.peer, "--node-type", "write"]);
+        clients.push(log.client(node.server()));
+        write_nodes.push(node);
+    }
+    let step = format!("{} write nodes joined", write_nodes.len());
+    let mut longest = finish_step(log, &step, began).await;
+    for member in members {
+        let began = Instant::now();
+        must(Command::new(to).args(["cluster", "drain", &member[0], "--peer", &seed.peer]));
+        longest =
+            longest.max(finish_step(log, &format!("node {} drained", member[0]), began).await);
+    }
+    settle(to, &write_nodes[0], full_nodes.len() + write_nodes.len());
+    (write_nodes, longest)
+}
+
+#[expect(clippy::print_stdout, reason = "it is a program")]
+async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let mut nodes = start_released(from, directory.path(), stopped);
+    let legs = nodes[0].server().psql(LEGS).expect_success();
+    let log = Arc::new(WriteLog::default());
+    let clients = (0..CLIENTS).map(|client| log.client_of(any_of(&nodes, client)));
+    let mut clients: Vec<_> = clients.collect();
+    log.wait_for_more(STATEMENTS).await;
+    // Discard the first measurement, which includes the cluster's warm-up.
+    log.longest_gap();
+    let usual = finish_step(&log, "clients started", Instant::now()).await;
+    let mut longest = Duration::ZERO;
     for at in 0..nodes.len() {
+        // The seed runs the released binary at first, and the current one afterwards.
+        assert_join_is_refused(to, directory.path(), &nodes[0]);
         let began = Instant::now();
         nodes[at].stop();
-        nodes[at].start(to, None);
-        settle(if at % 2 == 0 { to } else { from }, &nodes[(at + 1) % nodes.len()]);
-        let took = began.elapsed();
-        tokio::time::sleep(TOGETHER).await;
-        told.wait_for_more(STATEMENTS).await;
-        let gap = told.longest_gap();
-        println!("node {} upgraded in {took:.1?}; no client waited longer than {gap:.1?}", at + 1);
-        longest = longest.max(gap);
+        nodes[at].start(to, &[]);
+        settle(if at % 2 == 0 { to } else { from }, &nodes[(at + 1) % nodes.len()], nodes.len());
+        longest = longest.max(finish_step(&log, &format!("node {} upgraded", at + 1), began).await);
     }
-    told.stop(clients).await;
+    let (_write_nodes, gap) = convert(to, directory.path(), &nodes, (&log, &mut clients)).await;
+    log.stop(clients).await;
     for node in &nodes {
-        told.check(node.server());
+        log.check(node.server());
+        assert_eq!(node.server().psql(LEGS).expect_success(), legs);
     }
-    let (stored, unknown, refused) =
-        (told.acknowledged.len(), told.unknown.len(), told.refused.len());
+    let (stored, unknown, refused) = (log.acknowledged.len(), log.unknown.len(), log.refused.len());
     println!(
-        "{stored} statements stored, {unknown} without an answer, {refused} refused: {:?}",
-        told.reasons()
+        "{stored} statements stored, {unknown} with an unknown outcome, {refused} rejected: {:?}",
+        log.reasons()
     );
+    let longest = longest.max(gap);
     assert!(longest < GAP_MAX + 2 * usual, "a client waited for {longest:?}");
 }
 
 #[expect(clippy::print_stderr, reason = "it is a program")]
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let from = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        [] => released(),
-        ["--released", program] => PathBuf::from(program),
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let (program, rest) = match &arguments[..] {
+        ["--released", program, rest @ ..] => (Some(PathBuf::from(program)), rest),
+        rest => (None, rest),
+    };
+    let stopped = match *rest {
+        [] => None,
+        ["--cluster", directory, peers] => Some((directory, peers)),
         _ => {
-            eprintln!("usage: upgrade [--released PROGRAM]");
+            eprintln!("usage: upgrade [--released PROGRAM] [--cluster DIRECTORY PEER,PEER,…]");
             return ExitCode::from(2);
         }
     };
     let runtime = tokio::runtime::Runtime::new().expect("threads");
-    runtime.block_on(upgrade(&from, &binary()));
+    runtime.block_on(upgrade(&program.unwrap_or_else(released), &binary(), stopped));
     ExitCode::SUCCESS
 }

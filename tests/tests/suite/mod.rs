@@ -93,3 +93,4 @@ mod verdicts;
 mod weekly;
 mod workload;
 mod write_cost;
+mod write_nodes;

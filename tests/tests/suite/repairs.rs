@@ -35,7 +35,7 @@ fn offline(command: &str, data: &Path) -> ProgramOutput {
 }
 
 /// Flips a bit in the largest table file of a column family, an eighth into the file. A start does not read that block.
-fn corrupt(directory: &Path, family: &str) -> PathBuf {
+pub(super) fn corrupt(directory: &Path, family: &str) -> PathBuf {
     let property = format!("name{family}");
     let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let (path, mut bytes) = files

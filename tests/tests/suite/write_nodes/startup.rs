@@ -1,0 +1,60 @@
+//! The conditions under which a node starts as a write node.
+
+use rotabase_tests::cluster::{Cluster, eventually, free_port};
+use rotabase_tests::server::Server;
+
+use super::{AS_WRITE_NODE, run, wait_for_rows};
+
+fn new_peer() -> String {
+    format!("127.0.0.1:{}", free_port())
+}
+
+#[test]
+fn a_write_node_starts_only_by_joining_a_fully_upgraded_cluster() {
+    let mut cluster = Cluster::start_with_shards(1, 1);
+    let (seed, upstream) = (cluster.peer(1).to_owned(), cluster.node(1).address());
+    let data = cluster.data(1).with_file_name("write");
+    let refusal = |arguments: &[&str]| {
+        let error = Server::try_start_on(&data, &[arguments, &AS_WRITE_NODE].concat()).unwrap_err();
+        assert!(!data.join("log").exists(), "{error}");
+        error
+    };
+    for (arguments, reason) in [
+        (&[][..], "first node"),
+        (&["--peer", &new_peer()], "first node"),
+        (&["--replica-of", &upstream], "read replica"),
+    ] {
+        let error = refusal(arguments);
+        assert!(error.contains(reason), "{error}");
+    }
+
+    // A member that has never connected counts as using the oldest protocol. This one is admitted, and then fails to
+    // create its directory `cluster`.
+    let silent = data.with_file_name("silent");
+    std::fs::create_dir(&silent).unwrap();
+    std::fs::write(silent.join("rotabase.toml"), "").unwrap();
+    std::fs::write(silent.join("cluster"), "").unwrap();
+    let failure =
+        Server::try_start_on(&silent, &["--peer", &new_peer(), "--join", &seed]).unwrap_err();
+    assert!(failure.contains("admitted to the cluster"), "{failure}");
+    eventually("the protocol version falls", || {
+        let (_, metrics) = cluster.node(1).http("/metrics");
+        let version = metrics.lines().find_map(|it| it.strip_prefix("rotabase_protocol_version "));
+        version.filter(|it| it.parse::<u16>().unwrap() < 6).map(drop).ok_or(metrics.clone())
+    });
+    let joining = ["--peer", &new_peer(), "--join", &seed];
+    let error = refusal(&joining);
+    assert!(error.contains("protocol"), "{error}");
+    cluster.command(1, &["remove", "2"]).expect_success();
+
+    std::fs::write(data.join("rotabase.toml"), "node_type = \"write\"\n").unwrap();
+    let writer = eventually("the write node joins", || Server::try_start_on(&data, &joining));
+    run(&writer, "INSERT INTO airports (code) VALUES ('FRA')");
+    wait_for_rows(cluster.node(1), "SELECT code FROM airports", "FRA");
+    wait_for_rows(&writer, "SELECT node_type FROM rotabase.nodes WHERE this_node", "write");
+
+    cluster.stop(1);
+    let as_write = [&["--peer", &seed][..], &AS_WRITE_NODE].concat();
+    let error = Server::try_start_on(&cluster.data(1), &as_write).unwrap_err();
+    assert!(error.contains("belongs to a full node"), "{error}");
+}
