@@ -56,7 +56,7 @@ impl NetworkConditions for Links {
         tokio::spawn(task);
     }
 
-    fn promised(&self, _: MachineId, _: (u8, ShardId), _: u64) {}
+    fn promised(&self, _: rotabase_raft::type_config::ReplicaId, _: (u8, ShardId), _: u64) {}
 }
 
 /// Three voters and, if requested, a fourth node that is a learner of every shard.

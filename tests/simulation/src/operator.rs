@@ -107,7 +107,9 @@ impl Operator {
 
     /// Retires machines of one role, and starts to remove them and to add a new one.
     fn replace(self: &Arc<Self>, machines: &[Arc<Machine>]) -> bool {
-        machines.iter().for_each(|machine| machine.retire());
+        for machine in machines.iter() {
+            machine.retire();
+        }
         let (operator, role) = (Arc::clone(self), machines[0].role);
         let lost: Vec<MachineId> = machines.iter().map(|machine| machine.id).collect();
         // The last full node can be removed only after its replacement has joined.

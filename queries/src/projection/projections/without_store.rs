@@ -44,7 +44,7 @@ impl Projections {
             replacement: Mutex::new(None),
             rebuilding: AtomicBool::new(false),
             read: AtomicBool::new(false),
-            stop: AtomicBool::new(false),
+            stop: Arc::default(),
         });
         Ok(Arc::new(Self { shared, threads: Mutex::default() }))
     }
