@@ -238,8 +238,8 @@ async fn follower_without_readers_learns_of_commits_with_the_next_entry() {
     assert!(held() > before);
     drop(load);
     // No entry follows this one.
-    let account =
-        (0..).find(|id| all.nodes[0].status()[usize::from(all.nodes[0].shard_of(id).0)].leading);
+    let account = (0..1000)
+        .find(|id| all.nodes[0].status()[usize::from(all.nodes[0].shard_of(id).0)].leading);
     let outcome = execute(&all.nodes[0], vec![deposit(account.unwrap(), 1, 0)]).await.unwrap();
     let last = all.time_to_reach(2, &outcome.positions).await;
     assert!(last > trips(4) && last <= Duration::from_millis(50) + trips(1), "{last:?}");
