@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::Server;
+use tempfile::NamedTempFile;
 
 use super::deployment::{Deployment, Topology};
 use super::usage::Usage;
@@ -21,6 +22,9 @@ const SLOTS_PER_RUN: u64 = 100_000;
 
 /// The number of clients whose legs form the schedule of the read workload.
 const VALIDATED_CLIENTS: u32 = 200;
+
+/// The pause before each client's first statement. It lets all pgbench runs connect before any of them loads the host.
+const CONNECT_SECONDS: u32 = 1;
 
 /// A pgbench workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,13 +53,20 @@ impl fmt::Display for Workload {
 }
 
 impl Workload {
-    fn script(self) -> PathBuf {
-        own_file(match self {
+    /// Writes the workload's script, preceded by the initial pause, to a temporary file.
+    fn script(self) -> NamedTempFile {
+        let path = own_file(match self {
             Self::Insert | Self::InsertFewClients => "pgbench/add_leg.sql",
             Self::Update => "pgbench/update_leg.sql",
             Self::Plan => "pgbench/plan.sql",
             Self::Validate => "pgbench/verdict.sql",
-        })
+        });
+        let script = std::fs::read_to_string(path).expect("a script");
+        let pause =
+            format!("\\if :started = 0\n\\set started 1\n\\sleep {CONNECT_SECONDS} s\n\\endif\n");
+        let file = NamedTempFile::new().expect("a temporary file");
+        std::fs::write(&file, pause + &script).expect("a writable file");
+        file
     }
 
     /// Returns the number of clients of each of `servers` servers.
@@ -154,7 +165,8 @@ impl Bench {
             let assigned = count(deployment.first(), "airplane_rotations");
             assert_eq!(assigned, u64::from(clients), "every user has assigned a rotation");
         }
-        let statements_per_second = runs.iter().map(|run| run.tps).sum();
+        let seconds = runs.iter().map(|run| number(run.transactions) / run.tps).fold(0.0, f64::max);
+        let statements_per_second = number(statements) / (seconds - f64::from(CONNECT_SECONDS));
         Run { clients, statements_per_second, servers, visible_after }
     }
 
@@ -164,20 +176,22 @@ impl Bench {
         let length = if workload == Workload::Plan && deployment.topology != Topology::Single {
             Length::Transactions(self.plan_legs + 3)
         } else {
-            Length::Seconds(self.seconds)
+            Length::Seconds(self.seconds + CONNECT_SECONDS)
         };
         // `InsertFewClients` runs after `Insert` on the same rotations, so it needs other departures.
         let first_run =
             if workload == Workload::InsertFewClients { serving(deployment) } else { 0 };
+        let script = workload.script();
         let run = |(position, server): (u32, &Server)| {
             let is_insert = matches!(workload, Workload::Insert | Workload::InsertFewClients);
             let slot = if is_insert { u64::from(first_run + position) * SLOTS_PER_RUN } else { 0 };
             let variables = [
+                ("started", 0),
                 ("slot", slot),
                 ("first_client", u64::from(position * clients)),
                 ("legs", u64::from(self.plan_legs)),
             ];
-            pgbench::run_for(&server.conninfo(), &workload.script(), clients, length, &variables)
+            pgbench::run_for(&server.conninfo(), script.path(), clients, length, &variables)
         };
         std::thread::scope(|scope| {
             let servers = (0..).zip(deployment.serving());
