@@ -38,8 +38,8 @@ pub struct NodeMetrics {
     pub leaderships: AtomicU64,
     /// The number of append requests that were held back to batch them with later ones.
     pub appends_held: AtomicU64,
-    /// The number of batches that were proposed as part of a wave.
-    pub wave_batches: AtomicU64,
+    /// The number of times that a shard started to wait for a wave.
+    pub wave_waits: AtomicU64,
 }
 
 /// The upper bounds of [`NodeMetrics::commit_buckets`]: 1-2-5 steps from 0.1 ms to 10 s.

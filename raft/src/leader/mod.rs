@@ -209,10 +209,7 @@ impl<D: Domain> LeaderTask<D> {
             Turn::Independent => {
                 unfinished == 0 || self.backlog.len() >= self.pipeline.statements()
             }
-            Turn::Now => {
-                add(&self.shard.metrics.wave_batches, 1);
-                true
-            }
+            Turn::Now => true,
             Turn::Wait(_) => false,
         }
     }
@@ -228,7 +225,8 @@ impl<D: Domain> LeaderTask<D> {
         };
         match (turn, &self.wave_deadline) {
             (Turn::Wait(deadline), Some(timer)) if timer.deadline() <= deadline => {}
-            (Turn::Wait(deadline), _) => {
+            (Turn::Wait(deadline), timer) => {
+                add(&self.shard.metrics.wave_waits, usize::from(timer.is_none()));
                 self.wave_deadline = Some(Box::pin(tokio::time::sleep_until(deadline)));
             }
             (Turn::Independent | Turn::Now, _) => self.wave_deadline = None,

@@ -291,16 +291,12 @@ async fn single_client_never_waits_for_a_wave() {
     sleep(Duration::from_millis(300)).await;
     drop(load);
     sleep(Duration::from_millis(200)).await;
-    let before = all.total(|metrics| &metrics.wave_batches);
+    let before = all.total(|metrics| &metrics.wave_waits);
     assert!(before > 0);
     for account in 0..100 {
         let since = Instant::now();
         execute(&all.nodes[0], vec![deposit(account, 1, 0)]).await.unwrap();
         assert!(since.elapsed() <= Duration::from_millis(4 * DELAY_MAX), "{:?}", since.elapsed());
     }
-    let waves = all.total(|metrics| &metrics.wave_batches) - before;
-    assert!(
-        waves <= 3,
-        "each leader notices once that the load has ended, but there were {waves} waves"
-    );
+    assert_eq!(all.total(|metrics| &metrics.wave_waits), before);
 }

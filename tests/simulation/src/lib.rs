@@ -151,7 +151,7 @@ pub struct Report {
     pub simulated: Duration,
     /// The numbers of committed, rejected and unknown statements.
     pub statements: [usize; 3],
-    /// The numbers of held appends and of batches in waves, on the members that run after the last fault.
+    /// The numbers of held appends and of waits for a wave, on the members that run after the last fault.
     pub batched: [u64; 2],
     /// The number of injected faults of each kind.
     pub faults: BTreeMap<Fault, u32>,
@@ -169,7 +169,7 @@ impl fmt::Display for Report {
         let [held, waves] = self.batched;
         write!(
             f,
-            "trace {:016x}, {} steps, {:.1} s, {stored} stored, {refused} refused, {unknown} unknown, {held} held appends, {waves} wave batches, {:?}",
+            "trace {:016x}, {} steps, {:.1} s, {stored} stored, {refused} refused, {unknown} unknown, {held} held appends, {waves} wave waits, {:?}",
             self.trace,
             self.steps,
             self.simulated.as_secs_f64(),
@@ -329,7 +329,7 @@ impl Simulation {
         self.world.processes(Role::Member).iter().fold([0; 2], |[held, waves], process| {
             let metrics = process.node.metrics();
             let held = held + metrics.appends_held.load(Ordering::Relaxed);
-            [held, waves + metrics.wave_batches.load(Ordering::Relaxed)]
+            [held, waves + metrics.wave_waits.load(Ordering::Relaxed)]
         })
     }
 

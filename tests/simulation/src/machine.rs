@@ -547,7 +547,7 @@ async fn write(machine: Arc<Machine>, writer: Arc<LogWriter>, due: Arc<Notify>) 
 
 /// Thresholds at which the simulation's few clients cause leases and waves.
 const PACING: rotabase_raft::PacingConfig =
-    rotabase_raft::PacingConfig { busy_entries: 1, wave_statements: 2 };
+    rotabase_raft::PacingConfig { busy_entries: 0, wave_statements: 1 };
 
 /// The polling pause from which a waiting client counts as a reader. It is reached after about 50 ms.
 const READER_PAUSE: Duration = Duration::from_millis(5);

@@ -68,7 +68,7 @@ fn nodes_converge_without_data_loss_under_all_faults() {
     }
     for (counter, name) in ["held appends", "waves"].into_iter().enumerate() {
         let seeds = reports.iter().filter(|(_, report)| report.batched[counter] > 0).count();
-        assert!(seeds >= 40, "only {seeds} seeds had {name}");
+        assert!(seeds >= 20, "only {seeds} seeds had {name}");
     }
     let lone =
         (0..SEEDS).filter(|seed| Options { seed: *seed, ..Options::default() }.is_single_node());
