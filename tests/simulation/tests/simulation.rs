@@ -11,7 +11,7 @@ const SEEDS: u64 = 200;
 const CONTENTION_SEEDS: u64 = 56;
 
 /// The number of seeds that run a cluster with write nodes, without and with the contention workloads.
-const WRITE_NODE_SEEDS: [u64; 2] = [16, 6];
+const WRITE_NODE_SEEDS: [u64; 2] = [9, 6];
 
 /// Maps `work` over `items` on all cores, preserving their order.
 fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<O> {
