@@ -87,7 +87,7 @@ impl Waves {
     pub(crate) fn new(wakes: Vec<Arc<Notify>>, statements_min: usize) -> Self {
         let state = State {
             wave: 0,
-            released: Instant::now(),
+            released: tokio::time::Instant::now(),
             in_flight: [0; 2],
             peaks: [0; 2],
             waiting: 0,
@@ -110,7 +110,7 @@ impl Waves {
         }
         let waiting = state.waiting + statements;
         let concurrent = peak.max(waiting + state.in_flight[0] + state.in_flight[1]);
-        let now = Instant::now();
+        let now = tokio::time::Instant::now();
         let deadline = state.released + (state.latency * INTERVAL_LATENCIES).min(INTERVAL_MAX);
         let is_complete = waiting * WAVE_SHARE.1 >= concurrent * WAVE_SHARE.0;
         if !is_complete && now < deadline {
@@ -134,7 +134,7 @@ impl Waves {
     pub(crate) fn proposed(&self, statements: usize) -> Ticket {
         let mut state = self.state.lock();
         state.in_flight[0] += statements;
-        Ticket { wave: state.wave, statements, proposed: Instant::now() }
+        Ticket { wave: state.wave, statements, proposed: tokio::time::Instant::now() }
     }
 
     /// Counts a proposal's statements as no longer in flight, after success or failure.

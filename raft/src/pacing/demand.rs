@@ -87,7 +87,7 @@ impl Demand {
 pub(crate) async fn manage_leases<D: Domain>(node: Weak<NodeInner<D>>, demand: Arc<Demand>) {
     let mut granted = BTreeSet::new();
     let mut unread_intervals: u32 = 0;
-    let mut interval_end = Instant::now() + INTERVAL;
+    let mut interval_end = tokio::time::Instant::now() + INTERVAL;
     loop {
         let has_ended = tokio::select! { biased;
             () = demand.wake.notified() => false,
@@ -97,7 +97,7 @@ pub(crate) async fn manage_leases<D: Domain>(node: Weak<NodeInner<D>>, demand: A
             return;
         };
         let wants_batches = if has_ended {
-            interval_end = Instant::now() + INTERVAL;
+            interval_end = tokio::time::Instant::now() + INTERVAL;
             demand.end_interval(node.config.pacing.busy_entries)
         } else {
             !demand.has_readers()

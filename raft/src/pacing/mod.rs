@@ -66,12 +66,12 @@ pub(crate) struct Pacing {
 impl Pacing {
     pub(crate) fn new(metrics: Arc<NodeMetrics>) -> Self {
         let (leases, target_voters) = (watch::Sender::default(), RwLock::default());
-        Self { leases, target_voters, epoch: Instant::now(), metrics }
+        Self { leases, target_voters, epoch: tokio::time::Instant::now(), metrics }
     }
 
     /// Starts or renews a node's lease if it is `granted`. Otherwise ends it, which sends the node's held requests.
     pub(crate) fn set_lease(&self, node: MachineId, granted: bool) {
-        let now = Instant::now();
+        let now = tokio::time::Instant::now();
         self.leases.send_if_modified(|leases| {
             if !granted {
                 return leases.remove(&node).is_some();

@@ -128,7 +128,7 @@ enum Hold {
 impl PacedStream {
     async fn next(&mut self) -> Option<Request> {
         let mut request = self.input.next().await?;
-        let (since, mut was_held) = (Instant::now(), false);
+        let (since, mut was_held) = (tokio::time::Instant::now(), false);
         while let Some(hold) = self.hold(&request, since) {
             was_held = true;
             let (Hold::Until(until) | Hold::UntilAcknowledged(until)) = hold;
