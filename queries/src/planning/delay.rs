@@ -4,10 +4,10 @@
 //! has passed, or as planned if that is later. Propagation stops at the first leg that keeps its planned time.
 
 use std::collections::BTreeMap;
+use std::collections::hash_map::Entry;
 
 use rotabase_engine::schedule::{
-    AggregateId, BlockTime, Command, Leg, LegId, MinimumGroundTime, Registration, RotationId,
-    UtcTime,
+    AggregateId, BlockTime, Command, Leg, LegId, Registration, RotationId, UtcTime,
 };
 use rustc_hash::FxHashMap;
 
@@ -58,7 +58,8 @@ pub fn delay(snapshot: &Snapshot, delay: Delay) -> Result<Option<Delayed>> {
     let Some(row) = snapshot.leg(delay.leg)? else { return Ok(None) };
     let departure = row.leg.block.departure().0.checked_add(delay.by).ok_or_else(out_of_range)?;
     let time_zones = snapshot.time_zones()?;
-    let mut push = Propagation { snapshot, time_zones, rotations: FxHashMap::default() };
+    let (rotations, first_legs) = Default::default();
+    let mut push = Propagation { snapshot, time_zones, rotations, first_legs };
     if delay.by <= 0 {
         let leg = push.departing(&row.leg, departure)?;
         return Ok(Some(Delayed { legs: vec![(row, leg)] }));
@@ -77,8 +78,16 @@ type Planned = (UtcTime, LegId);
 struct Propagation<'s> {
     snapshot: &'s Snapshot,
     time_zones: TimeZones,
-    /// A cache of each rotation's legs in departure order.
-    rotations: FxHashMap<RotationId, Vec<RotationLeg>>,
+    /// A cache of the rotations that the delay has reached.
+    rotations: FxHashMap<RotationId, CachedRotation>,
+    /// A cache of the first legs of each airplane's rotations, in departure order.
+    first_legs: FxHashMap<Registration, Vec<RotationLeg>>,
+}
+
+/// The legs of a rotation in departure order, and its airplanes with their minimum ground times in microseconds.
+struct CachedRotation {
+    legs: Vec<RotationLeg>,
+    airplanes: Vec<(Registration, i64)>,
 }
 
 impl Propagation<'_> {
@@ -118,49 +127,46 @@ impl Propagation<'_> {
     /// Returns the legs that directly follow `leg`, each with the required ground time in microseconds. That is the
     /// rotation's next leg or, after its last leg, the first leg of each airplane's next rotation.
     fn successors(&mut self, rotation: RotationId, leg: &Leg) -> Result<Vec<(RotationLeg, i64)>> {
-        let airplanes: Vec<(Registration, MinimumGroundTime)> = self
-            .snapshot
-            .airplanes_of_rotation(rotation)?
-            .iter()
-            .map(|row| (row.registration, row.minimum_ground_time))
-            .collect();
         let airport = self.snapshot.airport(leg.arrival_airport)?;
         let airport = airport.map_or(0, |row| row.minimum_ground_time.microseconds());
-        let legs = self.legs(rotation)?;
-        let last = legs.last().copied();
-        let next = legs.iter().find(|it| it.departure > leg.block.departure()).copied();
-        if let Some(next) = next {
-            let minimums = airplanes.iter().map(|(_, minimum)| minimum.microseconds());
-            return Ok(vec![(next, minimums.fold(airport, i64::max))]);
+        let CachedRotation { legs, airplanes } = self.rotation(rotation)?;
+        let at = legs.partition_point(|it| it.departure <= leg.block.departure());
+        if let Some(next) = legs.get(at) {
+            let minimums = airplanes.iter().map(|(_, minimum)| *minimum);
+            return Ok(vec![(*next, minimums.fold(airport, i64::max))]);
         }
-        let Some(last) = last else { return Ok(Vec::new()) };
+        let Some(arrival) = legs.last().map(|it| it.arrival) else { return Ok(Vec::new()) };
         let mut following = Vec::with_capacity(airplanes.len());
-        for (registration, minimum) in airplanes {
-            if let Some(first) = self.next_rotation(registration, last.arrival)? {
-                following.push((first, airport.max(minimum.microseconds())));
+        for (registration, minimum) in airplanes.clone() {
+            if let Some(first) = self.next_rotation(registration, arrival)? {
+                following.push((first, airport.max(minimum)));
             }
         }
         Ok(following)
     }
 
-    fn legs(&mut self, rotation: RotationId) -> Result<&[RotationLeg]> {
-        if let std::collections::hash_map::Entry::Vacant(unknown) = self.rotations.entry(rotation) {
-            unknown.insert(self.snapshot.rotation_legs(rotation)?);
+    fn rotation(&mut self, rotation: RotationId) -> Result<&CachedRotation> {
+        if let Entry::Vacant(unknown) = self.rotations.entry(rotation) {
+            let rows = self.snapshot.airplanes_of_rotation(rotation)?.into_iter();
+            let airplanes = rows.map(|it| (it.registration, it.minimum_ground_time.microseconds()));
+            let legs = self.snapshot.rotation_legs(rotation)?;
+            unknown.insert(CachedRotation { legs, airplanes: airplanes.collect() });
         }
         Ok(&self.rotations[&rotation])
     }
 
     /// Returns the first leg of the airplane's earliest rotation that departs at or after `after`.
-    fn next_rotation(&self, airplane: Registration, after: UtcTime) -> Result<Option<RotationLeg>> {
-        let mut next = None;
-        for flown in self.snapshot.rotations_of_airplane(airplane)? {
-            let Some(first) = flown.ends.map(|ends| ends.first) else { continue };
-            if first.departure >= after
-                && next.is_none_or(|next: RotationLeg| first.departure < next.departure)
-            {
-                next = Some(first);
-            }
+    fn next_rotation(
+        &mut self,
+        airplane: Registration,
+        after: UtcTime,
+    ) -> Result<Option<RotationLeg>> {
+        if let Entry::Vacant(unknown) = self.first_legs.entry(airplane) {
+            let flown = self.snapshot.rotations_of_airplane(airplane)?.into_iter();
+            let legs = unknown.insert(flown.filter_map(|it| Some(it.ends?.first)).collect());
+            legs.sort_unstable_by_key(|leg| (leg.departure, leg.rotation));
         }
-        Ok(next)
+        let legs = &self.first_legs[&airplane];
+        Ok(legs.get(legs.partition_point(|leg| leg.departure < after)).copied())
     }
 }
