@@ -20,6 +20,9 @@ use crate::session::running;
 use crate::sqlstate;
 use crate::transaction::open::OpenTransaction;
 
+/// The maximum number of delayed legs listed in the notice.
+const LEGS_SHOWN: usize = 10;
+
 /// Re-times a leg, and delays the following legs as far as minimum ground times require.
 pub(super) async fn delay_leg(
     access: &mut Access,
@@ -59,7 +62,7 @@ pub(super) async fn delay_leg(
             let by = after.block.departure().0 - before.block.departure().0;
             format!("leg {} by {}", before.label(), moved_by(by))
         });
-        add_notice(output, message, &first_lines(pushed.len(), lines));
+        add_notice(output, message, &first_lines(LEGS_SHOWN, pushed.len(), lines));
         Ok(())
     };
     store_planned(access, "legs", Arc::new(plan), statement).await
@@ -68,14 +71,16 @@ pub(super) async fn delay_leg(
 /// Records the rotations that determine which legs are pushed: those of the moved legs, and all others of their airplanes.
 fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Result<()> {
     let moved: BTreeSet<AggregateId> = delayed.commands().map(|request| request.id).collect();
-    let mut read = BTreeSet::new();
+    let (mut read, mut airplanes) = (BTreeSet::new(), BTreeSet::new());
     for id in moved {
         let AggregateId::Rotation(rotation) = id else { continue };
         read.insert(id);
-        for airplane in snapshot.airplanes_of_rotation(rotation)? {
-            let flown = snapshot.rotations_of_airplane(airplane.registration)?;
-            read.extend(flown.into_iter().map(|it| AggregateId::Rotation(it.rotation)));
-        }
+        let rows = snapshot.airplanes_of_rotation(rotation)?;
+        airplanes.extend(rows.iter().map(|airplane| airplane.registration));
+    }
+    for airplane in airplanes {
+        let flown = snapshot.rotations_of_airplane(airplane)?;
+        read.extend(flown.into_iter().map(|it| AggregateId::Rotation(it.rotation)));
     }
     for id in read {
         reads.note([(id, snapshot.version(&id)?, Part::Whole)]);

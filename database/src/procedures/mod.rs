@@ -23,8 +23,8 @@ use crate::session::access::Access;
 use crate::session::api::{Execution, Severity};
 use crate::session::running;
 
-/// The maximum number of items listed in a notice's detail.
-const LINES_SHOWN: usize = 10;
+/// The maximum number of unassigned rotations or broken links that a notice explains. It keeps the notice near 10 MB.
+const EXPLANATIONS_MAX: usize = 100_000;
 
 /// Executes a CALL.
 pub(crate) async fn call(
@@ -55,7 +55,6 @@ fn kinds_read(procedure: &str) -> &'static [AggregateKind] {
     match procedure {
         // `Rotation` is omitted, because `delay_leg` records each rotation that it reads.
         "delay_leg" => &[Airport, Airplane],
-        "chain_open_legs" => &[Airport, Rotation, Flight],
         "assign_open_rotations" => &[Airport, Airplane, Rotation],
         _ => &[Airport, Airplane, Rotation, Flight],
     }
@@ -75,13 +74,27 @@ fn add_notice(output: &mut CommandSink, message: String, details: &[String]) {
     output.notice(Severity::Notice, notice);
 }
 
-/// Returns the first [`LINES_SHOWN`] of `count` lines, followed by a line with the number omitted.
-fn first_lines(count: usize, lines: impl Iterator<Item = String>) -> Vec<String> {
-    let mut shown: Vec<String> = lines.take(LINES_SHOWN).collect();
+/// Returns the first `limit` of `count` lines, followed by a line with the number omitted.
+fn first_lines(limit: usize, count: usize, lines: impl Iterator<Item = String>) -> Vec<String> {
+    let mut shown: Vec<String> = lines.take(limit).collect();
     if count > shown.len() {
         shown.push(format!("and {} more", count - shown.len()));
     }
     shown
+}
+
+/// Formats a ground time in microseconds as `H:MM`, or as `H:MM:SS` if it has seconds.
+fn hours_and_minutes(microseconds: i64) -> String {
+    let seconds = microseconds / 1_000_000;
+    let text = format!("{}:{:02}", seconds / 3600, seconds / 60 % 60);
+    if seconds % 60 == 0 { text } else { format!("{text}:{:02}", seconds % 60) }
+}
+
+/// Appends a part such as `; 2 links not kept` to the message of a notice, unless the count is zero.
+fn append_count(message: &mut String, count: usize, noun: &str, rest: &str) {
+    if count > 0 {
+        message.extend(["; ", &counted(count, noun), " ", rest]);
+    }
 }
 
 /// Formats a count with its noun, as in `1 leg` or `2 legs`.

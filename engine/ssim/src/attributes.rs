@@ -127,6 +127,11 @@ impl SsimAttributes {
         Some(OnwardFlight { flight: FlightId { carrier, number, suffix }, layover })
     }
 
+    /// Returns whether the flight changes to another airplane of the same type before this leg (data element 210).
+    pub fn changes_airplane(&self) -> bool {
+        self.segments().any(|segment| segment.element() == "210")
+    }
+
     /// Returns the segment data of the record.
     pub(super) fn segments(&self) -> impl Iterator<Item = Segment<'_>> {
         self.parts()

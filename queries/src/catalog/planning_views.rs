@@ -43,7 +43,7 @@ static VIEWS: [PlanningView; 5] = [
     PlanningView {
         oid: 16810,
         name: "open_legs",
-        comment: "Legs that are in no rotation, excluding those that another carrier operates.",
+        comment: "Legs that are in no rotation, excluding surface transport and legs that another carrier operates.",
         query: include_str!("planning_views/open_legs.sql"),
     },
     PlanningView {

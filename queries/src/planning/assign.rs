@@ -1,27 +1,30 @@
-//! Assigns airplanes to unassigned rotations with a greedy algorithm.
+//! Assigns airplanes to unassigned rotations with a greedy algorithm that adds no violation.
 //!
-//! An airplane qualifies if it has the aircraft type of the rotation's legs, is free for the whole rotation and the
-//! minimum ground times around it, and connects at the right airports with its previous and next rotation. Rotations
-//! are processed in departure order. Among the qualifying airplanes, the one that has been ready longest is chosen. An
-//! airplane without an earlier rotation is the last choice.
+//! An airplane qualifies if it has the aircraft type of the rotation's legs, its minimum ground time allows every turn
+//! of the rotation, it is free for the whole rotation and the minimum ground times around it, and it connects at the
+//! right airports with its previous and next rotation.
+//!
+//! Rotations are processed in departure order. An airplane without an earlier rotation is the last choice. Otherwise
+//! the airplane with the largest minimum is chosen, which saves the faster ones for rotations with short turns, and
+//! then the one that has been ready longest. An assignment can make an earlier rotation connect, so the remaining
+//! rotations are retried until none fits.
 
-use std::ops::ControlFlow;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    AggregateId, AircraftType, AirportCode, Command, LegId, Registration, RotationId,
+    AggregateId, AircraftType, AirportCode, Command, Registration, RotationId,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::ground::{GroundMinimums, all_rows};
+use super::open_rotations::{Equipment, OpenRotation, Span, open_rotations};
 use crate::error::Result;
-use crate::projection::assignment::{AssignedRotation, Ends};
-use crate::projection::key::{Key, table};
-use crate::projection::row::{AirplaneRow, AirportRow, RotationRow};
-use crate::projection::rows::{Direction, Range, ReadRows};
-use crate::projection::{RotationLeg, Snapshot};
+use crate::projection::Snapshot;
+use crate::projection::assignment::AssignedRotation;
+use crate::projection::key::table;
+use crate::projection::row::{AirplaneRow, RotationRow};
 use crate::tables::CommandRequest;
-
-/// The number of legs per batch of lookups. Each batch reads the store in key order.
-const LOOKUP_BATCH: usize = 1 << 14;
 
 /// The reason why a rotation remains unassigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +38,17 @@ pub enum LeftBecause {
     /// No free airplane of this type connects with the rotation's first and last airport. The code is that of the first
     /// airport.
     NoneThere(AircraftType, AirportCode),
+    /// A ground time within the rotation is below the minimum of the airplanes.
+    ShortTurn {
+        /// The aircraft type.
+        ty: AircraftType,
+        /// The airport of the shortest turn.
+        airport: AirportCode,
+        /// Its ground time in microseconds.
+        ground: i64,
+        /// Whether this holds for every airplane of the type, and not only for the available ones.
+        of_all: bool,
+    },
 }
 
 /// The result of [`assign`].
@@ -44,6 +58,10 @@ pub struct Assigned {
     pub airplanes: Vec<(Registration, RotationId)>,
     /// The name of each rotation that remains unassigned, or its id if it has no name, with the reason.
     pub left: Vec<(String, LeftBecause)>,
+    /// The number of rotations that were skipped because all their legs are surface transport.
+    pub surface: usize,
+    /// The aggregates that must not change until the assignments are stored, or these could add violations.
+    pub depends_on: BTreeSet<AggregateId>,
 }
 
 impl Assigned {
@@ -61,211 +79,187 @@ impl Assigned {
 
 /// Tries to choose an airplane for each rotation that has legs but no airplane.
 pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
-    let mut flown: FxHashMap<Registration, Vec<Ends>> = FxHashMap::default();
+    let minimums = GroundMinimums::read(snapshot)?;
+    let mut flown: FxHashMap<Registration, Vec<Span>> = FxHashMap::default();
     let mut taken: FxHashSet<RotationId> = FxHashSet::default();
-    for it in all(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)? {
+    for it in all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)? {
         taken.insert(it.rotation);
-        flown.entry(it.registration).or_default().extend(it.ends);
+        let span = it.ends.map(|ends| Span::new(&ends, &minimums));
+        flown.entry(it.registration).or_default().extend(span);
     }
-    let mut rotations = all(snapshot, table::ROTATIONS, RotationRow::decode)?;
+    let mut rotations = all_rows(snapshot, table::ROTATIONS, RotationRow::decode)?;
     rotations.retain(|row| row.legs > 0 && !taken.contains(&row.id));
-    let open = open_rotations(snapshot, rotations)?;
-    let airports = all(snapshot, table::AIRPORTS, AirportRow::decode)?;
-    let minimum = |row: AirportRow| (row.code, row.minimum_ground_time.microseconds());
-    let minimums: FxHashMap<_, _> = airports.into_iter().map(minimum).collect();
-    let mut fleet: FxHashMap<AircraftType, Vec<Airplane>> = FxHashMap::default();
-    for row in all(snapshot, table::AIRPLANES, AirplaneRow::decode)? {
+    let open = open_rotations(snapshot, rotations, &minimums)?;
+    let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
+    let mut fleet = Fleet::default();
+    for row in &airplanes {
         let Some(ty) = row.aircraft_type else { continue };
-        let mut flies = flown.remove(&row.registration).unwrap_or_default();
-        flies.sort_unstable_by_key(|ends| ends.first.departure);
+        let flies = flown.remove(&row.registration).unwrap_or_default();
         let minimum = row.minimum_ground_time.microseconds();
         fleet.entry(ty).or_default().push(Airplane::new(row.registration, minimum, flies));
     }
-    Ok(match_up(open, &mut fleet, &minimums))
-}
-
-fn all<T>(
-    snapshot: &Snapshot,
-    table: u8,
-    decode: impl Fn(&[u8], &[u8]) -> crate::projection::rows::Result<T>,
-) -> Result<Vec<T>> {
-    let mut rows = Vec::new();
-    snapshot.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |key, value| {
-        rows.push(decode(key, value)?);
-        Ok(ControlFlow::Continue(()))
-    })?;
-    Ok(rows)
-}
-
-/// A rotation without an airplane.
-#[derive(Clone, Debug)]
-struct OpenRotation {
-    id: RotationId,
-    name: String,
-    ends: Ends,
-    /// The aircraft type, if all legs have the same one.
-    ty: Option<AircraftType>,
-}
-
-/// Reads each rotation's first leg, last leg and aircraft type, and sorts the rotations by departure.
-fn open_rotations(snapshot: &Snapshot, rows: Vec<RotationRow>) -> Result<Vec<OpenRotation>> {
-    let (mut open, mut legs) = (Vec::with_capacity(rows.len()), Vec::new());
-    let mut types = RotationTypes::default();
-    for row in rows {
-        let within = snapshot.rotation_legs(row.id)?;
-        let Some((first, last)) = within.first().copied().zip(within.last().copied()) else {
-            continue;
-        };
-        legs.extend(within.iter().map(|leg: &RotationLeg| (leg.id, open.len())));
-        if legs.len() >= LOOKUP_BATCH {
-            types.look_up(snapshot, &mut legs)?;
-        }
-        let name = row.name.unwrap_or_else(|| row.id.to_string());
-        open.push(OpenRotation { id: row.id, name, ends: Ends { first, last }, ty: None });
+    let mut assigned = match_up(open, &mut fleet);
+    if !assigned.airplanes.is_empty() {
+        // A rotation is assigned by a command to the airplane, so any airplane could take one of these rotations.
+        assigned
+            .depends_on
+            .extend(airplanes.iter().map(|it| AggregateId::Airplane(it.registration)));
     }
-    types.look_up(snapshot, &mut legs)?;
-    for (at, rotation) in open.iter_mut().enumerate() {
-        rotation.ty = types.0.get(&at).copied().flatten();
-    }
-    open.sort_by_key(|rotation| (rotation.ends.first.departure, rotation.id));
-    Ok(open)
+    Ok(assigned)
 }
 
-/// The common aircraft type of each rotation's legs, by rotation index. `None` if the types differ or are missing.
-#[derive(Default)]
-struct RotationTypes(FxHashMap<usize, Option<AircraftType>>);
-
-impl RotationTypes {
-    fn look_up(&mut self, snapshot: &Snapshot, legs: &mut Vec<(LegId, usize)>) -> Result<()> {
-        let ids: Vec<LegId> = legs.iter().map(|(id, _)| *id).collect();
-        let found = snapshot.legs(&ids)?;
-        for ((_, rotation), row) in legs.drain(..).zip(found) {
-            let ty = row.and_then(|row| row.leg.aircraft_type);
-            let known = self.0.entry(rotation).or_insert(ty);
-            *known = known.filter(|known| Some(*known) == ty);
-        }
-        Ok(())
-    }
-}
+/// The airplanes by aircraft type.
+type Fleet = FxHashMap<AircraftType, Vec<Airplane>>;
 
 /// An airplane with its minimum ground time in microseconds and its rotations in departure order.
 #[derive(Clone, Debug)]
 struct Airplane {
     registration: Registration,
     minimum: i64,
-    flies: Vec<Ends>,
+    flies: Vec<Span>,
     /// The airplane's rotations that overlap the next one in departure order. Such a rotation can still be in progress
     /// after the next one has ended.
-    overlapping: Vec<Ends>,
+    overlapping: Vec<Span>,
 }
 
-/// How well an airplane suits a rotation, ordered from best to worst.
+/// How well an airplane's other rotations suit a rotation, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
-    /// The airplane qualifies. The value is the time at which its minimum ground time after the previous rotation ends,
-    /// in microseconds since 2000-01-01 UTC.
-    Ready(i64),
-    /// The airplane qualifies, and has no earlier rotation.
-    New,
+    /// The rotation fits. The values are the airplane's minimum ground time, and the time at which that ends after the
+    /// previous rotation.
+    Ready(Reverse<i64>, i64),
+    /// The rotation fits, and the airplane has no earlier rotation. The value is its minimum ground time.
+    New(Reverse<i64>),
     /// The airplane is free, but its previous or next rotation is at a different airport.
     Elsewhere,
     Busy,
 }
 
 impl Airplane {
-    fn new(registration: Registration, minimum: i64, flies: Vec<Ends>) -> Self {
-        let pairs = flies.windows(2).filter(|it| it[0].last.arrival > it[1].first.departure);
+    fn new(registration: Registration, minimum: i64, mut flies: Vec<Span>) -> Self {
+        // The violations between rotations are checked in this order.
+        flies.sort_unstable_by_key(|span| (span.departure, span.rotation));
+        let pairs = flies.windows(2).filter(|it| it[0].arrival > it[1].departure);
         let overlapping = pairs.map(|it| it[0]).collect();
         Self { registration, minimum, flies, overlapping }
     }
 
-    fn fit(&self, ends: &Ends, minimums: &FxHashMap<AirportCode, i64>) -> Fit {
-        let at = self.place(ends);
-        let (before, after) = (at.checked_sub(1).map(|at| self.flies[at]), self.flies.get(at));
-        let ready = |leg: &RotationLeg| {
-            let airport = minimums.get(&leg.arrival_airport).copied().unwrap_or_default();
-            leg.arrival.0.saturating_add(airport.max(self.minimum))
-        };
-        let follows = |leg: &RotationLeg, next: &RotationLeg| ready(leg) <= next.departure.0;
-        let is_free = before.is_none_or(|it| follows(&it.last, &ends.first))
-            && after.is_none_or(|it| follows(&ends.last, &it.first));
-        let is_in_progress = |it: &Ends| {
-            it.first.departure <= ends.first.departure && ends.first.departure < it.last.arrival
-        };
-        if !is_free || self.overlapping.iter().any(is_in_progress) {
+    /// Returns whether the airplane can fly the rotation's turns without a new violation.
+    fn can_turn(&self, rotation: &OpenRotation) -> bool {
+        rotation.shortest_turn.is_none_or(|(ground, _)| self.minimum <= ground)
+    }
+
+    fn fit(&self, span: &Span) -> Fit {
+        let (before, after) = self.neighbours(span);
+        let ready = |it: &Span| it.arrival.saturating_add(it.airport_minimum.max(self.minimum));
+        let blocks = |it: &Span| it.departure <= span.departure && span.departure < ready(it);
+        if before.is_some_and(blocks)
+            || after.is_some_and(|it| it.departure < ready(span))
+            || self.overlapping.iter().any(blocks)
+        {
             return Fit::Busy;
         }
-        let connects =
-            |leg: &RotationLeg, next: &RotationLeg| leg.arrival_airport == next.departure_airport;
-        let is_there = before.is_none_or(|it| connects(&it.last, &ends.first))
-            && after.is_none_or(|it| connects(&ends.last, &it.first));
+        let is_there = before.is_none_or(|it| it.destination == span.origin)
+            && after.is_none_or(|it| span.destination == it.origin);
         match before {
             _ if !is_there => Fit::Elsewhere,
-            Some(before) => Fit::Ready(ready(&before.last)),
-            None => Fit::New,
+            Some(before) => Fit::Ready(Reverse(self.minimum), ready(before)),
+            None => Fit::New(Reverse(self.minimum)),
         }
     }
 
-    /// Returns the index at which a rotation would be inserted into the airplane's rotations, `self.flies`.
-    fn place(&self, ends: &Ends) -> usize {
-        self.flies.partition_point(|it| it.first.departure <= ends.first.departure)
+    /// Returns the airplane's rotations that depart directly before and after a rotation.
+    fn neighbours(&self, span: &Span) -> (Option<&Span>, Option<&Span>) {
+        let (before, after) = self.flies.split_at(self.position(span));
+        (before.last(), after.first())
+    }
+
+    /// Returns the index at which a rotation would be inserted into `self.flies`.
+    fn position(&self, span: &Span) -> usize {
+        // Most rotations are appended.
+        if self.flies.last().is_none_or(|it| it.departure <= span.departure) {
+            return self.flies.len();
+        }
+        self.flies.partition_point(|it| it.departure <= span.departure)
     }
 }
 
-fn match_up(
-    open: Vec<OpenRotation>,
-    fleet: &mut FxHashMap<AircraftType, Vec<Airplane>>,
-    minimums: &FxHashMap<AirportCode, i64>,
-) -> Assigned {
-    let mut assigned = Assigned::default();
-    for OpenRotation { id, name, ends, ty } in open {
-        let Some(ty) = ty else {
-            assigned.left.push((name, LeftBecause::NoType));
-            continue;
-        };
-        let airplanes = fleet.get_mut(&ty).map_or(&mut [][..], |airplanes| airplanes);
-        let fits = airplanes.iter_mut().map(|it| (it.fit(&ends, minimums), it));
-        let best = fits.min_by_key(|(fit, airplane)| (*fit, airplane.registration));
-        match best {
-            None => assigned.left.push((name, LeftBecause::NoAirplane(ty))),
-            Some((Fit::Busy, _)) => assigned.left.push((name, LeftBecause::NoneFree(ty))),
-            Some((Fit::Elsewhere, _)) => {
-                let from = ends.first.departure_airport;
-                assigned.left.push((name, LeftBecause::NoneThere(ty, from)));
-            }
-            Some((Fit::Ready(_) | Fit::New, airplane)) => {
-                let at = airplane.place(&ends);
-                airplane.flies.insert(at, ends);
-                assigned.airplanes.push((airplane.registration, id));
-            }
+fn match_up(mut open: Vec<OpenRotation>, fleet: &mut Fleet) -> Assigned {
+    let count = open.len();
+    open.retain(|rotation| rotation.equipment != Equipment::Surface);
+    let mut assigned = Assigned { surface: count - open.len(), ..Assigned::default() };
+    // The passes alternate in direction, so that one pass extends a sequence of rotations all the way.
+    loop {
+        let count = open.len();
+        open.retain(|rotation| !place(rotation, fleet, &mut assigned));
+        if open.len() == count {
+            break;
         }
+        open.reverse();
+    }
+    open.sort_by_key(|rotation| (rotation.span.departure, rotation.span.rotation));
+    for rotation in open {
+        let reason = explain(&rotation, fleet);
+        assigned.left.push((rotation.name, reason));
     }
     assigned
 }
 
+/// Gives a rotation to the best airplane that qualifies. Returns whether there is one.
+fn place(rotation: &OpenRotation, fleet: &mut Fleet, assigned: &mut Assigned) -> bool {
+    let (Equipment::Type(ty), span) = (rotation.equipment, rotation.span) else { return false };
+    let airplanes = fleet.get_mut(&ty).into_iter().flatten().filter(|it| it.can_turn(rotation));
+    let fits = airplanes.map(|it| (it.fit(&span), it)).filter(|(fit, _)| *fit < Fit::Elsewhere);
+    // The airplanes are ordered by registration, and the first of equal ones is chosen.
+    let Some((_, airplane)) = fits.min_by_key(|(fit, _)| *fit) else { return false };
+    let (before, after) = airplane.neighbours(&span);
+    let rotations = before.into_iter().chain([&span]).chain(after);
+    assigned.depends_on.extend(rotations.map(|it| AggregateId::Rotation(it.rotation)));
+    assigned.depends_on.extend([span.origin, span.destination].map(AggregateId::Airport));
+    assigned.airplanes.push((airplane.registration, span.rotation));
+    airplane.flies.insert(airplane.position(&span), span);
+    true
+}
+
+/// Returns the reason why no airplane qualifies for a rotation.
+fn explain(rotation: &OpenRotation, fleet: &Fleet) -> LeftBecause {
+    let Equipment::Type(ty) = rotation.equipment else { return LeftBecause::NoType };
+    let airplanes = fleet.get(&ty).map_or(&[][..], Vec::as_slice);
+    let Some(best) = airplanes.iter().map(|it| it.fit(&rotation.span)).min() else {
+        return LeftBecause::NoAirplane(ty);
+    };
+    let of_all = !airplanes.iter().any(|it| it.can_turn(rotation));
+    match rotation.shortest_turn {
+        Some((ground, airport)) if of_all || best < Fit::Elsewhere => {
+            LeftBecause::ShortTurn { ty, airport, ground, of_all }
+        }
+        _ if best == Fit::Busy => LeftBecause::NoneFree(ty),
+        _ => LeftBecause::NoneThere(ty, rotation.span.origin),
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use rotabase_engine::schedule::UtcTime;
     use uuid::Uuid;
 
     use super::*;
 
     /// Returns a rotation of one leg with the given number, airports and times.
     fn rotation(at: u128, [from, to]: [&str; 2], departure: i64, arrival: i64) -> OpenRotation {
-        let leg = RotationLeg {
+        let span = Span {
             rotation: RotationId(Uuid::from_u128(at)),
-            id: LegId(Uuid::from_u128(at)),
-            departure: UtcTime(departure),
-            arrival: UtcTime(arrival),
-            departure_airport: from.parse().unwrap(),
-            arrival_airport: to.parse().unwrap(),
+            departure,
+            arrival,
+            origin: from.parse().unwrap(),
+            destination: to.parse().unwrap(),
+            airport_minimum: if to == "FRA" { 10 } else { 0 },
         };
-        let (name, ty) = (format!("R{at}"), "320".parse().ok());
-        OpenRotation { id: leg.rotation, name, ends: Ends { first: leg, last: leg }, ty }
+        let equipment = Equipment::Type("320".parse().unwrap());
+        OpenRotation { name: format!("R{at}"), span, equipment, shortest_turn: None }
     }
 
     fn airplane(registration: &str, flies: &[OpenRotation]) -> Airplane {
-        let flies = flies.iter().map(|it| it.ends).collect();
+        let flies = flies.iter().map(|it| it.span).collect();
         Airplane::new(registration.parse().unwrap(), 5, flies)
     }
 
@@ -274,8 +268,7 @@ mod tests {
         fleet: Vec<Airplane>,
     ) -> (Vec<(String, u128)>, Vec<String>) {
         let ty = "320".parse().unwrap();
-        let minimums = FxHashMap::from_iter([("FRA".parse().unwrap(), 10)]);
-        let found = match_up(open, &mut FxHashMap::from_iter([(ty, fleet)]), &minimums);
+        let found = match_up(open, &mut FxHashMap::from_iter([(ty, fleet)]));
         let airplanes = found.airplanes.iter().map(|(it, id)| (it.to_string(), id.0.as_u128()));
         let left = found.left.iter().map(|(name, why)| format!("{name} {why:?}"));
         (airplanes.collect(), left.collect())
@@ -324,6 +317,6 @@ mod tests {
             vec![airplane("A", &[later])],
         );
         assert_eq!(airplanes, [("A".to_owned(), 3)]);
-        assert_eq!(left, ["R1 NoneThere(320, FRA)", "R2 NoneFree(320)"]);
+        assert_eq!(left, ["R1 NoneFree(320)", "R2 NoneFree(320)"], "R3 now occupies the airplane");
     }
 }

@@ -1,70 +1,58 @@
 //! Chains open legs into rotations.
 //!
 //! A leg can follow another if it departs from that leg's arrival airport, has the same aircraft type, and departs at
-//! least the airport's minimum ground time after that leg arrives. Onward flights from SSIM files are linked first. The
-//! remaining legs are linked first in, first out at each airport. Because a ready airplane stays ready, this links as
-//! many of them as possible, and each link saves one rotation.
+//! least the minimum ground time after that leg arrives. The legs of one flight are linked first, then the onward
+//! flights from SSIM files. The remaining legs are linked first in, first out at each airport. Because a ready airplane
+//! stays ready, this links as many of them as possible, and each link saves one rotation.
 
-use std::ops::{ControlFlow, RangeInclusive};
+use rotabase_engine::schedule::{AircraftType, AirportCode, FlightId, Leg, OnwardFlight};
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, FlightId, Leg, OnwardFlight};
-use rustc_hash::FxHashMap;
+use super::proposals::{ChainInput, FiledLinks, Proposal, onward_proposals, through_proposals};
 
-use crate::projection::key::{Key, table};
-use crate::projection::row::LegRow;
-use crate::projection::rows::{Direction, Range, ReadRows};
-use crate::projection::{LegOwner, Snapshot};
-use crate::types::datetime::{DAY, MINUTE};
-
-/// The number of legs read between cancellation checks.
-const CANCEL_CHECK_LEGS: usize = 1 << 14;
-
-/// A filter that selects the open legs to chain.
-#[derive(Clone, Debug)]
-pub struct OpenLegs {
-    /// The carrier, or `None` for all carriers.
-    pub carrier: Option<Carrier>,
-    /// The range of days of origin, in days since 2000-01-01.
-    pub days: RangeInclusive<i32>,
+/// The reason why a leg is not followed by the next leg of its flight, or by its onward flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LinkObstacle {
+    /// The ground time is below the minimum. It is negative if the next leg departs before the arrival.
+    GroundTime {
+        /// The ground time in microseconds.
+        ground: i64,
+        /// The minimum in microseconds.
+        minimum: i64,
+    },
+    /// The two legs have these different aircraft types.
+    TypeChange(Option<AircraftType>, Option<AircraftType>),
+    /// The leg is followed by the next leg of its own flight.
+    OwnFlight,
+    /// The next leg follows another leg.
+    Taken,
+    /// The onward flight has no departure within the filed layover.
+    NoDeparture,
+    /// One of the two legs is not among the legs to chain.
+    NotSelected,
 }
 
-impl OpenLegs {
-    /// Reads the matching open legs, excluding those operated by another carrier.
-    pub fn read(
-        &self,
-        snapshot: &Snapshot,
-        stopped: &dyn Fn() -> crate::error::Result<()>,
-    ) -> crate::error::Result<Vec<Leg>> {
-        let (mut legs, mut read, mut ended) = (Vec::new(), 0_usize, Ok(()));
-        let all = Range::prefix(Key::table(table::LEGS));
-        snapshot.visit(&all, Direction::Forward, &mut |key, value| {
-            read += 1;
-            if read.is_multiple_of(CANCEL_CHECK_LEGS) {
-                ended = stopped();
-                if ended.is_err() {
-                    return Ok(ControlFlow::Break(()));
-                }
-            }
-            let LegRow { leg, owner, .. } = LegRow::decode(key, value)?;
-            let is_open = matches!(owner, LegOwner::Flight(_)) && leg.operating_carrier.is_none();
-            let is_wanted = self.days.contains(&leg.designator.day_of_origin.0)
-                && self.carrier.is_none_or(|carrier| carrier == leg.carrier());
-            if is_open && is_wanted {
-                legs.push(leg);
-            }
-            Ok(ControlFlow::Continue(()))
-        })?;
-        ended.map(|()| legs)
-    }
+/// A link that a flight or an SSIM file calls for, but that the rotations lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BrokenLink {
+    /// The index of the arriving leg.
+    pub leg: usize,
+    /// The flight that should follow it.
+    pub next: FlightId,
+    /// The reason why it does not.
+    pub obstacle: LinkObstacle,
 }
 
-/// The result of [`chain`]. Legs are identified by their index in the input.
+/// The result of [`chain_legs`]. Legs are identified by their index in the input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChainedLegs {
     /// The legs of each rotation in flying order. Rotations are sorted by first departure.
     pub rotations: Vec<Vec<usize>>,
+    /// The number of links between legs of one flight.
+    pub through: usize,
     /// The number of links made from onward flights.
     pub onward: usize,
+    /// The links that could not be kept.
+    pub broken: Vec<BrokenLink>,
 }
 
 /// The aircraft type and airport, which must both match for one leg to follow another.
@@ -74,24 +62,41 @@ type TypeAndAirport = (Option<AircraftType>, AirportCode);
 /// ready time, when the minimum ground time ends.
 type Event = (TypeAndAirport, i64, usize);
 
+/// Chains legs into rotations.
+pub fn chain_legs(input: &ChainInput<'_>) -> ChainedLegs {
+    let legs = &input.legs[..input.selected];
+    let (next, follows) = (vec![None; legs.len()], vec![false; legs.len()]);
+    let mut links = Links { next, follows, broken: Vec::new() };
+    let through = through_proposals(input);
+    let onward = onward_proposals(input, &through);
+    let through = links.link_proposed(input, through);
+    let onward = links.link_proposed(input, onward);
+    let ready = |leg: &Leg| leg.block.arrival().0.saturating_add((input.minimum)(leg));
+    links.link_first_in_first_out(legs, &ready);
+    ChainedLegs { rotations: links.rotations(legs), through, onward, broken: links.broken }
+}
+
 /// Chains legs into rotations. `minimum` returns an airport's minimum ground time in microseconds. `onward` returns the
 /// onward flight that an SSIM file specifies for a leg.
+#[deprecated(note = "use `chain_legs`, whose minimum can depend on the aircraft type")]
 pub fn chain(
     legs: &[Leg],
     minimum: impl Fn(AirportCode) -> i64,
     onward: impl Fn(&Leg) -> Option<OnwardFlight>,
 ) -> ChainedLegs {
-    let ready = |leg: &Leg| leg.block.arrival().0.saturating_add(minimum(leg.arrival_airport));
-    let mut links = Links { next: vec![None; legs.len()], follows: vec![false; legs.len()] };
-    let onward = links.link_onward(legs, &ready, &onward);
-    links.link_first_in_first_out(legs, &ready);
-    ChainedLegs { rotations: links.into_rotations(legs), onward }
+    chain_legs(&ChainInput {
+        legs,
+        selected: legs.len(),
+        minimum: &|leg| minimum(leg.arrival_airport),
+        filed: &|leg| FiledLinks { onward: onward(leg), changes_airplane: false },
+    })
 }
 
-/// For each leg, its successor and whether it has a predecessor.
+/// For each leg to chain, its successor and whether it has a predecessor.
 struct Links {
     next: Vec<Option<usize>>,
     follows: Vec<bool>,
+    broken: Vec<BrokenLink>,
 }
 
 impl Links {
@@ -100,45 +105,49 @@ impl Links {
         self.follows[next] = true;
     }
 
-    /// Links each leg to its onward flight where that is feasible, and returns the number of links.
-    fn link_onward(
-        &mut self,
-        legs: &[Leg],
-        ready: &dyn Fn(&Leg) -> i64,
-        onward: &dyn Fn(&Leg) -> Option<OnwardFlight>,
-    ) -> usize {
-        let proposed = legs.iter().enumerate().filter_map(|(at, leg)| Some((at, onward(leg)?)));
-        let mut proposed: Vec<(usize, OnwardFlight)> = proposed.collect();
-        if proposed.is_empty() {
-            return 0;
-        }
-        proposed.sort_unstable_by_key(|(at, _)| (legs[*at].block.arrival(), *at));
-        let mut departures: FxHashMap<(FlightId, AirportCode, i64), Vec<usize>> =
-            FxHashMap::default();
-        for (at, leg) in legs.iter().enumerate() {
-            let (airport, offset) =
-                (leg.designator.departure_airport, leg.departure_utc_offset_minutes);
-            let day = local_day(leg.block.departure().0, offset);
-            departures.entry((leg.designator.flight, airport, day)).or_default().push(at);
-        }
+    /// Makes the proposed links that are feasible, and returns their number. If several legs propose the same
+    /// successor, the one with the shortest feasible ground time gets it.
+    fn link_proposed(&mut self, input: &ChainInput<'_>, mut proposals: Vec<Proposal>) -> usize {
+        proposals.sort_unstable_by_key(|it| {
+            let leg = &input.legs[it.leg];
+            std::cmp::Reverse((leg.block.arrival(), leg.id))
+        });
         let mut linked = 0;
-        for (at, OnwardFlight { flight, layover }) in proposed {
-            let leg = &legs[at];
-            let arrived = local_day(leg.block.arrival().0, leg.arrival_utc_offset_minutes);
-            let departing = (flight, leg.arrival_airport, arrived + i64::from(layover));
-            let can_follow = |next: &&usize| {
-                let next_leg = &legs[**next];
-                !self.follows[**next]
-                    && next_leg.aircraft_type == leg.aircraft_type
-                    && next_leg.block.departure().0 >= ready(leg)
-            };
-            let next = departures.get(&departing).and_then(|next| next.iter().find(can_follow));
-            if let Some(next) = next {
-                self.link(at, *next);
-                linked += 1;
+        for proposal in proposals {
+            match self.successor(input, proposal) {
+                Ok(next) => {
+                    self.link(proposal.leg, next);
+                    linked += 1;
+                }
+                Err(obstacle) => {
+                    let Proposal { leg, flight: next, .. } = proposal;
+                    self.broken.push(BrokenLink { leg, next, obstacle });
+                }
             }
         }
         linked
+    }
+
+    /// Returns the proposed successor if it can be linked.
+    fn successor(&self, input: &ChainInput<'_>, proposal: Proposal) -> Result<usize, LinkObstacle> {
+        let at = proposal.next.ok_or(LinkObstacle::NoDeparture)?;
+        if proposal.leg.max(at) >= input.selected {
+            return Err(LinkObstacle::NotSelected);
+        }
+        let (leg, next) = (&input.legs[proposal.leg], &input.legs[at]);
+        let ground = next.block.departure().0.saturating_sub(leg.block.arrival().0);
+        let minimum = (input.minimum)(leg);
+        if self.next[proposal.leg].is_some() {
+            Err(LinkObstacle::OwnFlight)
+        } else if leg.aircraft_type != next.aircraft_type {
+            Err(LinkObstacle::TypeChange(leg.aircraft_type, next.aircraft_type))
+        } else if ground < minimum {
+            Err(LinkObstacle::GroundTime { ground, minimum })
+        } else if self.follows[at] {
+            Err(LinkObstacle::Taken)
+        } else {
+            Ok(at)
+        }
     }
 
     /// Links the remaining legs: at each airport, a departure takes the arrival that was ready first.
@@ -166,16 +175,12 @@ impl Links {
         }
     }
 
-    fn into_rotations(self, legs: &[Leg]) -> Vec<Vec<usize>> {
+    fn rotations(&self, legs: &[Leg]) -> Vec<Vec<usize>> {
         let mut first: Vec<usize> = (0..legs.len()).filter(|at| !self.follows[*at]).collect();
         first.sort_unstable_by_key(|at| (legs[*at].block.departure(), legs[*at].id));
         let chained = |first: usize| std::iter::successors(Some(first), |at| self.next[*at]);
         first.into_iter().map(|first| chained(first).collect()).collect()
     }
-}
-
-fn local_day(time: i64, offset_minutes: i32) -> i64 {
-    time.saturating_add(i64::from(offset_minutes) * MINUTE).div_euclid(DAY)
 }
 
 #[cfg(test)]
@@ -189,6 +194,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
+    use crate::types::datetime::MINUTE;
 
     const AIRPORTS: [&str; 3] = ["FRA", "JFK", "MUC"];
     const TYPES: [&str; 2] = ["320", "744"];
@@ -224,6 +230,19 @@ mod tests {
     fn minimum(airport: AirportCode) -> i64 {
         let minutes = AIRPORTS.iter().position(|it| *it == airport.as_str()).unwrap() * 5;
         i64::try_from(minutes).unwrap() * MINUTE
+    }
+
+    fn chain(
+        legs: &[Leg],
+        minimum: impl Fn(AirportCode) -> i64,
+        onward: impl Fn(&Leg) -> Option<OnwardFlight>,
+    ) -> ChainedLegs {
+        chain_legs(&ChainInput {
+            legs,
+            selected: legs.len(),
+            minimum: &|leg| minimum(leg.arrival_airport),
+            filed: &|leg| FiledLinks { onward: onward(leg), changes_airplane: false },
+        })
     }
 
     fn legs() -> impl Strategy<Value = Vec<Leg>> {
@@ -315,7 +334,7 @@ mod tests {
             leg(0, 0, [0, 1], 0, 60),
             leg(1, 0, [1, 0], 70, 60),
             leg(2, 0, [1, 0], 90, 60),
-            leg(3, 0, [1, 2], 1500, 60),
+            leg(3, 0, [1, 2], 1510, 60),
         ];
         let onward = |next: usize, layover| {
             let flight = legs[next].designator.flight;
@@ -325,7 +344,7 @@ mod tests {
         let chained = chain(&legs, minimum, onward(2, 0));
         assert_eq!((chained.rotations, chained.onward), (vec![vec![0, 2], vec![1], vec![3]], 1));
         assert_eq!(chain(&legs, minimum, onward(3, 1)).rotations, [vec![0, 3], vec![1], vec![2]]);
-        // The onward flight must depart on the day that the layover specifies.
+        // The onward flight must depart within the 24 hours that the layover specifies.
         assert_eq!(chain(&legs, minimum, onward(3, 0)).onward, 0);
     }
 }

@@ -6,8 +6,17 @@
 mod assign;
 mod chain;
 mod delay;
+mod ground;
+mod open_legs;
+mod open_rotations;
+mod proposals;
 
 pub use assign::{Assigned, LeftBecause, assign};
-pub use chain::{ChainedLegs, OpenLegs, chain};
+#[expect(deprecated, reason = "the function stays public")]
+pub use chain::chain;
+pub use chain::{BrokenLink, ChainedLegs, LinkObstacle, chain_legs};
 pub use delay::{Delay, Delayed, delay};
+pub use ground::GroundMinimums;
+pub use open_legs::{LegSelection, OpenLegs, needs_airplane};
+pub use proposals::{ChainInput, FiledLinks};
 pub use rotabase_engine::schedule::OnwardFlight;

@@ -3,6 +3,7 @@ mod altered_views;
 mod answer_key;
 mod archive_outage;
 mod atomic_visibility;
+mod automatic_planning;
 mod backup_faults;
 mod backup_sources;
 mod backups;
