@@ -94,6 +94,7 @@ pub mod definitions;
 mod embedded;
 #[doc(hidden)]
 pub mod env;
+mod flight_series;
 #[doc(hidden)]
 pub mod health;
 mod leg_ids;

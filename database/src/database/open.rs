@@ -241,7 +241,7 @@ impl Database {
             NodeType::Full => open_projections(&path, node.feed(), options)?,
             NodeType::Write => Projections::absent(&path, node.shards())?,
         };
-        let relations = rotabase_queries::tables::relations(&projections);
+        let relations = crate::flight_series::all_relations(&projections);
         let base = rotabase_queries::catalog::with_system_relations(relations);
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());

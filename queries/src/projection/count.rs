@@ -78,7 +78,8 @@ impl Estimates {
         self.0[count.place()].store(rows, Ordering::Relaxed);
     }
 
-    pub(crate) fn get(&self, count: Count) -> u64 {
+    /// Returns the estimated number of rows.
+    pub fn get(&self, count: Count) -> u64 {
         self.0[count.place()].load(Ordering::Relaxed)
     }
 }

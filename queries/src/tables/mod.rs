@@ -12,6 +12,7 @@ mod column;
 pub mod command;
 mod events;
 mod filed_legs;
+mod flight_cursor;
 mod functions;
 mod given;
 mod history;
@@ -37,6 +38,7 @@ use crate::relation::Relation;
 
 pub use column::interval;
 pub use command::{CommandRequest, RowChange, Target, delete, insert, update};
+pub use flight_cursor::FlightCursor;
 pub use given::InsertRow;
 use history::{HistoryRelation, Kind};
 pub(crate) use local_time::follow_clocks_of_leg;

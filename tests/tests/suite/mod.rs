@@ -25,6 +25,7 @@ mod diverged_histories;
 mod drivers;
 mod dump;
 mod exact_verdicts;
+mod flight_series;
 mod foreign_tables;
 mod hidden_apis;
 mod histories;
