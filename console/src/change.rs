@@ -1,18 +1,15 @@
 //! `/api/change`: previews or commits an edit from the board, running all its statements in one transaction.
 
-use std::time::Instant;
-
 use axum::Json;
 use futures::future::BoxFuture;
-use rotabase_database::session::Session;
+use rotabase_database::session::{Session, SessionApi as _};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::error::{HttpError, Result};
+use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
 use crate::parameter::Parameter;
-use crate::receipts::{KEY_BYTES_MAX, Receipt};
 use crate::sessions::{SessionResult, TextRow, settings, texts};
 use crate::sql::{notice, result};
 
@@ -65,37 +62,14 @@ pub(crate) async fn answer(
     visit: AuthenticatedRequest,
     Json(change): Json<ChangeRequest>,
 ) -> Result<SessionResult<Value>> {
-    let receipt = match &change.key {
-        Some(key) if key.len() > KEY_BYTES_MAX => {
-            return Err(HttpError::malformed(format!(
-                "the key of a change must not exceed {KEY_BYTES_MAX} bytes"
-            )));
-        }
-        Some(key) => visit.login.receipts.of(key),
-        None => Receipt::default(),
-    };
-    let mut receipt = receipt.lock_owned().await;
-    let was_begun = receipt.is_some();
-    let random = visit.console.shared.random.as_ref();
-    let (correlation, begun) =
-        receipt.get_or_insert_with(|| (crate::token(random), Instant::now())).clone();
+    let correlation = crate::token(visit.console.shared.random.as_ref());
     let mut settings = settings();
     settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
-    let told = visit
-        .work(settings, move |session| {
-            Box::pin(async move {
-                // The statements can outlive an aborted request, so the lock must move into their task.
-                let _receipt = receipt;
-                if was_begun
-                    && let Some(made) = find_committed(session, &correlation, begun).await?
-                {
-                    return Ok(made);
-                }
-                make(session, change, correlation).await
-            })
-        })
-        .await?;
+    let key = change.key.clone().filter(|_| !change.preview);
+    settings.extend(key.map(|key| ("rotabase.idempotency_key".to_owned(), key)));
+    let told =
+        visit.work(settings, move |session| Box::pin(make(session, change, correlation))).await?;
     let notices: Vec<Value> = told.notices.iter().map(notice).collect();
     Ok(told.map(|made| {
         json!({
@@ -127,17 +101,13 @@ fn violations(rows: Vec<TextRow>) -> Vec<Value> {
 
 type Outcome<T> = std::result::Result<T, SqlError>;
 
-/// Looks up whether an earlier request already committed this change. The strong read finds it even after a leader
-/// change.
-async fn find_committed(
-    session: &mut Session,
-    correlation: &str,
-    begun: Instant,
-) -> Outcome<Option<ChangeResult>> {
-    session.run_text("SET rotabase.consistency = 'strong'", &[], 0).await?;
-    let within = format!("1 minute {} seconds", begun.elapsed().as_secs());
-    let change = change_of(session, correlation, &within).await?;
-    Ok(change.is_some().then(|| ChangeResult { change, ..ChangeResult::default() }))
+/// Returns the result for a resent change, whose key an earlier request has committed.
+async fn find_committed(session: &mut Session, key: Option<String>) -> Outcome<ChangeResult> {
+    const SQL: &str =
+        "SELECT id FROM changes WHERE idempotency_key = $1 AND changed_by = current_user
+        ORDER BY changed_at DESC LIMIT 1";
+    let change = texts(session, SQL, &[key]).await?.into_iter().flatten().flatten().next();
+    Ok(ChangeResult { change, ..ChangeResult::default() })
 }
 
 async fn make(
@@ -153,6 +123,12 @@ async fn make(
             {
                 session.run_text("ROLLBACK", &[], 0).await?;
                 attempt += 1;
+            }
+            Err(error) if error.constraint.as_deref() == Some("changes_idempotency_key") => {
+                if session.transaction_status() != b'I' {
+                    session.run_text("ROLLBACK", &[], 0).await?;
+                }
+                return find_committed(session, change.key).await;
             }
             made => return made,
         }

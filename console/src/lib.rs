@@ -26,7 +26,6 @@ mod network;
 mod pages;
 mod parameter;
 mod proxy;
-mod receipts;
 mod sessions;
 mod sql;
 mod throttle;

@@ -16,7 +16,6 @@ use rotabase_database::session::{Backend as _, ClientInfo, Session};
 use tokio::sync::Semaphore;
 
 use crate::error::HttpError;
-use crate::receipts::Receipts;
 use crate::{Console, Peer};
 
 /// The maximum number of logins. A new login beyond it evicts the least recently used one.
@@ -53,7 +52,6 @@ pub(crate) struct Login {
     pub(crate) places: Arc<Semaphore>,
     /// Idle sessions, each with the time at which it became idle.
     idle: Mutex<Vec<(Instant, Session)>>,
-    pub(crate) receipts: Receipts,
 }
 
 impl Login {
@@ -75,7 +73,6 @@ impl Login {
             used: Mutex::new(now),
             places: Arc::new(Semaphore::new(SESSIONS_MAX)),
             idle: Mutex::default(),
-            receipts: Receipts::default(),
         }
     }
 

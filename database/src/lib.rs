@@ -97,6 +97,7 @@ pub mod env;
 mod flight_series;
 #[doc(hidden)]
 pub mod health;
+mod idempotency;
 mod leg_ids;
 #[doc(hidden)]
 pub mod metrics;
@@ -118,6 +119,7 @@ mod subscriptions;
 mod system;
 mod transaction;
 pub mod types;
+mod unique_keys;
 mod utility;
 mod write;
 mod write_node;

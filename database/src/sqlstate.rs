@@ -6,9 +6,12 @@ use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::PgType;
-use rotabase_raft::WriteError;
 use rotabase_raft::net::{Claim, Rollback};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
+use rotabase_raft::{KeyError, WriteError};
+
+/// The constraint name in the error for a used idempotency key.
+const IDEMPOTENCY_CONSTRAINT: &str = "changes_idempotency_key";
 
 /// Returns the client error for a write that failed or whose outcome is unknown.
 pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
@@ -38,7 +41,7 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
             "the outcome of the statement is unknown: it was submitted to the log, but no leader confirmed it",
         )
-        .with_hint("Check whether the change was stored before you retry."),
+        .with_hint("Check whether the change was stored before you retry. A retry with the same rotabase.idempotency_key is safe."),
         WriteError::Deadline => {
             SqlError::new(SqlState::CANNOT_CONNECT_NOW, "write timed out before it was submitted to the log")
                 .with_detail("Nothing was stored.")
@@ -58,7 +61,36 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
                 .with_hint("Split it into several transactions, each of which changes fewer rotations or flights.")
         }
         WriteError::Store(error) => error.into(),
+        WriteError::Key(error) => key_error(error),
     }
+}
+
+fn key_error(error: KeyError) -> SqlError {
+    match error {
+        KeyError::Used { change, timestamp } => {
+            let time = text_of(&Datum::TimestampTz(timestamp.microseconds()), PgType::TimestampTz);
+            let message = format!(
+                "duplicate key value violates unique constraint \"{IDEMPOTENCY_CONSTRAINT}\""
+            );
+            let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message)
+                .with_detail(format!("Change {change} used this idempotency key at {time}."))
+                .with_hint("If this was a retry, the change is already stored. Use a new key for each new change.");
+            with_names(error, "changes", IDEMPOTENCY_CONSTRAINT)
+        }
+        KeyError::Unsupported => {
+            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, error.to_string())
+                .with_detail("Nothing was stored.")
+                .with_hint("Finish the rolling upgrade, and retry when all nodes are connected.")
+        }
+        KeyError::NoFullNode => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
+            .with_detail("Nothing was stored.")
+            .with_hint("Retry. If the error persists, check that a full node is running and is not lagging."),
+    }
+}
+
+/// Returns whether a transaction failed because an earlier one has used its idempotency key.
+pub(crate) fn is_used_key(error: &SqlError) -> bool {
+    error.constraint.as_deref() == Some(IDEMPOTENCY_CONSTRAINT)
 }
 
 /// Returns the error for a node whose clock is `seconds` ahead of its peers', or behind if negative.

@@ -2,7 +2,9 @@
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::ShardId;
+use uuid::Uuid;
 
 use crate::replica::type_config::Machine;
 
@@ -64,6 +66,28 @@ pub enum WriteError<D: Domain> {
     /// This node's storage failed before the statement was proposed.
     #[error(transparent)]
     Store(StoreError),
+    /// The write's idempotency key was rejected. Only the coordinator of a write returns this error.
+    #[error(transparent)]
+    Key(KeyError),
+}
+
+/// The reason why a write cannot store its idempotency key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum KeyError {
+    /// An earlier transaction of the same user has stored the key.
+    #[error("change {change} has already used the idempotency key")]
+    Used {
+        /// The id of the earlier transaction.
+        change: Uuid,
+        /// The timestamp of the earlier transaction.
+        timestamp: Timestamp,
+    },
+    /// Some member of the cluster cannot read idempotency keys.
+    #[error("idempotency keys require a newer version on all nodes of the cluster")]
+    Unsupported,
+    /// A write node got no response from any full node.
+    #[error("write node cannot reach a full node to look up the idempotency key")]
+    NoFullNode,
 }
 
 impl<D: Domain> WriteError<D> {

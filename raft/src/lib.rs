@@ -57,7 +57,7 @@ pub mod storage;
 pub mod transactions;
 pub mod transport;
 
-pub use error::{NodeError, WriteError};
+pub use error::{KeyError, NodeError, WriteError};
 pub use feed::row_subscription::RowSubscription;
 pub use feed::subscription::Subscription;
 pub use metrics::{COMMIT_BOUNDS_MICROSECONDS, NodeMetrics};

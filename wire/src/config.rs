@@ -147,6 +147,8 @@ pub struct Config {
     /// The time in seconds for which earlier row versions are kept, so that time travel queries need not replay the
     /// log. Event histories are kept indefinitely. Default 604800 (a week).
     pub history_retention_seconds: u64,
+    /// How long after a change its idempotency key rejects another transaction, as an interval. Default `7 days`.
+    pub idempotency_key_retention: String,
     /// The disk space limit in bytes for the past snapshots that time travel queries build by replaying the log.
     /// Default 17179869184 (16 GiB).
     pub past_bytes_max: u64,
@@ -216,6 +218,7 @@ impl Default for Config {
             work_bytes: 256 << 20,
             spill_bytes: 16 << 30,
             history_retention_seconds: 7 * 24 * 3600,
+            idempotency_key_retention: "7 days".to_owned(),
             past_bytes_max: 16 << 30,
             log_archive: None,
             log_keep: "400 days".to_owned(),
@@ -364,6 +367,9 @@ impl Config {
         }
         if let Err(error) = units::duration(&self.log_keep) {
             return unsound("log_keep", &error.message);
+        }
+        if let Err(error) = units::duration(&self.idempotency_key_retention) {
+            return unsound("idempotency_key_retention", &error.message);
         }
         if let Err(reason) = log_filter::filter(&self.log_level) {
             return unsound("log_level", &reason);

@@ -62,6 +62,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("work_bytes", Some("B"), false, "Maximum memory, in bytes, for the sorts and hash tables of one statement.", None),
     info("spill_bytes", Some("B"), false, "Maximum disk space, in bytes, for the temporary files of one statement.", None),
     info("history_retention_seconds", Some("s"), true, "Time, in seconds, for which old row versions are kept so that time travel queries need not replay the log.", None),
+    info("idempotency_key_retention", None, true, "Time after a change during which its idempotency key rejects another transaction of the same role. Use the same value on all nodes.", None),
     info("past_bytes_max", Some("B"), true, "Maximum disk space, in bytes, for past states of the schedule that time travel queries rebuild.", None),
     info("disk_reserve", Some("B"), true, "Free disk space below which writes are rejected while reads continue. The default is 1 GiB or 5% of the disk, whichever is less.", Some("1GB")),
     info("clock_offset_max", Some("s"), true, "Maximum clock offset between cluster nodes, in seconds.", None),

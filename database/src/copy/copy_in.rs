@@ -218,7 +218,7 @@ fn kinds_read(copy: &CopyFrom) -> &'static [AggregateKind] {
 /// Converts a unique violation into a serialization failure. With `ON_CONFLICT`, a duplicate key can only come from a
 /// concurrent insert.
 pub(super) fn raced(error: SqlError) -> SqlError {
-    if error.state != SqlState::UNIQUE_VIOLATION {
+    if error.state != SqlState::UNIQUE_VIOLATION || sqlstate::is_used_key(&error) {
         return error;
     }
     let message = "could not serialize access due to concurrent update";

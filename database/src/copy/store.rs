@@ -19,8 +19,8 @@ use crate::read::{lock_wait_ended, read_newest};
 use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
-use crate::sqlstate;
 use crate::write::send;
+use crate::{sqlstate, unique_keys};
 
 /// The maximum time that deciding one chunk may wait for other statements.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(60);
@@ -216,7 +216,7 @@ async fn drain(
     Ok(())
 }
 
-/// Checks the ids of the new legs, and commits.
+/// Checks the idempotency key and the ids of the new legs, and commits.
 async fn commit(
     access: &mut Access,
     mut write: Write<Schedule>,
@@ -224,7 +224,7 @@ async fn commit(
     moves: &RetryBudget,
     statement: &running::Statement,
 ) -> Result<(), LoadFailure> {
-    let checked = leg_ids::check(&mut write, access.database.projections(), new_legs.ids);
+    let checked = unique_keys::check(&mut write, &access.database, new_legs.ids);
     let stored = match statement.wait(checked).await? {
         Ok(()) => write.commit(COMMIT_DEADLINE).await,
         // Another write has taken a leg id that was free in this attempt's snapshot. Retry, so that the load finds the

@@ -37,6 +37,9 @@ pub fn is_database_name(name: &str) -> bool {
 /// The default for [`DatabaseConfig::history_retention`].
 pub const HISTORY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
 
+/// The default for [`DatabaseConfig::idempotency_key_retention`].
+const IDEMPOTENCY_KEY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
+
 /// The default shard count of a single-node database. With one shard, concurrent commands share one log entry
 /// (`docs/internals/decisions/0019-one-shard-for-one-node.md`).
 pub const SHARDS_OF_ONE_NODE: u16 = 1;
@@ -111,6 +114,8 @@ pub struct DatabaseConfig {
     pub spill_bytes: u64,
     /// How long earlier row versions are kept, so that time travel queries need not replay the log.
     pub history_retention: Duration,
+    /// How long after a change its idempotency key rejects another transaction. Defaults to 7 days.
+    pub idempotency_key_retention: Duration,
     /// The disk space limit in bytes for the past snapshots that time travel queries build.
     pub past_bytes_max: u64,
     /// The disk space in bytes to keep free. Writes are rejected while less is free. Defaults to 1 GiB, or to 5% of the
@@ -169,6 +174,7 @@ impl DatabaseConfig {
             work_bytes: 256 << 20,
             spill_bytes: 16 << 30,
             history_retention: HISTORY_RETENTION_DEFAULT,
+            idempotency_key_retention: IDEMPOTENCY_KEY_RETENTION_DEFAULT,
             past_bytes_max: PAST_BYTES_DEFAULT,
             disk_reserve: None,
             disk: None,

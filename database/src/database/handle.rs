@@ -234,8 +234,10 @@ impl Database {
         requests: Vec<Request<Schedule>>,
         metadata: Metadata,
     ) -> std::result::Result<Outcome, WriteError<Schedule>> {
-        let (store, patience) = ((self.node(), &**self.projections()), COMMAND_DEADLINE.into());
-        let outcome = crate::leg_ids::execute(store, requests, metadata, patience, false).await?;
+        let (store, timeouts) = ((self.node(), self), COMMAND_DEADLINE.into());
+        let requests = (requests, crate::leg_ids::LegIdSource::Client);
+        let outcome =
+            crate::unique_keys::execute(store, requests, metadata, timeouts, false).await?;
         self.shared.acknowledged.note(&outcome.positions);
         Ok(outcome)
     }

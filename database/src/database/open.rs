@@ -332,6 +332,7 @@ impl Database {
         crate::cluster::publish_initial_catalog(self, &membership).await?;
         crate::cluster::attach(self, &membership);
         time_zones::start(self);
+        crate::idempotency::lookup::serve_write_nodes(self);
         let following =
             crate::cluster::follow(self.clone(), membership, self.shared.stop.subscribe());
         *self.shared.following.lock() = Some(tokio::spawn(following));

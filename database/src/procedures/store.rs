@@ -25,9 +25,9 @@ use crate::read::{blocking, lock_wait_ended, newest_snapshot};
 use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
-use crate::sqlstate;
 use crate::transaction::open::{OpenTransaction, References};
 use crate::write::{missing_cascade, send};
+use crate::{sqlstate, unique_keys};
 
 /// The maximum time that deciding one batch of commands may wait for other statements.
 const DECIDE_DEADLINE: Duration = Duration::from_secs(60);
@@ -144,7 +144,7 @@ impl<T: Send + 'static> Procedure<'_, T> {
         if !cascade.map_err(AttemptError::Failed)?.is_empty() {
             return Err(AttemptError::Late(subjects));
         }
-        let checked = leg_ids::check(&mut write, self.access.database.projections(), ids);
+        let checked = unique_keys::check(&mut write, &self.access.database, ids);
         match self.statement.wait(checked).await.map_err(AttemptError::Failed)? {
             Ok(()) => {}
             Err(error) if leg_ids::is_taken(&error) => return Err(AttemptError::Late(subjects)),

@@ -48,6 +48,27 @@ pub(crate) struct Access {
     pub(crate) measuring: Option<Measuring>,
     /// The id and the timestamp of the change whose verdict is still to be reported.
     pub(crate) stored: Option<(Uuid, Timestamp)>,
+    pub(crate) key: KeyProgress,
+}
+
+/// The state with which [`crate::idempotency::statements`] applies the session's idempotency key.
+#[derive(Debug, Default)]
+pub(crate) struct KeyProgress {
+    /// The kind of the running statement, if it writes.
+    pub(crate) running: Option<RunningWrite>,
+    /// Whether the open transaction has run a statement that may write events.
+    pub(crate) transaction_writes: bool,
+    /// Whether the current transaction has committed the key, or has failed as a duplicate.
+    pub(crate) is_spent: bool,
+}
+
+/// The kinds of statements whose result can depend on an earlier attempt of their transaction.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RunningWrite {
+    /// A statement that may write events.
+    Events,
+    /// A change of roles, grants or views in a transaction, which may write events later.
+    Catalog,
 }
 
 /// A shared slot for the execution statistics of a plan.
@@ -72,6 +93,7 @@ impl Access {
     /// Records the outcome of a write, which may have stored no events, for later reads and for the verdict.
     pub(crate) fn note_stored(&mut self, outcome: &Outcome) {
         self.visibility.note_written(&outcome.positions);
+        self.key.is_spent |= outcome.stored_key;
         // An empty `emitted` does not mean that nothing was stored: the outcome of a `Write` has no event counts, and
         // only the log shows whether it stored a change.
         let emitted = &outcome.emitted;
@@ -86,7 +108,7 @@ impl Access {
         self.stored.take()
     }
 
-    /// Returns the metadata to store with the session's events: user, application, correlation id and note.
+    /// Returns the metadata to store with the session's events: user, application, correlation id, note and key.
     pub(crate) fn metadata(&self) -> Metadata {
         let settings = self.settings.shared();
         // Values that the statement itself sets with `set_config` already apply to its events.
@@ -102,6 +124,7 @@ impl Access {
             transaction: self.transaction.name(),
             note: note.filter(|_| self.cluster_supports_planning()),
             undoes: Box::default(),
+            idempotency_key: self.settings.idempotency_key(),
         }
     }
 

@@ -33,6 +33,7 @@ use super::server_defaults::AdoptedDefaults;
 use super::visibility::reveals_concurrent_write;
 use super::wakeup::Wakeup;
 use crate::copy::{CopyIn, copy_from, copy_to, finish_copy};
+use crate::idempotency::statements as idempotency;
 use crate::node::channels::SessionChannels;
 use crate::node::session_registry::SessionEntry;
 use crate::procedures::call;
@@ -86,6 +87,9 @@ impl Session {
         // An earlier statement may have called `set_config` while its rows were being streamed.
         self.apply_requested()?;
         let mut result = self.run_prepared(prepared, parameters, !options.ends_transaction).await;
+        if idempotency::end_statement(&mut self.access, result.is_ok()) {
+            result = Box::pin(self.finish_keyed(result)).await;
+        }
         // A streamed result can still fail, and with it the whole transaction, so do not commit yet.
         if result.as_ref().is_ok_and(|execution| !execution.is_streamed())
             && let Err(error) = self.end_statement(options).await
@@ -99,12 +103,19 @@ impl Session {
             }
             Err(error) => self.statement_failed(error),
         }
+        idempotency::clear_if_spent(&mut self.access);
         if !self.access.in_transaction() && self.access.transaction.is_idle() && !was_open {
             self.entry.end_transaction(result.is_ok());
         }
         let transaction = self.access.transaction.open().map(|txn| txn.started);
         self.entry.end(self.transaction_status(), transaction, self.access.now());
         result
+    }
+
+    /// Reports a used idempotency key in place of the result of a write that stored nothing.
+    async fn finish_keyed<T>(&mut self, result: Result<T>) -> Result<T> {
+        let statement = self.running.begin(self.access.settings.statement_timeout());
+        idempotency::finish(&mut self.access, result, &statement).await
     }
 
     pub(crate) async fn run_prepared(
@@ -141,6 +152,7 @@ impl Session {
         if let Some(txn) = access.transaction.open_mut() {
             txn.queried |= accesses_data(&bound.bound);
         }
+        idempotency::begin(access, &bound.bound)?;
         let statement = self.running.begin(access.settings.statement_timeout());
         let resolved;
         let bound = if bound.has_locking_queries {
@@ -286,6 +298,7 @@ impl Session {
     fn recover_from_panic(&mut self, mut error: SqlError) -> SqlError {
         self.access.parts = StatementParts::default();
         self.access.measuring = None;
+        self.access.key.running = None;
         self.copy = None;
         self.statement_failed(&mut error);
         if self.access.transaction.open().is_none() {
@@ -299,6 +312,7 @@ impl Session {
     fn fail_transaction(&mut self) {
         // Discard the `set_config` calls of the failed statement.
         self.access.settings.shared().requested.take();
+        self.access.settings.keep_idempotency_key();
         if self.access.transaction.is_idle() {
             self.drop_implicit();
         } else {
@@ -314,6 +328,7 @@ impl Session {
         if !is_alone
             || has_timeout
             || access.settings.wants_verdict()
+            || access.settings.idempotency_key().is_some()
             || self.copy.is_some()
             || !access.database.node().supports_pipelining()
         {
@@ -355,6 +370,9 @@ impl Session {
 
     async fn end_copy(&mut self, options: ExecuteOptions) -> Result<String> {
         let mut result = self.carry_out_copy().await;
+        if idempotency::end_statement(&mut self.access, result.is_ok()) {
+            result = Box::pin(self.finish_keyed(result)).await;
+        }
         if result.is_ok()
             && let Err(error) = self.end_statement(options).await
         {
@@ -364,12 +382,14 @@ impl Session {
             Ok(_) => self.after_write().await,
             Err(error) => self.statement_failed(error),
         }
+        idempotency::clear_if_spent(&mut self.access);
         result
     }
 
     async fn carry_out_copy(&mut self) -> Result<String> {
         let none = || SqlError::new(SqlState::PROTOCOL_VIOLATION, "no COPY is in progress");
         let copy = self.copy.take().ok_or_else(none)?;
+        idempotency::begin_write(&mut self.access)?;
         let statement = self.running.begin(self.access.settings.statement_timeout());
         finish_copy(&mut self.access, copy, &statement).await
     }

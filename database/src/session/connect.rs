@@ -141,6 +141,7 @@ impl Session {
             parts: StatementParts::default(),
             measuring: None,
             stored: None,
+            key: super::access::KeyProgress::default(),
             database,
         };
         for name in ["session_authorization", "role"] {

@@ -7,6 +7,7 @@ use rotabase_queries::error::{SqlError, SqlState};
 
 use super::catalog::SessionCatalog;
 use crate::roles::Privilege;
+use crate::sqlstate::is_used_key;
 
 /// The placeholder for redacted text.
 pub const HIDDEN: &str = "***";
@@ -27,7 +28,8 @@ pub fn without_password(text: &str) -> Cow<'_, str> {
 /// Removes the key values from a constraint violation unless the role can read the table, as PostgreSQL does.
 pub(crate) fn redact_violation(names: &SessionCatalog, error: &mut SqlError) {
     let (Some(table), Some(constraint)) = (&error.table, &error.constraint) else { return };
-    if names.check_privilege(Privilege::Select, PUBLIC, table).is_ok() {
+    // A used idempotency key reveals only a change of the same role.
+    if is_used_key(error) || names.check_privilege(Privilege::Select, PUBLIC, table).is_ok() {
         return;
     }
     match error.state {

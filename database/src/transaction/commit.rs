@@ -169,7 +169,7 @@ async fn store_at_known_versions(
     let requests = finished.requests_at_known_versions(&shard_of)?;
     let alone = requests.len() <= STEP_REQUESTS_MAX
         && same_shard(&requests, &shard_of)
-        && !finished.leg_ids.needs_check();
+        && !finished.has_unique_keys(access);
     if alone {
         // The transaction fits in one log entry of one shard, which decides and stores it in one step.
         let patience = running::write_timeouts(statement.timeout());
@@ -239,7 +239,7 @@ async fn store(
     statement: &running::Statement,
 ) -> Result<Outcome, CommitFailure> {
     moves.record_progress();
-    if finished.leg_ids.needs_check() {
+    if finished.has_unique_keys(access) {
         let checked = Box::pin(new_leg_ids::check(access, finished, &mut write, statement)).await?;
         checked.map_err(|error| unstored(error, moves, statement))?;
     }
@@ -269,6 +269,11 @@ impl CommitRequest {
     /// Returns the metadata for the transaction's events, including the changes that it undoes.
     fn metadata(&self, access: &Access) -> Metadata {
         Metadata { undoes: self.undone.clone().into(), ..access.metadata() }
+    }
+
+    /// Returns whether the commit must lock an idempotency key or leg ids.
+    fn has_unique_keys(&self, access: &Access) -> bool {
+        self.leg_ids.needs_check() || access.settings.idempotency_key().is_some()
     }
 
     /// Returns the number of requests, including the version checks of its reads.

@@ -10,6 +10,7 @@ use super::current::Status;
 use super::modes::{default_modes, set_modes, show_modes};
 use super::open::{Modes, OpenTransaction, SavepointState};
 use super::store::store_transaction;
+use crate::idempotency::statements::clear_if_spent;
 use crate::session::api::Execution;
 use crate::session::client::Session;
 use crate::session::running;
@@ -107,6 +108,9 @@ impl Session {
             Ok(()) => store_transaction(&mut self.access, txn, statement).await,
             Err(error) => Err(error),
         };
+        if result.is_err() {
+            self.access.settings.keep_idempotency_key();
+        }
         self.transaction_ended(result.is_ok());
         result
     }
@@ -115,6 +119,8 @@ impl Session {
     fn transaction_ended(&mut self, committed: bool) {
         self.access.forget_definitions();
         self.access.settings.leave_transaction(committed);
+        self.access.key.transaction_writes = false;
+        clear_if_spent(&mut self.access);
         self.portals.end_transaction(committed);
         self.access.transaction.unlock_rows();
         self.access.transaction.unlock_advisory();

@@ -7,18 +7,20 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::projection::LegIdChanges;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{AttemptError, Computed, Decided, Outcome, Request, Write, WriteError};
 
 use super::commit::serial_aggregate;
 use super::open::OpenTransaction;
 use crate::database::COMMAND_DEADLINE;
+use crate::leg_ids::LegIdSource;
 use crate::read::lock_wait_ended;
 use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
-use crate::sqlstate;
 use crate::write_node::inserts::{check_assignments, is_assignment, table_of_last};
+use crate::{sqlstate, unique_keys};
 
 /// Decides and stores the deferred commands of a transaction, either all or none.
 pub(super) async fn commit(
@@ -44,7 +46,9 @@ pub(super) async fn commit(
         }
     } else {
         let timeouts = running::write_timeouts(statement.timeout());
-        let stored = node.execute(requests, access.metadata(), timeouts).await;
+        let (store, requests) = ((&node, &access.database), (requests, LegIdSource::Generated));
+        let stored =
+            unique_keys::execute(store, requests, access.metadata(), timeouts, false).await;
         stored.map_err(|error| client_error(error, txn.deferred(), statement))?
     };
     access.note_stored(&outcome);
@@ -135,6 +139,10 @@ impl Computed<Schedule> for AssigningCommit<'_> {
         let decided = self.statement.wait(deciding).await.map_err(AttemptError::Failed)?;
         let decided = decided.map_err(|error| self.classify(error))?;
         check_assignments(&self.requests, &decided).map_err(AttemptError::Failed)?;
+        let checking =
+            unique_keys::check(&mut write, &self.access.database, LegIdChanges::default());
+        let checked = self.statement.wait(checking).await.map_err(AttemptError::Failed)?;
+        checked.map_err(|error| self.classify(error))?;
         write.commit(COMMAND_DEADLINE).await.map_err(|error| self.classify(error))
     }
 

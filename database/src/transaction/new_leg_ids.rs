@@ -11,17 +11,19 @@ use crate::leg_ids::{self, LegIdSource};
 use crate::read::blocking;
 use crate::session::access::Access;
 use crate::session::running;
-use crate::sqlstate;
+use crate::{sqlstate, unique_keys};
 
-/// Checks the ids of the legs that a decided transaction inserts. The outer error ends the transaction. The inner one is
-/// handled like any other failure of the write.
+/// Checks the idempotency key of a decided transaction, and the ids of the legs that it inserts. The outer error ends the
+/// transaction. The inner one is handled like any other failure of the write.
 pub(super) async fn check(
     access: &Access,
     finished: &CommitRequest,
     write: &mut Write<Schedule>,
     statement: &running::Statement,
 ) -> Result<std::result::Result<(), WriteError<Schedule>>> {
-    let checked = leg_ids::check(write, access.database.projections(), changes_of(finished));
+    let changes =
+        if finished.leg_ids.needs_check() { changes_of(finished) } else { LegIdChanges::default() };
+    let checked = unique_keys::check(write, &access.database, changes);
     match statement.wait(checked).await? {
         Err(error) if leg_ids::is_taken(&error) && finished.leg_ids == LegIdSource::Client => {
             Err(sqlstate::write_error(error))

@@ -11,6 +11,7 @@ use super::commit::commit_transaction;
 use super::open::OpenTransaction;
 use crate::database::{Database, schedule_resolve_pending};
 use crate::definitions::{CommitInfo, Pending};
+use crate::idempotency::statements::{confirm_unused, explain_failure};
 use crate::session::access::Access;
 use crate::session::catalog::CatalogChanges;
 use crate::session::running;
@@ -19,8 +20,33 @@ use crate::sqlstate;
 /// The delay before retrying a catalog change that lost a race with another node.
 const RETRY: Duration = Duration::from_millis(20);
 
-/// Stores a transaction's events and its catalog changes, either both or neither.
+/// Stores a transaction's events and its catalog changes, either both or neither. Reports a used idempotency key in
+/// place of any other result.
 pub(super) async fn store_transaction(
+    access: &mut Access,
+    txn: Option<OpenTransaction>,
+    statement: &running::Statement,
+) -> Result<()> {
+    let is_keyed = access.key.transaction_writes && access.settings.idempotency_key().is_some();
+    if !is_keyed {
+        return store_changes(access, txn, statement).await;
+    }
+    access.key.is_spent = false;
+    let has_events = txn.as_ref().is_some_and(OpenTransaction::has_written);
+    if !has_events {
+        Box::pin(confirm_unused(access, statement)).await?;
+    }
+    match store_changes(access, txn, statement).await {
+        Err(error) if has_events => Err(Box::pin(explain_failure(access, error, statement)).await),
+        // The commands of a write node are decided only now, and may have emitted no event.
+        Ok(()) if has_events && !access.key.is_spent => {
+            Box::pin(confirm_unused(access, statement)).await
+        }
+        stored => stored,
+    }
+}
+
+async fn store_changes(
     access: &mut Access,
     txn: Option<OpenTransaction>,
     statement: &running::Statement,

@@ -10,7 +10,6 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::LegIdChanges;
 use rotabase_queries::types::Datum;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{AttemptError, Computed, Request, Subject, Write, WriteError};
@@ -26,8 +25,8 @@ use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
-use crate::sqlstate;
 use crate::transaction::open::References;
+use crate::{sqlstate, unique_keys};
 
 type AttemptResult = std::result::Result<Execution, AttemptError<Schedule, SqlError>>;
 
@@ -103,8 +102,13 @@ async fn decide_parts(
         if references.removes_rotations() {
             Box::pin(decide_cascade(access, &mut open, &references, statement)).await?;
         }
-        if open.leg_ids.needs_check() {
-            Box::pin(check_leg_ids(access, &mut open, statement)).await?;
+        let key = access.settings.idempotency_key();
+        if key != open.write.metadata().idempotency_key {
+            // The statement has set its key with `set_config` after its write began. The next attempt starts with that key.
+            return Err(AttemptError::Late(open.decided.iter().map(Request::subject).collect()));
+        }
+        if open.leg_ids.needs_check() || key.is_some() {
+            Box::pin(check_keys(access, &mut open, statement)).await?;
         }
         let OpenWrite { write, .. } = open;
         let outcome = write.commit(COMMAND_DEADLINE).await;
@@ -114,16 +118,15 @@ async fn decide_parts(
     Ok(execution)
 }
 
-/// Checks the ids of the legs that a statement inserts. If one was taken meanwhile, the statement is computed again: it then
-/// finds that leg, and fails or follows its `ON CONFLICT` clause.
-async fn check_leg_ids(
+/// Checks a statement's idempotency key and the ids of the legs that it inserts. If an id was taken meanwhile, the statement
+/// is computed again: it then finds that leg, and fails or follows its `ON CONFLICT` clause.
+async fn check_keys(
     access: &Access,
     open: &mut OpenWrite,
     statement: &running::Statement,
 ) -> std::result::Result<(), AttemptError<Schedule, SqlError>> {
-    let mut changes = LegIdChanges::default();
-    leg_ids::note_requests(&mut changes, &open.decided);
-    let checked = leg_ids::check(&mut open.write, access.database.projections(), changes);
+    let changes = leg_ids::to_check(&open.decided, open.leg_ids);
+    let checked = unique_keys::check(&mut open.write, &access.database, changes);
     statement.wait(checked).await.map_err(AttemptError::Failed)?.map_err(|error| {
         if leg_ids::is_taken(&error) {
             return AttemptError::Late(open.decided.iter().map(Request::subject).collect());

@@ -12,14 +12,14 @@ use rotabase_raft::{Decided, Request, WriteError};
 use super::parts::Recomputation;
 use super::rows::StatementCommands;
 use crate::copy::ground_times_given;
-use crate::leg_ids::{self, LegIdSource};
+use crate::leg_ids::LegIdSource;
 use crate::read::blocking;
 use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
-use crate::sqlstate;
 use crate::transaction::open::OpenTransaction;
 use crate::write_node::inserts::check_assignments;
+use crate::{sqlstate, unique_keys};
 
 /// The maximum number of commands that a statement in a transaction decides on the connection's task. Larger statements
 /// use a blocking thread.
@@ -102,9 +102,9 @@ pub(crate) async fn send(
     let Some(mut txn) = access.transaction.lend_open() else {
         let (metadata, commands) = (access.metadata(), requests.len());
         let node = access.database.node();
-        let outcome = if leg_ids.needs_check() {
-            let store = (node, &**access.database.projections());
-            Box::pin(leg_ids::execute(store, requests, metadata, patience, computed)).await?
+        let outcome = if leg_ids.needs_check() || metadata.idempotency_key.is_some() {
+            let (store, requests) = ((node, &access.database), (requests, leg_ids));
+            Box::pin(unique_keys::execute(store, requests, metadata, patience, computed)).await?
         } else if computed {
             node.execute_computed(requests, metadata, patience).await?
         } else {

@@ -284,15 +284,18 @@ pub(super) const CORRELATION: u8 = 1;
 pub(super) const TRANSACTION: u8 = 2;
 pub(super) const NOTE: u8 = 4;
 pub(super) const UNDOES: u8 = 8;
+pub(super) const IDEMPOTENCY_KEY: u8 = 16;
 
 fn encode_metadata(metadata: &Metadata, out: &mut Vec<u8>) {
-    let Metadata { user, application, correlation, transaction, note, undoes } = metadata;
+    let Metadata { user, application, correlation, transaction, note, undoes, idempotency_key } =
+        metadata;
     let flag = |flag, is_there| if is_there { flag } else { 0 };
     out.push(
         flag(CORRELATION, correlation.is_some())
             | flag(TRANSACTION, transaction.is_some())
             | flag(NOTE, note.is_some())
-            | flag(UNDOES, !undoes.is_empty()),
+            | flag(UNDOES, !undoes.is_empty())
+            | flag(IDEMPOTENCY_KEY, idempotency_key.is_some()),
     );
     write_bytes(user.as_bytes(), out);
     write_bytes(application.as_bytes(), out);
@@ -310,5 +313,8 @@ fn encode_metadata(metadata: &Metadata, out: &mut Vec<u8>) {
         for it in &**undoes {
             out.extend_from_slice(it.as_bytes());
         }
+    }
+    if let Some(key) = idempotency_key {
+        write_bytes(key.as_bytes(), out);
     }
 }

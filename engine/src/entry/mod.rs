@@ -13,7 +13,7 @@
 //! metadata bytes   4 bytes     length of the metadata table
 //! event bytes      4 bytes     length of all event records
 //! metadata table               a count, and for each: flags, user, application, [correlation], [transaction], [note],
-//!                              [undoes]
+//!                              [undoes], [idempotency key]
 //! step             kinds 1 to 3 only, see [`CommitStep`]
 //! header crc32c    4 bytes     of all preceding bytes
 //! offset table     4 bytes/event, each record's offset from the first record
@@ -98,6 +98,8 @@ pub struct Metadata {
     pub note: Option<String>,
     /// The ids of the transactions that this transaction undoes.
     pub undoes: Box<[uuid::Uuid]>,
+    /// The client-supplied `rotabase.idempotency_key`, if set. At most one transaction commits per user and key.
+    pub idempotency_key: Option<String>,
 }
 
 /// A decoded entry.

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::builder::{CORRELATION, NOTE, TRANSACTION, UNDOES};
+use super::builder::{CORRELATION, IDEMPOTENCY_KEY, NOTE, TRANSACTION, UNDOES};
 use super::events::{ByteRange, EventLocation};
 use super::{
     CHECKSUM_BYTES, CommitStep, ENTRY_BYTES_MAX, FORMAT_VERSION, HEADER_BYTES, Metadata,
@@ -231,7 +231,7 @@ fn read_metadata(table: &[u8]) -> Result<Vec<Metadata>, DecodeError> {
     let mut metadata = Vec::new();
     for _ in 0..count {
         let flags = reader.byte()?;
-        if flags & !(CORRELATION | TRANSACTION | NOTE | UNDOES) != 0 {
+        if flags & !(CORRELATION | TRANSACTION | NOTE | UNDOES | IDEMPOTENCY_KEY) != 0 {
             return Err(reader.error(format!("unknown flags {flags:#04x}")));
         }
         metadata.push(Metadata {
@@ -249,6 +249,11 @@ fn read_metadata(table: &[u8]) -> Result<Vec<Metadata>, DecodeError> {
             },
             note: if flags & NOTE != 0 { Some(reader.text()?.to_owned()) } else { None },
             undoes: if flags & UNDOES != 0 { read_undoes(&mut reader)? } else { Box::default() },
+            idempotency_key: if flags & IDEMPOTENCY_KEY != 0 {
+                Some(reader.text()?.to_owned())
+            } else {
+                None
+            },
         });
     }
     reader.finish()?;

@@ -18,14 +18,15 @@ use crate::arbitrary;
 
 fn metadata() -> impl Strategy<Value = Metadata> {
     let asked = (".{0,9}", ".{0,9}", option::of(".{0,9}"), option::of(any::<u128>()));
-    (asked, option::of(".{0,9}"), vec(any::<u128>(), 0..3)).prop_map(
-        |((user, application, correlation, transaction), note, undoes)| Metadata {
+    (asked, option::of(".{0,9}"), vec(any::<u128>(), 0..3), option::of(".{0,9}")).prop_map(
+        |((user, application, correlation, transaction), note, undoes, idempotency_key)| Metadata {
             user,
             application,
             correlation,
             transaction: transaction.map(Uuid::from_u128),
             note,
             undoes: undoes.into_iter().map(Uuid::from_u128).collect(),
+            idempotency_key,
         },
     )
 }

@@ -43,6 +43,7 @@
 //! | `50` changes | timestamp, shard, log index of an entry | the transaction id if the entry is large and has only one transaction, otherwise empty |
 //! | `51` transactions that are large or cannot be found through `50` | id | timestamp; for a large one, a summary of the affected rows and its metadata |
 //! | `52` undone transactions | id, timestamp and id of the undo | — |
+//! | `53` idempotency keys | role name, key, timestamp and id of the transaction that used it | — |
 //!
 //! Unnamed rotations, unassigned airplanes and open legs have no row in `14`, `12` and `22` respectively. A *step* is
 //! the connection from an airplane's rotation to its next one. Tables `23` and `32` together index legs by designator:
@@ -114,6 +115,7 @@ pub(crate) mod table {
     pub(crate) const CHANGES: u8 = 0x50;
     pub(crate) const TRANSACTIONS: u8 = 0x51;
     pub(crate) const UNDONE: u8 = 0x52;
+    pub(crate) const IDEMPOTENCY_KEYS: u8 = 0x53;
 }
 
 /// The length of an encoded flight, in bytes.

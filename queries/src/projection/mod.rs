@@ -74,7 +74,7 @@ pub use assignment::{AssignedRotation, Ends, OtherEnds};
 pub use changes::{CHANGES_MAX, Changes, Since, part_of};
 pub use count::{Count, Estimates};
 pub use follower::Folded;
-pub use history::{HistoryChange, Retention, Touched};
+pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};
 pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds, key_lock_aggregate};
 pub use lookup::DesignatorLegs;
 pub use new_violations::{NEW_VIOLATIONS_MAX, ViolationListener};

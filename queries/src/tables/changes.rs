@@ -46,7 +46,7 @@ const fn column(
     Column { name, ty, nullable, comment, value }
 }
 
-static COLUMNS: [Column; 12] = [
+static COLUMNS: [Column; 13] = [
     column(
         "id",
         Uuid,
@@ -103,6 +103,13 @@ static COLUMNS: [Column; 12] = [
         true,
         "Id of the change that undid this change, unless that undo was itself undone.",
         |it| Ok(it.snapshot.undone_by(it.change.id)?.map_or(Datum::Null, Datum::Uuid)),
+    ),
+    column(
+        "idempotency_key",
+        Text,
+        true,
+        "Value of rotabase.idempotency_key with which the change was committed.",
+        |it| Ok(it.change.metadata.idempotency_key.as_ref().map_or(Datum::Null, Datum::text)),
     ),
 ];
 

@@ -425,8 +425,9 @@ fn payload(event: StoredEvent<'_>) -> Result<Jsonb, StoreError> {
 
 /// Converts event metadata to `jsonb`. Absent fields are omitted. Adding the fields in key order avoids a sort.
 fn metadata(metadata: &Metadata) -> Jsonb {
-    let Metadata { user, application, correlation, transaction, note, undoes } = metadata;
-    let mut fields: Vec<(String, Jsonb)> = Vec::with_capacity(6);
+    let Metadata { user, application, correlation, transaction, note, undoes, idempotency_key } =
+        metadata;
+    let mut fields: Vec<(String, Jsonb)> = Vec::with_capacity(7);
     if let Some(note) = note {
         fields.push(("note".to_owned(), note.as_str().into()));
     }
@@ -441,6 +442,9 @@ fn metadata(metadata: &Metadata) -> Jsonb {
     }
     if let Some(correlation) = correlation {
         fields.push(("correlation_id".to_owned(), correlation.as_str().into()));
+    }
+    if let Some(key) = idempotency_key {
+        fields.push(("idempotency_key".to_owned(), key.as_str().into()));
     }
     json::object(fields)
 }

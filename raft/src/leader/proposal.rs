@@ -120,7 +120,8 @@ impl<D: Domain> Answer<D> {
         let own = accepted.last_ordinal.map(|ordinal| Position::new(position.index(), ordinal));
         positions.advance(shard, own.unwrap_or(position));
         let Decided { versions, emitted } = accepted.decided;
-        Ok(Outcome { versions, emitted, positions, timestamp, transaction: accepted.transaction })
+        let transaction = accepted.transaction;
+        Ok(Outcome { versions, emitted, positions, timestamp, transaction, stored_key: false })
     }
 }
 

@@ -118,27 +118,52 @@ encoded_by_fields! {
     PartOutcome { position, timestamp, committed, refused, leader, unknown }
     PartDecided { versions, emitted, bytes, entries, prepared }
     Decided { versions, emitted }
-    Outcome { versions, emitted, positions, timestamp, transaction }
 }
 
-/// Flags for the optional metadata fields. Without `NOTE` and `UNDOES`, the byte equals the boolean that protocol
+/// Omits `stored_key`, which only the coordinator of a write sets.
+impl Codec for Outcome {
+    fn put(&self, out: &mut Vec<u8>) {
+        let Self { versions, emitted, positions, timestamp, transaction, stored_key: _ } = self;
+        versions.put(out);
+        emitted.put(out);
+        positions.put(out);
+        timestamp.put(out);
+        transaction.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        Ok(Self {
+            versions: Codec::get(from)?,
+            emitted: Codec::get(from)?,
+            positions: Codec::get(from)?,
+            timestamp: Codec::get(from)?,
+            transaction: Codec::get(from)?,
+            stored_key: false,
+        })
+    }
+}
+
+/// Flags for the optional metadata fields. With only `CORRELATION`, the byte equals the boolean that protocol
 /// versions up to 4 wrote for the correlation.
 const CORRELATION: u8 = 1;
 const NOTE: u8 = 2;
 const UNDOES: u8 = 4;
+const IDEMPOTENCY_KEY: u8 = 8;
 
 impl Codec for Metadata {
     fn put(&self, out: &mut Vec<u8>) {
-        let Self { user, application, correlation, transaction, note, undoes } = self;
+        let Self { user, application, correlation, transaction, note, undoes, idempotency_key } =
+            self;
         user.put(out);
         application.put(out);
         let flag = |flag, is_there| if is_there { flag } else { 0 };
         out.push(
             flag(CORRELATION, correlation.is_some())
                 | flag(NOTE, note.is_some())
-                | flag(UNDOES, !undoes.is_empty()),
+                | flag(UNDOES, !undoes.is_empty())
+                | flag(IDEMPOTENCY_KEY, idempotency_key.is_some()),
         );
-        correlation.iter().chain(note).for_each(|text| text.put(out));
+        correlation.iter().chain(note).chain(idempotency_key).for_each(|text| text.put(out));
         if !undoes.is_empty() {
             undoes.to_vec().put(out);
         }
@@ -148,14 +173,16 @@ impl Codec for Metadata {
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         let (user, application) = (String::get(from)?, String::get(from)?);
         let flags = from.byte()?;
-        if flags & !(CORRELATION | NOTE | UNDOES) != 0 {
+        if flags & !(CORRELATION | NOTE | UNDOES | IDEMPOTENCY_KEY) != 0 {
             return Err(from.error(format!("invalid metadata flags {flags}")));
         }
         let mut text = |flag| (flags & flag != 0).then(|| String::get(from)).transpose();
         let (correlation, note) = (text(CORRELATION)?, text(NOTE)?);
+        let idempotency_key = text(IDEMPOTENCY_KEY)?;
         let undoes = if flags & UNDOES != 0 { Vec::get(from)? } else { Vec::new() };
         let undoes = undoes.into();
-        Ok(Self { user, application, correlation, transaction: Codec::get(from)?, note, undoes })
+        let transaction = Codec::get(from)?;
+        Ok(Self { user, application, correlation, transaction, note, undoes, idempotency_key })
     }
 }
 

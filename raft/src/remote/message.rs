@@ -350,7 +350,8 @@ impl<D: Domain> Codec for WriteError<D> {
             Self::OutcomeUnknown => out.push(5),
             // Older nodes have no code for a full disk. The requester already knows which nodes' disks are full.
             Self::Overloaded | Self::DiskFull => out.push(6),
-            Self::Deadline => out.push(7),
+            // A leader never returns `Key`.
+            Self::Deadline | Self::Key(_) => out.push(7),
             Self::Conflict => out.push(8),
             Self::TooLarge => out.push(9),
             Self::Removed => out.push(10),

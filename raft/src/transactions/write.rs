@@ -16,7 +16,7 @@ use rotabase_engine::entry::{Attempt, Metadata};
 use rotabase_engine::position::{Positions, ShardId, Version};
 use uuid::Uuid;
 
-use crate::error::WriteError;
+use crate::error::{KeyError, WriteError};
 use crate::node::Node;
 use crate::remote::message::PartRequest;
 use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle};
@@ -32,6 +32,9 @@ pub const PIECE_REQUESTS_MAX: usize = 16384;
 
 /// The maximum number of open [`Write`]s on a node.
 pub const WRITES_MAX: usize = 4096;
+
+/// The first peer protocol version that can read idempotency keys.
+const IDEMPOTENCY_PROTOCOL: u16 = 6;
 
 /// An atomic write whose requests are decided in pieces. Dropping it without a commit aborts it.
 #[derive(Debug)]
@@ -94,6 +97,11 @@ impl<D: Domain> Node<D> {
         Write::new(self.clone(), self.next_write(), metadata, transaction)
     }
 
+    /// Returns whether every member of the cluster can read idempotency keys.
+    pub fn supports_idempotency_keys(&self) -> bool {
+        self.protocol_level() >= IDEMPOTENCY_PROTOCOL
+    }
+
     /// Waits for the statements that currently reserve any of these aggregates. They may have been decided before a row
     /// was locked, and would then change it despite the lock.
     pub async fn wait_for_writers(&self, ids: Vec<D::Id>) -> Result<(), WriteError<D>> {
@@ -141,6 +149,16 @@ impl<D: Domain> Write<D> {
     /// Returns the transaction id of the write's events.
     pub fn transaction(&self) -> Uuid {
         self.transaction
+    }
+
+    /// Returns the metadata of the write's events.
+    pub fn metadata(&self) -> &Metadata {
+        &self.metadata
+    }
+
+    /// Returns whether any request decided so far has emitted an event.
+    pub fn has_events(&self) -> bool {
+        self.shards.values().any(|progress| progress.entries > 0)
     }
 
     /// The node that coordinates this write.
@@ -229,6 +247,10 @@ impl<D: Domain> Write<D> {
     ) -> Result<Decided, WriteError<D>> {
         if self.stage == Stage::Ended || self.node.inner.follower.is_some() {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
+        }
+        if self.metadata.idempotency_key.is_some() && !self.node.supports_idempotency_keys() {
+            self.abort();
+            return Err(WriteError::Key(KeyError::Unsupported));
         }
         let first = self.stage == Stage::New;
         self.open()?;
@@ -448,12 +470,13 @@ impl<D: Domain> Write<D> {
             // Early prepares have already named the deciding shard.
             deciding: self.shards.values().any(|held| held.prepared).then_some(first),
         };
+        let stored_key = self.metadata.idempotency_key.is_some() && self.has_events();
         let locks = (self.rows.take(), self.key_queue.take());
         let committed = crate::runtime::spawn(async move {
             let outcome = commit.run().await;
             // Release the locks only now, so that their waiters see the committed events.
             drop(locks);
-            outcome
+            outcome.map(|outcome| Outcome { stored_key, ..outcome })
         });
         let ended = async {
             match tokio::time::timeout(deadline, committed).await {

@@ -143,6 +143,8 @@ pub(crate) fn database_config(
         work_bytes: config.work_bytes,
         spill_bytes: config.spill_bytes,
         history_retention: Duration::from_secs(config.history_retention_seconds),
+        idempotency_key_retention: crate::units::duration(&config.idempotency_key_retention)
+            .expect("the value was validated"),
         past_bytes_max: config.past_bytes_max,
         disk_reserve: config.disk_reserve,
         clock_offset_max: Duration::from_secs(config.clock_offset_max),

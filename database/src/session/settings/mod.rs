@@ -5,6 +5,7 @@
 //! running statements share.
 
 mod described;
+mod idempotency_key;
 mod table;
 mod value;
 
@@ -24,8 +25,8 @@ use rotabase_queries::types::{Datum, Encoding, ObjectNames, PgType, text};
 
 pub(crate) use described::catalog_rows;
 pub(crate) use table::is_for_superusers;
+use table::{IDEMPOTENCY_KEY, SETTINGS, Setting, SettingKind, display_name};
 pub use table::{SERVER_VERSION, SERVER_VERSION_NUM};
-use table::{SETTINGS, Setting, SettingKind, display_name};
 use value::{bad_value, normalise, search_path};
 
 use crate::database::Consistency;
@@ -46,6 +47,7 @@ pub(crate) struct SessionSettings {
     read_after: Option<Positions>,
     correlation: Option<String>,
     note: Option<String>,
+    idempotency_key: Option<String>,
     verdict: bool,
     read_only: bool,
     serializable: bool,
@@ -97,6 +99,7 @@ impl SessionSettings {
             read_after: None,
             correlation: None,
             note: None,
+            idempotency_key: None,
             verdict: false,
             read_only: false,
             serializable: false,
@@ -433,6 +436,7 @@ impl SessionSettings {
             "default_transaction_isolation" => self.serializable = value == "serializable",
             "rotabase.verdict" => self.verdict = value == "on",
             "rotabase.note" => self.note = (!value.is_empty()).then(|| value.to_owned()),
+            IDEMPOTENCY_KEY => self.idempotency_key = (!value.is_empty()).then(|| value.to_owned()),
             "rotabase.correlation_id" => {
                 self.correlation = (!value.is_empty()).then(|| value.to_owned());
             }
@@ -502,6 +506,11 @@ pub(crate) fn check_default(name: &str, value: &str, settings: &Settings) -> Res
         Err(_) if name.contains('.') && !name.starts_with("rotabase.") => return Ok(()),
         Err(error) => return Err(error),
     };
+    if setting.name == IDEMPOTENCY_KEY && !value.is_empty() {
+        return Err(bad_value(setting, value)
+            .with_detail("A key identifies one transaction, so it cannot be a default.")
+            .with_hint("Set the key in the session, before each transaction."));
+    }
     normalise(setting, value, settings).map(|_| ())
 }
 

@@ -1,6 +1,9 @@
 //! The definition of every session setting: its name, default, type and description. [`super`] holds a session's
 //! values.
 
+/// The name of the setting that holds the idempotency key.
+pub(super) const IDEMPOTENCY_KEY: &str = "rotabase.idempotency_key";
+
 /// The PostgreSQL version reported to clients, which use it to choose their catalog queries.
 pub const SERVER_VERSION: &str = "15.8";
 
@@ -405,6 +408,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         SettingKind::Text,
         false,
         "Client-defined id that is stored with every event that the session causes.",
+    ),
+    setting(
+        IDEMPOTENCY_KEY,
+        "",
+        SettingKind::Text,
+        false,
+        "Key of the session's next change, of at most 200 bytes. Only one change commits per role and key.",
     ),
     setting(
         "rotabase.note",

@@ -7,7 +7,10 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::types::datetime::{DateStyle, zone};
 use rotabase_queries::types::{Datum, Encoding, PgType, text};
 
-use super::table::{SERVER_SCHEMA, Setting, SettingKind, display_name};
+use super::table::{IDEMPOTENCY_KEY, SERVER_SCHEMA, Setting, SettingKind, display_name};
+
+/// The maximum length of an idempotency key.
+const KEY_BYTES_MAX: usize = 200;
 
 /// Returns the error for an invalid value of `setting`.
 pub(super) fn bad_value(setting: &Setting, value: &str) -> SqlError {
@@ -31,11 +34,20 @@ fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
+fn key_too_long(bytes: usize) -> SqlError {
+    invalid(format!("value for parameter \"{IDEMPOTENCY_KEY}\" is too long"))
+        .with_detail(format!("The key has {bytes} bytes, and the limit is {KEY_BYTES_MAX}."))
+        .with_hint("Use a shorter key, such as a UUID or a hash.")
+}
+
 /// Validates a value and returns its canonical form. Timestamps pass through unchanged, because the session parses
 /// them.
 pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> Result<String> {
     let bad = || bad_value(setting, value);
     match setting.kind {
+        SettingKind::Text if setting.name == IDEMPOTENCY_KEY && value.len() > KEY_BYTES_MAX => {
+            Err(key_too_long(value.len()))
+        }
         SettingKind::Text | SettingKind::List | SettingKind::Instant => Ok(value.to_owned()),
         SettingKind::TimeZone => time_zone_name(value).ok_or_else(bad),
         SettingKind::DateStyle => DateStyle::parse(value, settings.date_style)

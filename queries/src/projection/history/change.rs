@@ -35,8 +35,10 @@ pub struct HistoryChange {
 impl HistoryChange {
     /// The approximate size of the change in memory.
     pub(crate) fn bytes(&self) -> usize {
-        let Metadata { user, application, correlation, note, undoes, .. } = &self.metadata;
-        let texts = [user, application].into_iter().chain(correlation).chain(note);
+        let Metadata { user, application, correlation, note, undoes, idempotency_key, .. } =
+            &self.metadata;
+        let texts =
+            [user, application].into_iter().chain(correlation).chain(note).chain(idempotency_key);
         size_of::<Self>() + texts.map(String::len).sum::<usize>() + size_of_val(&**undoes)
     }
 }

@@ -18,6 +18,7 @@
 //! the log: [`read`](mod@read) fetches them in batches, and [`state`] replays them.
 
 mod change;
+mod idempotency;
 pub(crate) mod read;
 mod row;
 pub(crate) mod state;
@@ -28,6 +29,7 @@ mod write;
 
 pub use change::HistoryChange;
 pub(crate) use change::between;
+pub use idempotency::{IdempotencyKey, KeyUse};
 pub(crate) use read::Record;
 pub(crate) use row::{EventPlace, Row, of_legs};
 pub(crate) use subject::Subject;

@@ -241,6 +241,7 @@ impl Transactions {
             for it in &*metadata.undoes {
                 rows.put(undone(*it).uint8(entry.timestamp.0).uuid(id), &[]);
             }
+            super::idempotency::note(rows, metadata, entry.timestamp);
         }
         let is_large = entry.events.len() >= LARGE_EVENTS;
         if !is_large && entry.step == CommitStep::Events {

@@ -1,0 +1,147 @@
+//! Checks the keys that must be unique across all shards: a write's idempotency key, and the ids of its new legs.
+//!
+//! A fully decided write locks all its keys at once ([`rotabase_raft::KeyLocks`]), looks them up, and commits while it
+//! holds the locks. A write without such keys skips these steps.
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::Positions;
+use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
+use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, Projections, key_lock_aggregate};
+use rotabase_raft::remote::RetryBudget;
+use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, Write, WriteError};
+
+use crate::leg_ids::{self, LegIdSource, wait_for_projections};
+
+/// Writes that add more legs than this sort and look up their ids on a blocking thread.
+const INLINE_IDS_MAX: usize = 256;
+
+type Result<T> = std::result::Result<T, WriteError<Schedule>>;
+
+/// The stored keys of a database.
+pub(crate) trait KeyIndex: Sync {
+    /// Returns the projections, which contain the leg ids.
+    fn legs(&self) -> &Projections;
+
+    /// Fails with [`rotabase_raft::KeyError::Used`] if a change up to `positions` has used the key.
+    fn check_unused(
+        &self,
+        key: &IdempotencyKey,
+        positions: &Positions,
+    ) -> impl Future<Output = Result<()>> + Send;
+}
+
+/// Locks and looks up the keys that a fully decided write introduces. On success no other write can introduce them before
+/// this one ends.
+///
+/// A used idempotency key takes precedence over a taken leg id. That fails with [`Refusal::LegExists`], and the refusal
+/// names no request. Dropping the future is safe, provided that the write is dropped too.
+pub(crate) async fn check(
+    write: &mut Write<Schedule>,
+    index: &impl KeyIndex,
+    changes: LegIdChanges,
+) -> Result<()> {
+    let is_large = changes.additions() > INLINE_IDS_MAX;
+    let ids = run(is_large, move || changes.into_new_ids()).await?.map_err(taken)?;
+    let key = IdempotencyKey::of(write.metadata()).filter(|_| write.has_events());
+    if ids.is_empty() && key.is_none() {
+        return Ok(());
+    }
+    let hash = key.as_ref().map(IdempotencyKey::lock_hash);
+    let locks = KeyLocks::new(hash.into_iter().chain(ids.keys()), key_lock_aggregate);
+    let positions = write.lock_keys(locks).await?;
+    if let Some(key) = &key {
+        index.check_unused(key, &positions).await?;
+    }
+    if ids.is_empty() {
+        return Ok(());
+    }
+    wait_for_projections(write.node(), index.legs(), &positions).await?;
+    let snapshot = index.legs().snapshot();
+    match run(is_large, move || ids.first_taken(&snapshot)).await?.map_err(WriteError::Store)? {
+        Some(id) => Err(taken(id)),
+        None => Ok(()),
+    }
+}
+
+/// Returns positions that cover every write that has locked an idempotency key so far. Waits for the outcome of such
+/// a write if it is still in doubt.
+pub(crate) async fn settle(node: &Node<Schedule>, key: &IdempotencyKey) -> Result<Positions> {
+    let mut write = node.begin(Metadata::default());
+    write.lock_keys(KeyLocks::new([key.lock_hash()], key_lock_aggregate)).await
+}
+
+/// Stores one statement as [`Node::execute`] does, with its keys checked. With `nowait` it fails with
+/// [`WriteError::Conflict`] instead of waiting for aggregates, as [`Node::execute_computed`] does.
+pub(crate) async fn execute(
+    (node, index): (&Node<Schedule>, &impl KeyIndex),
+    (requests, ids): (Vec<Request<Schedule>>, LegIdSource),
+    metadata: Metadata,
+    patience: Timeouts,
+    nowait: bool,
+) -> Result<Outcome> {
+    let changes = leg_ids::to_check(&requests, ids);
+    if changes.additions() == 0 && metadata.idempotency_key.is_none() {
+        return if nowait {
+            node.execute_computed(requests, metadata, patience).await
+        } else {
+            node.execute(requests, metadata, patience).await
+        };
+    }
+    let until = tokio::time::Instant::now() + patience.started;
+    let mut moves = RetryBudget::default();
+    loop {
+        let mut write = node.begin(metadata.clone()).nowait(nowait);
+        let checked = tokio::time::timeout_at(until, async {
+            let decided = write.decide(requests.clone(), patience.started).await?;
+            let checked = check(&mut write, index, changes.clone()).await;
+            checked.map_err(|error| with_request(error, &requests))?;
+            moves.record_progress();
+            Ok(decided)
+        });
+        let error = match checked.await.unwrap_or(Err(WriteError::Deadline)) {
+            Ok(decided) => match write.commit(patience.ended).await {
+                Ok(outcome) => {
+                    let (versions, emitted) = (decided.versions, decided.emitted);
+                    return Ok(Outcome { versions, emitted, ..outcome });
+                }
+                Err(error) => error,
+            },
+            Err(error) => {
+                drop(write);
+                error
+            }
+        };
+        let is_late = nowait && matches!(error, WriteError::Conflict);
+        if is_late || !moves.explain(&error) || !moves.wait(node).await {
+            return Err(error);
+        }
+    }
+}
+
+fn taken(id: LegId) -> WriteError<Schedule> {
+    WriteError::Refused { request: 0, refusal: Refusal::LegExists(id) }
+}
+
+/// Sets the request index of a refusal from [`check`] to the last request that adds the refused leg.
+fn with_request(
+    error: WriteError<Schedule>,
+    requests: &[Request<Schedule>],
+) -> WriteError<Schedule> {
+    let WriteError::Refused { refusal: Refusal::LegExists(id), .. } = error else { return error };
+    let adds = |request: &Request<Schedule>| matches!(&request.command, Some(Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg)) if leg.id == id);
+    let request = requests.iter().rposition(adds).unwrap_or(0);
+    WriteError::Refused { request, refusal: Refusal::LegExists(id) }
+}
+
+/// Runs large work on a blocking thread, and small work in place.
+async fn run<T: Send + 'static>(
+    is_large: bool,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T> {
+    if !is_large {
+        return Ok(work());
+    }
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| WriteError::Store(StoreError::Io(error.to_string())))
+}

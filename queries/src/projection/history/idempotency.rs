@@ -1,0 +1,74 @@
+//! The index of idempotency keys, which finds the transactions that a role has committed under a key.
+//!
+//! Each use of a key has its own row, so the rows do not depend on the order in which shards are applied. The index is
+//! never pruned. The caller decides whether a use is too old to count.
+
+use std::ops::ControlFlow;
+
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::env::Timestamp;
+use uuid::Uuid;
+
+use super::super::key::{Key, table};
+use super::super::row::Fields;
+use super::super::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use super::super::snapshot::Snapshot;
+
+/// An idempotency key together with the role in whose namespace it is unique.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IdempotencyKey {
+    /// The role that makes the change.
+    pub role: String,
+    /// The value of `rotabase.idempotency_key`.
+    pub key: String,
+}
+
+/// A committed transaction that has an idempotency key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyUse {
+    /// The transaction id.
+    pub change: Uuid,
+    /// The timestamp of the transaction's events.
+    pub timestamp: Timestamp,
+}
+
+impl IdempotencyKey {
+    /// Returns the key of a transaction, if it has one.
+    pub fn of(metadata: &Metadata) -> Option<Self> {
+        let key = metadata.idempotency_key.clone()?;
+        Some(Self { role: metadata.user.clone(), key })
+    }
+
+    /// Returns the 128-bit FNV-1a hash that selects the key lock. All nodes of a cluster must compute the same value.
+    pub fn lock_hash(&self) -> u128 {
+        const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
+        const PRIME: u128 = (1 << 88) + 0x13b;
+        let bytes = self.role.bytes().chain([0]).chain(self.key.bytes());
+        bytes.fold(BASIS, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(PRIME))
+    }
+}
+
+fn prefix(role: &str, key: &str) -> Key {
+    Key::table(table::IDEMPOTENCY_KEYS).text(role).text(key)
+}
+
+/// Indexes a transaction's key, if it has one. All entries of a transaction write the same row.
+pub(super) fn note(rows: &mut impl WriteRows, metadata: &Metadata, timestamp: Timestamp) {
+    if let (Some(key), Some(change)) = (&metadata.idempotency_key, metadata.transaction) {
+        rows.put(prefix(&metadata.user, key).uint8(timestamp.0).uuid(change), &[]);
+    }
+}
+
+impl Snapshot {
+    /// Returns up to `limit` transactions that used a key, newest first.
+    pub fn key_uses(&self, key: &IdempotencyKey, limit: usize) -> Result<Vec<KeyUse>> {
+        let prefix = prefix(&key.role, &key.key);
+        let (start, mut uses) = (prefix.len(), Vec::new());
+        self.visit(&Range::prefix(prefix), Direction::Backward, &mut |row, _| {
+            let mut fields = Fields(&row[start..]);
+            uses.push(KeyUse { timestamp: Timestamp(fields.uint8()?), change: fields.uuid()? });
+            Ok(if uses.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+        })?;
+        Ok(uses)
+    }
+}
