@@ -148,6 +148,19 @@ pub(super) enum CommandSource<'s> {
     Plan { table: &'static str, plan: Arc<Planning> },
 }
 
+impl CommandSource<'_> {
+    /// Returns whether an error may list all records that the aggregates refuse. The list names stored rows, so it requires
+    /// the SELECT privilege. An SSIM import resolves overlaps itself.
+    pub(super) fn lists_refusals(&self, access: &Access) -> bool {
+        let Self::File { copy, .. } = self else { return false };
+        matches!(copy.target, CopyTarget::Table { .. } | CopyTarget::LegRotations(_))
+            && access
+                .names
+                .check_privilege(Privilege::Select, PUBLIC, table_of(&copy.target))
+                .is_ok()
+    }
+}
+
 /// One pass over a [`CommandSource`], which produces commands on a background thread.
 pub(super) struct CommandStream {
     /// The target table.
@@ -159,10 +172,12 @@ pub(super) struct CommandStream {
 }
 
 impl CommandStream {
-    /// Starts converting `source` into commands against the current snapshot.
+    /// Starts converting `source` into commands against the current snapshot. With `finds_refusals`, a record that an
+    /// aggregate would refuse is a bad record.
     pub(super) async fn read(
         access: &mut Access,
         source: &CommandSource<'_>,
+        finds_refusals: bool,
         statement: &running::Statement,
     ) -> Result<Self> {
         wait_until_current(access, statement).await?;
@@ -171,7 +186,12 @@ impl CommandStream {
         let (table, reading) = match source {
             CommandSource::File { copy, spooled, entry } => {
                 access.transaction.note_unconditional_reads(kinds_read(copy));
-                let converter = CopyConverter::new(access, copy, chunks, statement)?;
+                let mut converter = CopyConverter::new(access, copy, chunks, statement)?;
+                if finds_refusals {
+                    converter
+                        .output
+                        .find_refusals(converter.snapshot.clone(), table_of(&copy.target));
+                }
                 let (reader, entry) = (spooled.reader()?, Arc::clone(entry));
                 let reading = blocking(move || converter.run(reader, &entry));
                 (table_of(&copy.target), tokio::spawn(reading))

@@ -20,17 +20,18 @@ use rotabase_queries::tables::command::Target;
 use rotabase_queries::types::binary::recode;
 use rotabase_queries::types::datetime::DateOrder;
 use rotabase_queries::types::{Datum, PgType, text};
-use rotabase_raft::Request;
+use rotabase_raft::{Request, WriteError};
 use rotabase_ssim::SsimOptions;
 use tokio::sync::mpsc;
 
 use super::binary::BinaryRecords;
-use super::copy_in::{BAD_RECORDS_SHOWN, CHUNK_COMMANDS, Chunk, Planning};
+use super::copy_in::{BAD_RECORDS_SHOWN, CHUNK_COMMANDS, Chunk, Planning, with_line};
 use super::encoding::utf8;
 use super::header::{InputHead, InputShape};
 use super::leg_rotations::{self, LegRotations};
 use super::progress::Entry;
 use super::record::{self, Format, Record};
+use super::refusals::RefusalFinder;
 use super::spool::disk_error;
 use super::table::{TableRows, layouts};
 use super::warnings::{Airports, SuspiciousValues, is_ambiguous_date};
@@ -89,6 +90,10 @@ pub(crate) struct CommandSink {
     faults: Vec<SqlError>,
     /// The number of bad records beyond those in `faults`.
     more_faults: u64,
+    /// The check for records that the aggregates would refuse, if it is enabled, and the table that its errors name.
+    refusals: Option<(RefusalFinder, &'static str)>,
+    /// The number of refusals at the start of `faults`.
+    leading_refusals: usize,
     /// The notices to send to the client.
     notices: Vec<Notice>,
     /// The airports that the input's legs use.
@@ -104,6 +109,8 @@ impl CommandSink {
             chunk: Chunk::default(),
             faults: Vec::new(),
             more_faults: 0,
+            refusals: None,
+            leading_refusals: 0,
             notices: Vec::new(),
             airports: Airports::default(),
             leg_ids: LegIdSource::Generated,
@@ -123,10 +130,11 @@ impl CommandSink {
         line: u64,
         requests: impl IntoIterator<Item = Request<Schedule>>,
     ) -> Result<()> {
-        if !self.faults.is_empty() {
-            return Ok(());
-        }
         for request in requests {
+            self.check_refusal(line, &request)?;
+            if !self.faults.is_empty() {
+                continue;
+            }
             if let Some(Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg)) = &request.command {
                 self.airports.note(leg);
             }
@@ -134,6 +142,21 @@ impl CommandSink {
             self.chunk.lines.push(line);
         }
         if self.chunk.requests.len() >= CHUNK_COMMANDS { self.flush() } else { Ok(()) }
+    }
+
+    /// Makes each command that an aggregate in `snapshot` would refuse count as a bad record of `table`.
+    pub(super) fn find_refusals(&mut self, snapshot: Snapshot, table: &'static str) {
+        self.refusals = Some((RefusalFinder::new(snapshot), table));
+    }
+
+    fn check_refusal(&mut self, line: u64, request: &Request<Schedule>) -> Result<()> {
+        let Some((finder, table)) = &mut self.refusals else { return Ok(()) };
+        if let Some(refusal) = finder.decide(line, request)? {
+            let error = with_line(WriteError::Refused { request: 0, refusal }, table, &[line]);
+            self.leading_refusals += usize::from(self.leading_refusals == self.faults.len());
+            self.fault(error);
+        }
+        Ok(())
     }
 
     /// Queues a notice, which the client gets if the statement succeeds.
@@ -168,8 +191,10 @@ impl CommandSink {
             return Ok(self.notices);
         }
         let all: Vec<String> = self.faults.iter().map(one_line).collect();
-        let mut first = self.faults.swap_remove(0);
         let count = all.len();
+        // An invalid record takes precedence over a refused one.
+        let invalid = Some(self.leading_refusals).filter(|index| *index < count);
+        let mut first = self.faults.swap_remove(invalid.unwrap_or(0));
         if count > 1 {
             let more = if self.more_faults > 0 {
                 format!("\nand {} more", self.more_faults)

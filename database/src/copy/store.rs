@@ -70,7 +70,9 @@ pub(super) async fn store(
     statement: &running::Statement,
 ) -> Result<ReadRows> {
     if access.transaction.open().is_some() {
-        let input = CommandStream::read(access, source, statement).await?;
+        // A second pass would see the chunks that the first has added to the transaction.
+        let finds_refusals = source.lists_refusals(access);
+        let input = CommandStream::read(access, source, finds_refusals, statement).await?;
         let decided = decide_in_transaction(access, input, statement).await;
         return decided.map_err(|error| statement.explain(error));
     }
@@ -85,6 +87,12 @@ pub(super) async fn store(
                 lost.append(&mut subjects);
                 access.visibility.note_concurrent_write();
             }
+            Err(LoadFailure::Failed(error))
+                if names_record(&error) && source.lists_refusals(access) =>
+            {
+                let listed = Box::pin(find_bad_records(access, source, statement)).await;
+                return Err(statement.explain(listed.err().filter(names_record).unwrap_or(error)));
+            }
             Err(
                 LoadFailure::Moved(error)
                 | LoadFailure::Late(error, _)
@@ -94,6 +102,23 @@ pub(super) async fn store(
             }
         }
     }
+}
+
+/// Returns whether an error concerns a record of the input.
+fn names_record(error: &SqlError) -> bool {
+    error.context.as_ref().is_some_and(|context| context.starts_with("COPY"))
+}
+
+/// Reads the source of a failed load again, and fails with all its bad records, including the refused ones. A load that
+/// succeeds does not pay for this check.
+async fn find_bad_records(
+    access: &mut Access,
+    source: &CommandSource<'_>,
+    statement: &running::Statement,
+) -> Result<()> {
+    let mut input = CommandStream::read(access, source, true, statement).await?;
+    while statement.wait(input.waiting.recv()).await?.is_some() {}
+    input.ended().await.map(drop)
 }
 
 /// Reserves the contended subjects in `lost`, reads the source once and stores its commands.
@@ -113,7 +138,7 @@ async fn attempt(
         let positions = held.map_err(|error| LoadFailure::of(error, moves))?;
         access.visibility.wait_for(&positions, statement).await?;
     }
-    let mut input = CommandStream::read(access, source, statement).await?;
+    let mut input = CommandStream::read(access, source, false, statement).await?;
     let mut new_legs = NewLegs::default();
     let decided = decide(access, &mut write, &mut input, &mut new_legs, moves, statement).await;
     match decided {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{Leg, LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::TimeZones;
-use rotabase_queries::relation::Relation;
+use rotabase_queries::relation::{Column, Relation};
 use rotabase_queries::sql::{CopyColumns, CopyFormat};
 use rotabase_queries::tables::command::CommandRequests;
 use rotabase_queries::tables::order::{arrange, moves_legs};
@@ -20,10 +20,12 @@ use rustc_hash::FxHashSet;
 use super::airplane_rotations::AirplaneRotations;
 use super::header::InputShape;
 use super::input::CopyConverter;
+use super::leg_warnings::DistantOrigins;
 use super::on_conflict::ExistingRows;
 use super::record::Record;
 use super::warnings::{self, MINUTES_HINT, SuspiciousValues};
 use crate::leg_ids::LegIdSource;
+use crate::session::api::Severity;
 use crate::sqlstate::write_error;
 
 /// Returns the column layouts that are accepted if neither the statement nor a header names the columns.
@@ -66,6 +68,7 @@ pub(super) struct TableRows {
     /// The index of the minimum ground time column, if the table has one.
     ground_time: Option<usize>,
     ground_times: SuspiciousValues,
+    origins: DistantOrigins,
     time_zones: TimeZones,
     /// The lookup of existing rows, if the statement has `ON_CONFLICT`.
     existing: Option<ExistingRows>,
@@ -88,6 +91,28 @@ struct Field {
     ty: PgType,
     force_not_null: bool,
     force_null: bool,
+    if_empty: EmptyCell,
+}
+
+/// The meaning of an empty cell, quoted or not. Spreadsheets do not preserve the difference between null and ''.
+#[derive(Clone, Copy)]
+enum EmptyCell {
+    /// The cell is parsed like any other, because the format is not CSV or the column accepts any text.
+    Parsed,
+    Default,
+    Null,
+}
+
+impl EmptyCell {
+    fn of(target: Target, column: &Column, format: CopyFormat) -> Self {
+        if format != CopyFormat::Csv || (target == Target::Rotations && column.name == "name") {
+            Self::Parsed
+        } else if column.default.is_some() {
+            Self::Default
+        } else {
+            Self::Null
+        }
+    }
 }
 
 impl TableRows {
@@ -117,6 +142,7 @@ impl TableRows {
             },
             force_not_null: forced(&options.force_not_null, *column),
             force_null: forced(&options.force_null, *column),
+            if_empty: EmptyCell::of(target, &table.schema().columns[*column], options.format),
         };
         let layouts = shape.layouts.iter();
         let layouts = layouts.map(|columns| columns.iter().map(field).collect()).collect();
@@ -128,6 +154,7 @@ impl TableRows {
             layouts,
             ground_time: target.columns().iter().position(|it| *it == "minimum_ground_time"),
             ground_times: SuspiciousValues::default(),
+            origins: DistantOrigins::default(),
             time_zones,
             existing: existing.map(|it| ExistingRows::new(Arc::clone(table), target, it, action)),
             flown: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
@@ -148,7 +175,7 @@ impl TableRows {
         for (at, field) in self.layouts[layout].iter().enumerate() {
             // The input's values for generated columns are ignored.
             let value = if self.target.insertable(field.column) {
-                value(converter, record, at, field).map(Some)
+                value(converter, record, at, field)
             } else {
                 self.check_maintained(converter, record, at, field).map(|()| None)
             };
@@ -157,11 +184,22 @@ impl TableRows {
                 error
             })?;
         }
+        // Skip a row that a spreadsheet has cleared, even if every column has a default.
+        if record.is_blank() && self.defaulted(layout, &row).next().is_some() {
+            return Ok(false);
+        }
         if let Some(flown) = &mut self.flown {
             return flown.row(converter, record.line, row);
         }
         // Keep the row as the input gave it, because `ON_CONFLICT update` changes only the columns that the input has.
-        let said = self.existing.is_some().then(|| row.clone());
+        let said = self.existing.is_some().then(|| {
+            let mut given = row.clone();
+            // An empty cell counts as given, so the stored value is replaced with the default.
+            for column in self.defaulted(layout, &row) {
+                given[column] = Some(Datum::Null);
+            }
+            given
+        });
         fill_in_offsets(self.target, &mut row, &self.time_zones)?;
         if !converter.wants(&row)? {
             return Ok(false);
@@ -178,6 +216,7 @@ impl TableRows {
                 None => return Ok(false),
             }
         }
+        self.origins.note(&change.requests);
         if let Some(column) = self.ground_time {
             self.check_ground_time(record, layout, column, row[column].as_ref());
         }
@@ -191,6 +230,12 @@ impl TableRows {
         let requests = change.requests.into_iter().map(|it| Request::new(it.id, it.command));
         converter.send(record.line, requests)?;
         Ok(true)
+    }
+
+    /// Returns the columns of a row whose cells were empty and select the default.
+    fn defaulted(&self, layout: usize, row: &[Option<Datum>]) -> impl Iterator<Item = usize> {
+        let columns = self.layouts[layout].iter().map(|field| field.column);
+        columns.filter(move |column| row[*column].is_none() && self.target.insertable(*column))
     }
 
     /// Records that the input gives a leg's id. Without `ON_CONFLICT`, rejects an id that exists or occurs in an earlier line.
@@ -255,6 +300,9 @@ impl TableRows {
         for notice in ground_times.into_iter().chain(existing) {
             converter.notice(notice);
         }
+        if let Some(warning) = self.origins.warning() {
+            converter.output.notice(Severity::Warning, warning);
+        }
         self.flown.map_or(Ok(()), |flown| flown.finish(converter))
     }
 
@@ -285,13 +333,22 @@ fn not_a_version(found: &str) -> SqlError {
     )
 }
 
-fn value(converter: &CopyConverter, record: &Record, at: usize, field: &Field) -> Result<Datum> {
-    let null = converter.copy.options.null.as_str();
-    if field.force_not_null && record.field(at).is_none() {
-        return converter.parse(field.ty, null);
-    }
-    if field.force_null && record.field(at) == Some(null.as_bytes()) {
-        return Ok(Datum::Null);
-    }
-    converter.value(record, at, field.ty)
+/// Returns the value of a field, or `None` if it selects the column's default.
+fn value(
+    converter: &CopyConverter,
+    record: &Record,
+    at: usize,
+    field: &Field,
+) -> Result<Option<Datum>> {
+    let (null, cell) = (converter.copy.options.null.as_bytes(), record.field(at));
+    let value = match (field.if_empty, cell.unwrap_or(null).is_empty()) {
+        (EmptyCell::Default, true) => return Ok(None),
+        (EmptyCell::Null, true) => Datum::Null,
+        _ if field.force_not_null && cell.is_none() => {
+            converter.parse(field.ty, &converter.copy.options.null)?
+        }
+        _ if field.force_null && cell == Some(null) => Datum::Null,
+        _ => converter.value(record, at, field.ty)?,
+    };
+    Ok(Some(value))
 }

@@ -41,6 +41,7 @@ use rotabase_ssim::{
 use rustc_hash::FxHashMap;
 
 use crate::copy::input::CommandSink;
+use crate::copy::offset_warning;
 use crate::copy::progress::Entry;
 use crate::copy::spool::disk_error;
 use crate::leg_ids::LegIdSource;
@@ -81,6 +82,9 @@ pub(crate) fn load(
     }
     for warning in &summary.warnings {
         let warning = SqlError::new(SqlState::WARNING, warning.to_string());
+        output.notice(Severity::Warning, warning);
+    }
+    if let Some(warning) = offset_warning(&records, &snapshot.time_zones()?)? {
         output.notice(Severity::Warning, warning);
     }
     output.leg_ids = LegIdSource::FoundFree;

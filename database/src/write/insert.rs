@@ -16,7 +16,7 @@ use super::rows::{
     ChangedRow, StatementCommands, changed_twice, find_row, insert_rows, needs_time_zones,
     read_version, refuse_repeated_keys, row_key,
 };
-use super::submit::{not_written, submit, try_submit, warn_of_ground_times};
+use super::submit::{not_written, submit, try_submit, warn_of_suspicious_values};
 use super::target::target_of;
 use crate::leg_ids::LegIdSource;
 use crate::read::{
@@ -84,7 +84,7 @@ pub(crate) async fn insert(
         let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
         decided = Box::pin(preview_versions(access, commands, statement)).await?;
     }
-    warn_of_ground_times(access, target, &changes);
+    warn_of_suspicious_values(access, target, &changes);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
 }
 
@@ -141,7 +141,7 @@ async fn upsert(
         changes.leg_ids = LegIdSource::FoundFree;
     }
     let decided = submit(access, target, &changes, statement, &context.parameters).await?;
-    warn_of_ground_times(access, target, &changes);
+    warn_of_suspicious_values(access, target, &changes);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
 }
 

@@ -16,7 +16,7 @@ use rotabase_queries::types::Datum;
 
 use super::insert::{insert_changes, submit_inserts};
 use super::rows::{StatementCommands, insert_rows, needs_time_zones};
-use super::submit::row_error;
+use super::submit::{row_error, warn_of_suspicious_values};
 use super::target::target_of;
 use crate::database::COMMAND_DEADLINE;
 use crate::read::{collect, exec_context};
@@ -84,6 +84,7 @@ pub(crate) async fn insert_pipelined(
             return first_failed(runs, error);
         }
         runs.pop_front();
+        warn_of_suspicious_values(access, target, &changes);
         rows.push(changes.rows.len());
         series.push((requests, access.metadata()));
     }
@@ -140,6 +141,7 @@ async fn insert_alone(
 ) -> Result<Execution> {
     let none = Arc::from([]);
     submit_inserts(access, target, &mut changes, false, statement, &none).await?;
+    warn_of_suspicious_values(access, target, &changes);
     Ok(Execution::Done(format!("INSERT 0 {}", changes.rows.len())))
 }
 

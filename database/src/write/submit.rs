@@ -11,10 +11,11 @@ use rotabase_raft::{Decided, Request, WriteError};
 
 use super::parts::Recomputation;
 use super::rows::StatementCommands;
-use crate::copy::ground_times_given;
+use crate::copy::{DistantOrigins, ground_times_given};
 use crate::leg_ids::LegIdSource;
 use crate::read::blocking;
 use crate::session::access::Access;
+use crate::session::api::Severity;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::transaction::open::OpenTransaction;
@@ -157,8 +158,9 @@ pub(super) fn row_error(
     }
 }
 
-/// Warns about minimum ground times that were probably given in the wrong unit.
-pub(super) fn warn_of_ground_times(
+/// Warns about minimum ground times that were probably given in the wrong unit, and about days of origin that are far
+/// from their departures.
+pub(super) fn warn_of_suspicious_values(
     access: &mut Access,
     target: Target,
     changes: &StatementCommands,
@@ -167,6 +169,14 @@ pub(super) fn warn_of_ground_times(
         let requests = changes.rows.iter().flat_map(|row| &row.change.requests);
         if let Some(notice) = ground_times_given(requests.map(|it| &it.command)) {
             access.notices.add(notice.severity, notice.error);
+        }
+    } else if target == Target::Legs {
+        let mut origins = DistantOrigins::default();
+        for row in &changes.rows {
+            origins.note(&row.change.requests);
+        }
+        if let Some(warning) = origins.warning() {
+            access.notices.add(Severity::Warning, warning);
         }
     }
 }

@@ -18,7 +18,7 @@ use super::airplane_rotations::keep_existing_assignment;
 use super::rows::{
     ChangedRow, StatementCommands, WantedVersion, read_version, row_key, wanted_version,
 };
-use super::submit::{request_recomputation, submit, warn_of_ground_times};
+use super::submit::{request_recomputation, submit, warn_of_suspicious_values};
 use super::target::target_of;
 use crate::read::{
     LockedRows, collect, exec_context, load_past_snapshots, lock_written, locks_written,
@@ -139,7 +139,7 @@ pub(crate) async fn update_or_delete(
         parameters = context.parameters.to_vec();
     };
     let decided = submit(access, target, &changes, statement, &context.parameters).await?;
-    warn_of_ground_times(access, target, &changes);
+    warn_of_suspicious_values(access, target, &changes);
     if let (UpdateOrDelete::Delete(_), Target::Rotations) = (work, target) {
         report_open_legs(access, &changes);
     }

@@ -84,6 +84,11 @@ impl CachedAggregate {
     }
 }
 
+/// Returns an aggregate's state in a snapshot. The state of a flight omits its legs.
+pub(crate) fn stored_state(id: &AggregateId, snapshot: &Snapshot) -> Result<AggregateState> {
+    Ok(CachedAggregate::load(id, snapshot)?.state)
+}
+
 fn load_rotation(id: RotationId, base: &Snapshot, state: &mut AggregateState) -> Result<()> {
     let Some(row) = base.rotation(id)? else { return Ok(()) };
     Schedule::evolve(state, &Event::RotationCreated { name: row.name });

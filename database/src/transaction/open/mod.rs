@@ -34,7 +34,7 @@ use rotabase_queries::sql::Isolation;
 use rotabase_raft::{Decided, Request, WriteError};
 use uuid::Uuid;
 
-pub(crate) use aggregate::command_of;
+pub(crate) use aggregate::{command_of, stored_state};
 pub(crate) use conflicts::Conflict;
 pub(crate) use draft::PendingEvent;
 pub(crate) use memory::BlockMemory;
