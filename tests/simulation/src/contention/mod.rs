@@ -5,6 +5,7 @@
 
 mod keys;
 mod references;
+mod retries;
 mod row_locks;
 
 use std::sync::Arc;
@@ -41,6 +42,7 @@ pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
         tokio::time::sleep(random.milliseconds(1, 120)).await;
         let contender = Contender { world: &world, random: &random };
         match random.below(3) {
+            0 if random.chance(500) => retries::race(contender).await,
             0 => keys::race(contender).await,
             1 => references::race(contender).await,
             _ => row_locks::race(contender).await,
@@ -52,7 +54,7 @@ pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
 /// Checks the final rows of one node.
 pub(crate) fn check(world: &World, process: &Process) {
     let snapshot = process.projections().snapshot();
-    for check in [keys::check, references::check, row_locks::check] {
+    for check in [keys::check, references::check, retries::check, row_locks::check] {
         if let Err(failure) = check(&snapshot) {
             world.history.wrong(format!("node {}: {failure}", process.life.machine));
         }
