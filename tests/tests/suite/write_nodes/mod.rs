@@ -1,6 +1,7 @@
 //! Clusters with write nodes. Each test runs several checks on one cluster, because starting it takes most of the time.
 
 mod constraints;
+mod idempotency;
 mod operations;
 mod startup;
 mod statements;
@@ -119,6 +120,7 @@ fn write_nodes_accept_inserts_and_refuse_reads() {
     constraints::keys_are_unique(&cluster);
     constraints::references_hold(&cluster);
     constraints::row_locks_block_assignments(&cluster);
+    idempotency::one_attempt_commits(&cluster);
 }
 
 #[test]
