@@ -56,6 +56,16 @@ pub(crate) fn condition(words: &[FilterTerm]) -> Result<Option<String>> {
     Ok(Some(kinds.join(" AND ")).filter(|condition| !condition.is_empty()))
 }
 
+/// The kinds of term that select aircraft and rotations. Planners use them to choose the rows that unassigned legs
+/// should move to, so these terms do not filter unassigned legs.
+const ROW_KINDS: [&str; 2] = ["registration", "violations"];
+
+/// Returns the SQL condition that a filter imposes on legs without a rotation, if any.
+pub(crate) fn unassigned_condition(terms: &[FilterTerm]) -> Result<Option<String>> {
+    let leg_terms = terms.iter().filter(|term| !ROW_KINDS.contains(&term.kind.as_str()));
+    condition(&leg_terms.cloned().collect::<Vec<_>>())
+}
+
 fn any_of(kind: &str, condition: &str, values: &[&str]) -> String {
     if kind == "violations" && values.contains(&ANY) {
         return "rotation_id IN (SELECT rotation_id FROM schedule_violations)".to_owned();

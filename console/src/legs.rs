@@ -26,6 +26,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use crate::error::Result;
+use crate::filter::{FilterTerm, unassigned_condition};
 use crate::lines::TO_2000;
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::{Plan, ask, texts};
@@ -74,6 +75,9 @@ pub(crate) struct LegsRequest {
     rotations: Vec<String>,
     #[serde(default)]
     open: bool,
+    /// Restricts the open legs. Rotations are always returned whole.
+    #[serde(default)]
+    filter: Vec<FilterTerm>,
     from: String,
     to: String,
     #[serde(flatten)]
@@ -98,12 +102,18 @@ const LEGS: &str = concat!(
     leg_columns!(),
     "WHERE rotation_id = ANY ($1::uuid[]) AND departure_time >= $2 AND departure_time < $3"
 );
-// The subquery scans only cached columns, so full rows are read only for the matches.
-const OPEN_LEGS: &str = concat!(
-    leg_columns!(),
-    "WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
-        AND departure_time >= $1 AND departure_time < $2))"
-);
+
+/// Returns the query for legs without a rotation that match a condition. It includes surface transport, which the board
+/// shows in separate lanes. The subquery scans only cached columns, so full rows are read only for the matches.
+fn open_legs_query(condition: Option<String>) -> String {
+    let filter = condition.map_or_else(String::new, |it| format!(" AND {it}"));
+    format!(
+        "{}WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
+            AND departure_time >= $1 AND departure_time < $2{filter}))",
+        leg_columns!()
+    )
+}
+
 /// Totals per rotation and day. A season of several rotations is large, so a column scan beats index lookups,
 /// so the query avoids `= ANY`, which would use the index.
 const DAYS: &str = "SELECT rotation_id, departure_time::date, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60
@@ -128,7 +138,8 @@ pub(crate) async fn answer(
     Json(question): Json<LegsRequest>,
 ) -> Result<Response> {
     let settings = question.plan.clone().settings()?;
-    Ok(visit.work(settings, move |session| legs(session, question)).await?.into_bytes())
+    let condition = unassigned_condition(&question.filter)?;
+    Ok(visit.work(settings, move |session| legs(session, question, condition)).await?.into_bytes())
 }
 
 /// Handles `/api/days`: returns block minutes and leg counts per rotation and day.
@@ -142,7 +153,11 @@ pub(crate) async fn answer_days(
 
 type Outcome<T> = std::result::Result<T, SqlError>;
 
-fn legs(session: &mut Session, question: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
+fn legs(
+    session: &mut Session,
+    question: LegsRequest,
+    condition: Option<String>,
+) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
         let parameters = question.parameters();
         let (mut rows, mut violations) = (Vec::new(), Vec::new());
@@ -153,7 +168,7 @@ fn legs(session: &mut Session, question: LegsRequest) -> BoxFuture<'_, Outcome<V
             }
         }
         if question.open {
-            rows.extend(read(session, OPEN_LEGS, &parameters[1..]).await?);
+            rows.extend(read(session, &open_legs_query(condition), &parameters[1..]).await?);
         }
         violations.extend(texts(session, DESIGNATORS, &parameters[1..]).await?);
         let places = places(&question.rotations);

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::error::Result;
-use crate::filter::{FilterTerm, condition};
+use crate::filter::{FilterTerm, condition, unassigned_condition};
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::{Plan, SessionResult, ask};
 
@@ -49,14 +49,16 @@ pub(crate) async fn answer(
     Json(question): Json<LinesRequest>,
 ) -> Result<SessionResult<Value>> {
     let condition = condition(&question.filter)?;
+    let unassigned = unassigned_condition(&question.filter)?;
     let settings = question.plan.clone().settings()?;
-    visit.work(settings, move |session| read(session, question, condition)).await
+    visit.work(settings, move |session| read(session, question, condition, unassigned)).await
 }
 
 fn read(
     session: &mut Session,
     question: LinesRequest,
     condition: Option<String>,
+    unassigned: Option<String>,
 ) -> BoxFuture<'_, std::result::Result<Value, SqlError>> {
     Box::pin(async move {
         let filter = condition.as_ref().map_or_else(String::new, |it| format!(" AND {it}"));
@@ -81,6 +83,7 @@ fn read(
             "in_view": sums,
             "violations": rows(&ask(session, VIOLATIONS, &[]).await?),
             "condition": condition,
+            "unassigned_condition": unassigned,
         }))
     })
 }

@@ -37,7 +37,8 @@ function hoursAreWhole() {
 const SAID = {
     'Leg RB1/03NOV26 FRA-DEL (2026-11-03 20:50:00Z to 2026-11-04 04:20:00Z, id 00000000-0000-4000-9000-000000000311)':
         'Leg RB1/03NOV26 FRA-DEL (Tue 3 Nov 20:50Z to Wed 4 Nov 04:20Z)',
-    'The departure_time was changed later, by ben at 2026-12-22T01:07:01.5Z.': 'The departure was changed later, by ben at Tue 22 Dec 01:07Z.',
+    'The departure_time was changed later, by ben at 2026-12-22T01:07:01.5Z.': 'The STD was changed later, by ben at Tue 22 Dec 01:07Z.',
+    'ground time 00:25:00 at DEL, but airplane D-RBAA requires 10:00:00': 'ground time 0:25 at DEL, but aircraft D-RBAA requires 10:00',
     'CALL chain_open_legs() on 2026-13-45': 'CALL chain_open_legs() on 2026-13-45',
 };
 

@@ -1,8 +1,8 @@
 // Draws a leg as a bar, with as much text as its width allows.
 
+import { isSurface } from './marks.js';
 import { LEVEL, levelOf } from './scale.js';
 import { look as screen } from './theme.js';
-import { clock } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./theme.js').Look} Look */
@@ -60,8 +60,20 @@ export const flightOf = (leg, isLong = true) => `${isLong ? leg.carrier : ''}${l
 export function saysAirports(leg, width, look) {
     if (levelOf(look.hour) < LEVEL.numbers) return false;
     const number = widthOf(flightOf(leg, false), font(look, true));
-    return width >= number + widthOf(leg.from, font(look)) + widthOf(leg.to, font(look)) + 14 * look.em;
+    return width >= number + 2 * Math.max(widthOf(leg.from, font(look)), widthOf(leg.to, font(look))) + 14 * look.em;
 }
+
+/**
+ * Returns whether a bar of this width has space for its flight number in the smallest font.
+ * @param {Leg} leg @param {number} width @param {Look} look
+ */
+export const fitsNumber = (leg, width, look) => width >= Math.max(12, widthOf(flightOf(leg, false), font(look, false, 9)) + 2);
+
+/**
+ * Returns the fill and outline of a leg's bar.
+ * @param {Leg} leg @param {Look} look
+ */
+export const coloursOf = (leg, look) => /** @type {import('./theme.js').Colours} */ (look.theme[isSurface(leg) ? 'surface' : look.colour(leg)]);
 
 /**
  * Draws a leg.
@@ -71,24 +83,32 @@ export function saysAirports(leg, width, look) {
 export function drawBar(context, leg, x, y, width, height, state = {}) {
     const look = state.look ?? screen;
     const { theme } = look;
-    const colours = /** @type {import('./theme.js').Colours} */ (theme[look.colour(leg)]);
+    const colours = coloursOf(leg, look);
     const left = Math.round(x);
     const wide = Math.max(2, Math.round(x + width) - left);
-    if (!state.isEmpty) {
+    const fill = state.isPicked ? theme.picked.fill : colours.fill;
+    if (wide < 4) {
         // The narrowest bars have no space for both outline and fill.
-        context.fillStyle = state.isPicked ? theme.picked.fill : wide < 4 ? colours.edge : colours.fill;
-        context.fillRect(left, y, wide, height);
-    }
-    if (state.isPending) drawStripes(context, left, y, wide, height, state.isPicked ? theme.picked.text : colours.edge);
-    if (wide >= 4) {
+        context.fillStyle = state.isPicked ? fill : colours.edge;
+        if (!state.isEmpty) context.fillRect(left, y, wide, height);
+    } else if (colours.isDashed || state.isEmpty) {
+        context.fillStyle = fill;
+        if (!state.isEmpty) context.fillRect(left, y, wide, height);
         context.strokeStyle = colours.edge;
         context.lineWidth = 1;
-        const isDashed = colours.isDashed || state.isEmpty;
-        if (isDashed) context.setLineDash([4, 3]);
+        context.setLineDash([4, 3]);
         context.strokeRect(left + 0.5, y + 0.5, wide - 1, height - 1);
-        if (isDashed) context.setLineDash([]);
+        context.setLineDash([]);
+    } else {
+        // Omitting the corner pixels rounds the bar without the cost of an antialiased path.
+        context.fillStyle = colours.edge;
+        context.fillRect(left + 1, y, wide - 2, height);
+        context.fillRect(left, y + 1, wide, height - 2);
+        context.fillStyle = fill;
+        context.fillRect(left + 1, y + 1, wide - 2, height - 2);
     }
-    if (!state.isSilent && levelOf(look.hour) >= LEVEL.numbers && wide >= 12 && height >= 11 * look.em) {
+    if (state.isPending) drawStripes(context, left, y, wide, height, state.isPicked ? theme.picked.text : colours.edge);
+    if (!state.isSilent && levelOf(look.hour) >= LEVEL.numbers && fitsNumber(leg, width, look) && height >= 11 * look.em) {
         const text = state.isPicked && !state.isEmpty ? theme.picked.text : theme.text;
         drawText(context, leg, left, y + height / 2, wide, text, look);
     }
@@ -106,8 +126,7 @@ function drawText(context, leg, x, middle, width, colour, look) {
     const room = width - 2 * (ends + space);
     context.textBaseline = 'middle';
     if (!hasAirports && widthOf(short, strong) > width - 3) {
-        const small = [font(look, false, 10), font(look, false, 9)].find(it => widthOf(short, it) <= width - 2);
-        if (!small) return;
+        const small = font(look, false, widthOf(short, font(look, false, 10)) <= width - 2 ? 10 : 9);
         context.fillStyle = colour;
         context.textAlign = 'center';
         context.font = small;
@@ -117,8 +136,8 @@ function drawText(context, leg, x, middle, width, colour, look) {
     const long = flightOf(leg);
     const isLong = levelOf(look.hour) >= LEVEL.airports && widthOf(long, strong) <= room;
     let text = isLong ? long : short;
-    if (levelOf(look.hour) === LEVEL.times && leg.type) {
-        const withType = `${text}  ${leg.type}`;
+    if (levelOf(look.hour) === LEVEL.times && leg.type && hasAirports) {
+        const withType = `${text} · ${leg.type}`;
         if (widthOf(withType, strong) <= room) text = withType;
     }
     context.fillStyle = colour;
@@ -131,32 +150,6 @@ function drawText(context, leg, x, middle, width, colour, look) {
     context.fillText(leg.from, x + space, middle + 0.5);
     context.textAlign = 'right';
     context.fillText(leg.to, x + width - space, middle + 0.5);
-}
-
-/**
- * Draws the times of a leg below its bar. `taken` is the width that violation labels occupy at each end.
- * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {number} x @param {number} middle
- * @param {number} width @param {Look} look @param {[number, number]} taken
- */
-export function drawTimes(context, leg, x, middle, width, look, [before, after]) {
-    const small = font(look, false, 10);
-    const space = 3 * look.em;
-    const departure = clock(leg.departure, look.zone.offset(leg.departure));
-    const arrival = clock(leg.arrival, look.zone.offset(leg.arrival));
-    const one = widthOf(departure, small);
-    const start = Math.max(before ? before + space : 0, 0);
-    const end = width - (after ? after + space : 0);
-    context.font = small;
-    context.fillStyle = look.theme.quiet;
-    context.textBaseline = 'middle';
-    if (end - start >= one) {
-        context.textAlign = 'left';
-        context.fillText(departure, x + start, middle);
-    }
-    if (end - start >= 2 * one + 2 * space) {
-        context.textAlign = 'right';
-        context.fillText(arrival, x + end, middle);
-    }
 }
 
 /** @param {CanvasRenderingContext2D} context @param {number} x @param {number} y @param {number} width

@@ -9,6 +9,7 @@ import { readSchedule } from './lines.js';
 import { button, makeParts } from './page.js';
 import { Past } from './past.js';
 import { Reading } from './reading.js';
+import { show } from './reveal.js';
 import { Rows } from './rows.js';
 import { LEVEL, Scale, levelOf } from './scale.js';
 import { BoardLayout } from './layout.js';
@@ -46,6 +47,8 @@ export class Board extends EventTarget {
      * @type {any}
      */
     me = null;
+    /** Whether the browser's print command produces drawn pages. Until then it prints the screen. */
+    canPrint = false;
     isDense = false;
     /** @type {import('./lines.js').Sorting} */
     sorting = 'name';
@@ -110,14 +113,12 @@ export class Board extends EventTarget {
      * @returns {[number, number]}
      */
     get season() {
-        const { schedule: { season }, reading: { openDays } } = this;
-        const open = [...openDays.keys()];
-        if (!open.length) return season ?? this.span;
-        const [first, last] = [Math.min(...open) * DAY, (Math.max(...open) + 1) * DAY - 1];
-        return season ? [Math.min(season[0], first), Math.max(season[1], last)] : [first, last];
+        const { schedule: { season }, reading: { poolSeason } } = this;
+        if (!season || !poolSeason) return season ?? poolSeason ?? this.span;
+        return [Math.min(season[0], poolSeason[0]), Math.max(season[1], poolSeason[1])];
     }
     /** Whether there are any legs at all. */
-    get hasLegs() { return this.schedule.season !== null || this.reading.openDays.size > 0; }
+    get hasLegs() { return this.schedule.season !== null || this.reading.poolSeason !== null; }
 
     /**
      * Returns the cached legs of a line that overlap a time range, ordered by departure.
@@ -200,26 +201,9 @@ export class Board extends EventTarget {
 
     /**
      * Scrolls to a leg, a rotation or a timestamp, and selects the leg if one is given.
-     * @param {{ leg?: Leg|string|null, rotation?: string|null, time?: number|null }} where
+     * @param {import('./reveal.js').Target} target
      */
-    async show({ leg, rotation = null, time = null }) {
-        const id = typeof leg === 'string' ? leg : leg?.id;
-        let found = typeof leg === 'object' ? leg : id ? this.leg(id) : null;
-        if (id && !found) {
-            const sql = 'SELECT rotation_id, extract(epoch FROM departure_time)::float8 FROM legs WHERE id = $1';
-            const [row] = await this.remote.rows(sql, [id]);
-            if (!row) return this.say('This leg no longer exists.');
-            [rotation, time] = [row[0] ?? null, Number(row[1]) * 1e6];
-        }
-        this.goTo(found?.rotation ?? rotation, found?.departure ?? time);
-        if (!id) return;
-        if (!found) {
-            this.reading.look();
-            await this.reading.reader.settled();
-            found = this.leg(id) ?? null;
-        }
-        this.pick([id]);
-    }
+    show(target) { return show(this, target); }
 
     /**
      * Scrolls a rotation and a timestamp into view if necessary.
@@ -237,18 +221,6 @@ export class Board extends EventTarget {
             const y = row * this.lineHeight - sheet.top;
             if (y < 0 || y + this.lineHeight > sheet.planHeight) sheet.top += y - sheet.planHeight / 2;
         }
-        this.moved();
-    }
-
-    /**
-     * Scrolls just enough to keep a leg visible beside the details panel.
-     * @param {Leg} leg
-     */
-    reveal(leg) {
-        const [x, end] = [this.scale.x(leg.departure), this.scale.x(leg.arrival)];
-        const { planWidth } = this.sheet;
-        if (this.isFar || x < 40 || end < planWidth - 16) return;
-        this.scale.scroll(Math.round(Math.min(x - 40, end - planWidth + 16)));
         this.moved();
     }
 
@@ -291,6 +263,7 @@ export class Board extends EventTarget {
      * @param {string} text @param {{ name: string, run: () => void }[]} [actions]
      */
     say(text, actions = []) {
+        delete this.parts.status.dataset.tone;
         this.parts.said.textContent = text;
         this.parts.saidActions.replaceChildren(...actions.map(it => button(it.name, it.run)));
     }
@@ -302,6 +275,7 @@ export class Board extends EventTarget {
     fail(error) {
         const actions = error.status === 401 ? [{ name: 'Log in', run: () => location.reload() }] : [];
         this.say([error.message, error.detail, error.hint].filter(Boolean).join(' · '), actions);
+        this.parts.status.dataset.tone = 'error';
     }
 
     /**
@@ -357,8 +331,7 @@ export class Board extends EventTarget {
     moved() {
         const { sheet } = this;
         if (!sheet) return;
-        const height = this.layout.rows * this.lineHeight;
-        sheet.top = Math.round(Math.max(0, Math.min(sheet.top, height - sheet.planHeight)));
+        sheet.clamp();
         sheet.movedAt = performance.now();
         sheet.request();
         this.reading?.moved();

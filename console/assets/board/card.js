@@ -1,11 +1,10 @@
 // The details panel on the right, which describes the selected legs.
 
 import { History } from './history.js';
-import { rotationsBeside } from './lines.js';
-import { KINDS } from './marks.js';
 import { button, make } from './page.js';
+import { keepVisible } from './reveal.js';
 import { dayName, dayOf, duration, MINUTE } from './time.js';
-import { blockOf, serviceOf, staysOf, timeOf, titleOf } from './words.js';
+import { blockOf, poolStatusOf, problemsOf, serviceOf, staysOf, timeOf, titleOf } from './words.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
@@ -22,7 +21,7 @@ export class Card {
         this.board = board;
         this.history = new History(board);
         board.addEventListener('pick', () => this.show());
-        board.addEventListener('legs', () => this.show());
+        for (const name of ['legs', 'lines']) board.addEventListener(name, () => this.show());
     }
 
     show() {
@@ -34,7 +33,7 @@ export class Card {
             board.panel.hidden = !isOpen;
             board.sheet.resize();
             const last = legs.at(-1);
-            if (last) board.reveal(last);
+            if (last) keepVisible(board, last);
         }
         if (!first) {
             this.#shown = '';
@@ -47,6 +46,7 @@ export class Card {
         this.#shown = name;
         const close = button('×', () => board.pick([]), 'Close (Esc)');
         close.className = 'plain close';
+        close.setAttribute('aria-label', 'Close');
         board.parts.card.replaceChildren(close, ...content);
         if (legs.length === 1) board.parts.card.append(this.history.of(first));
     }
@@ -56,15 +56,23 @@ export class Card {
         const { board } = this;
         const line = board.lineOf(leg);
         const rotation = leg.rotation === null ? null : board.schedule.rotations.get(leg.rotation);
-        const where = leg.rotation === null ? 'unassigned leg' : [line?.registration, rotation?.name ?? 'unnamed'].filter(Boolean).join(' · ');
-        const minutes = (leg.arrival - leg.departure) / MINUTE;
+        const { before, after } = staysOf(board, leg);
+        /** @type {[string, Node|string|null][]} */
+        const facts = [
+            ['Block time', duration((leg.arrival - leg.departure) / MINUTE)],
+            ['Aircraft type', leg.type || 'None'],
+            ['Service type', serviceOf(leg)],
+            ['Aircraft', leg.rotation === null ? poolStatusOf(leg) : line?.registration ?? 'None'],
+            ['Rotation', leg.rotation === null ? null : rotation?.name ?? 'Unnamed'],
+            ['Inbound turn', before && this.#stay(before)],
+            ['Outbound turn', after && this.#stay(after)],
+        ];
+        const problems = problemsOf(board, leg).map(({ kind, sign, text }) => make('li', { class: kind }, make('b', { 'aria-hidden': 'true' }, sign), text));
         return [
-            make('h2', {}, titleOf(leg)),
-            make('p', {}, dayName(leg.day, true)),
+            make('header', {}, make('h2', {}, titleOf(leg)), make('p', { class: 'quiet' }, dayName(leg.day, true))),
+            ...problems.length ? [make('ul', { class: 'problems' }, ...problems)] : [],
             this.#times(leg),
-            make('p', {}, `${duration(minutes)} block · ${leg.type || 'no type'} · ${serviceOf(leg)}`),
-            make('p', { class: 'quiet' }, where),
-            this.#stays(leg),
+            make('dl', {}, ...facts.flatMap(([name, value]) => (value ? [make('dt', {}, name), make('dd', {}, value)] : []))),
         ];
     }
 
@@ -73,42 +81,23 @@ export class Card {
      * @param {Leg} leg
      */
     #times(leg) {
-        /** @param {string} name @param {string[]} cells */
-        const row = (name, cells) => make('tr', {}, ...cells.map(it => make('td', {}, it)), make('th', { scope: 'row' }, name));
-        const { departure, arrival, departureOffset, arrivalOffset } = leg;
+        /** @param {string} name @param {number} time @param {number} offset */
+        const row = (name, time, offset) => make('tr', {}, make('th', { scope: 'row' }, name),
+            make('td', {}, timeOf(leg, time)), make('td', {}, timeOf(leg, time, offset)));
         return make('table', { class: 'times' },
-            make('tr', {}, make('th', { scope: 'col' }, leg.from), make('th', { scope: 'col' }, leg.to), make('td')),
-            row('UTC', [timeOf(leg, departure), timeOf(leg, arrival)]),
-            row('local', [timeOf(leg, departure, departureOffset), timeOf(leg, arrival, arrivalOffset)]));
+            make('tr', {}, make('td'), make('th', { scope: 'col' }, 'UTC'), make('th', { scope: 'col' }, 'Local')),
+            row(`STD ${leg.from}`, leg.departure, leg.departureOffset), row(`STA ${leg.to}`, leg.arrival, leg.arrivalOffset));
     }
 
     /**
-     * Builds the list of the leg's inbound and outbound turns and its violations.
-     * @param {Leg} leg
+     * Builds a button that shows a turn's ground time and goes to its other leg.
+     * @param {Stay} stay
      */
-    #stays(leg) {
-        const { before, after } = staysOf(this.board, leg);
-        const list = make('ul', { class: 'stays' });
-        if (before) list.append(this.#stay('Inbound turn', before, before.leg.to !== leg.from));
-        if (after) list.append(this.#stay('Outbound turn', after, after.leg.from !== leg.to));
-        const line = this.board.lineOf(leg);
-        for (const { name } of line?.registration ? rotationsBeside(line, leg) : []) {
-            const text = `${KINDS.airplane.sign} Overlapping rotations: ${line?.registration} also flies ${name ?? 'another rotation'} at this time`;
-            list.append(make('li', { class: 'wrong' }, text));
-        }
-        if (leg.isShared) list.append(make('li', { class: 'wrong' }, `${KINDS.designator.sign} Duplicate flight number`));
-        return list;
-    }
-
-    /** @param {string} name @param {Stay} stay @param {boolean} isBroken */
-    #stay(name, { minutes, needed, airport, leg }, isBroken) {
-        const isShort = minutes < needed;
-        const sign = isBroken ? `${KINDS.continuity.sign} ` : isShort ? `${KINDS.ground_time.sign} ` : '';
-        const text = isBroken ? `${sign}${name}: ${name === 'Inbound turn' ? `previous leg arrives ${leg.to}` : `next leg departs ${leg.from}`}`
-            : `${sign}${name}: ${duration(minutes)} at ${airport}${needed ? `, minimum ${duration(needed)}` : ''}`;
-        const other = button(text, () => this.board.show({ leg }), `Go to ${titleOf(leg)}`);
+    #stay({ minutes, needed, airport, leg }) {
+        const minimum = needed ? `Minimum ground time ${duration(needed)}. ` : '';
+        const other = button(`${duration(minutes)} at ${airport}`, () => void this.board.show({ leg }), `${minimum}Go to ${titleOf(leg)}`);
         other.className = 'plain';
-        return make('li', isShort || isBroken ? { class: 'wrong' } : {}, other);
+        return other;
     }
 
     /** @param {Leg[]} legs */
@@ -127,7 +116,7 @@ export class Card {
         return [
             make('h2', {}, `${legs.length.toLocaleString('en')} legs`),
             make('p', {}, days),
-            make('p', {}, `${blockOf(legs)} block hours`),
+            make('p', {}, `Block time ${blockOf(legs)}`),
             list,
         ];
     }

@@ -1,10 +1,11 @@
 // Draws a section of a line: the background, the legs and the gaps between them. Works for both canvas and SVG.
 
-import { drawBar, drawTimes, font, saysAirports, widthOf } from './bar.js';
+import { coloursOf, drawBar, font, saysAirports, widthOf } from './bar.js';
+import { drawNumber, drawTimes, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
-import { drawMark } from './marks.js';
+import { drawMark, isMismatch } from './marks.js';
 import { LEVEL, hasDays, hoursStep, levelOf } from './scale.js';
-import { DAY, HOUR, MINUTE, dayOf, weekday } from './time.js';
+import { DAY, HOUR, MINUTE, dayOf, duration, weekday } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./store.js').Violation} Violation */
@@ -13,9 +14,10 @@ import { DAY, HOUR, MINUTE, dayOf, weekday } from './time.js';
  * @typedef {{ left: number, width: number, perPixel: number }} Part
  *    Pixels from 1970 to the part's left edge, its width, and microseconds in a pixel.
  * @typedef {{ legs: Leg[], after: (leg: Leg) => Violation[], hidden: ReadonlySet<string>, isPool?: boolean,
- *    track?: (leg: Leg) => import('./lines.js').Track, next?: ReadonlyMap<string, Leg>,
+ *    track?: (leg: Leg) => import('./lines.js').Track, next?: ReadonlyMap<string, Leg>, type?: string|null,
  *    day?: (day: number) => { minutes: number, worst: string|null } }} Content
- *    For overlapping rotations, `track` returns a leg's track and `next` maps its id to its successor.
+ *    For overlapping rotations, `track` returns a leg's track and `next` maps its id to its successor. `type` is the
+ *    aircraft's type.
  */
 
 /**
@@ -54,7 +56,7 @@ export function drawGround(context, part, y, height, look) {
             context.fillStyle = theme.weekend;
             context.fillRect(x(begin), y, x(end) - x(begin), height);
         }
-        if (levelOf(hour) >= LEVEL.numbers) {
+        if (levelOf(hour) >= LEVEL.airports) {
             context.fillStyle = theme.night;
             context.fillRect(x(begin), y, x(begin + 6 * HOUR) - x(begin), height);
             context.fillRect(x(end - 2 * HOUR), y, x(end) - x(end - 2 * HOUR), height);
@@ -79,30 +81,61 @@ export function drawLegs(context, part, content, y, height, look) {
     const whole = rowOf(height, look);
     const level = levelOf(look.hour);
     const legs = content.hidden.size ? content.legs.filter(leg => !content.hidden.has(leg.id)) : content.legs;
-    /** The right edge of the last violation label. */
+    /** The right edge of the last text or marker below the bars. */
     let written = -Infinity;
+    /** @type {(() => void)[]} */
+    const onTop = [];
     for (const [index, leg] of legs.entries()) {
         const x = leg.departure / perPixel - left;
         const width = (leg.arrival - leg.departure) / perPixel;
         const next = content.next ? content.next.get(leg.id) : legs[index + 1];
         const row = content.track ? rowOf(height, look, content.track(leg)) : whole;
         const violations = content.after(leg);
-        const before = Math.max(0, written - x);
-        let after = 0;
-        if (next && level >= LEVEL.numbers && !content.isPool) drawGap(context, leg, next, part, y, row, look, violations.length > 0);
+        const turns = violations.filter(it => it.kind !== 'airplane');
+        if (next && turns.length) drawBand(context, turns, x + width, next.departure / perPixel - left, y + row.top, row.bar, look);
+        if (next && level >= LEVEL.numbers && !content.isPool) drawGap(context, leg, next, part, y, row, look, turns.length > 0);
         drawBar(context, leg, x, y + row.top, width, row.bar, { look });
-        for (const violation of violations) {
-            const at = placeOf(violation, leg, next, part);
-            written = Math.max(written, drawViolation(context, violation, at, written, y, row, look, level));
-            if (violation.kind !== 'airplane') after = Math.max(after, x + width - at + 4 * look.em);
-        }
-        if (leg.isShared && width >= 5) {
-            drawCorner(context, x + width, y + row.top, look);
-        }
+        // Violations take precedence over the other text below the bars.
+        const [turn] = turns;
+        const labelled = turn && row.below ? labelStart(turn, placeOf(turn, leg, next, part), look) : Infinity;
+        const start = written + 3 * look.em;
+        const outer = level < LEVEL.times ? outerWidth(leg, width, look) : 0;
         if (level === LEVEL.times && row.below) {
-            drawTimes(context, leg, x, y + row.middle, width, look, [before, after]);
+            const end = Math.min(labelled, next ? next.departure / perPixel - left : Infinity) - 4 * look.em;
+            written = Math.max(written, drawTimes(context, leg, { x, width, start, end }, y + row.middle, look));
+        } else if (outer && content.isPool) {
+            drawNumber(context, leg, x + Math.max(2, width) + 2 * look.em, y + row.top + row.bar / 2 + 0.5, look);
+        } else if (outer && row.below && x >= start && x + outer <= labelled) {
+            drawNumber(context, leg, x, y + row.middle, look);
+            written = x + outer - 2 * look.em;
         }
+        for (const violation of violations) {
+            // A turn with two violations has its second marker after the first label.
+            const isSecond = turns.indexOf(violation) > 0;
+            const at = isSecond ? written + 8 * look.em : placeOf(violation, leg, next, part);
+            const before = written;
+            written = Math.max(written, violationEnd(violation, at, before, row, look));
+            onTop.push(() => drawViolation(context, violation, at, before, y, row, look));
+        }
+        if (leg.isShared || isMismatch(leg, content.type)) onTop.push(() => drawCorners(context, leg, content.type, x, y + row.top, width, look));
     }
+    for (const draw of onTop) draw();
+}
+
+/**
+ * Shades the gap of a turn that has a violation.
+ * @param {CanvasRenderingContext2D} context @param {Violation[]} violations @param {number} start @param {number} end
+ * @param {number} y @param {number} height @param {Look} look
+ */
+function drawBand(context, violations, start, end, y, height, look) {
+    const kind = violations.some(it => it.kind === 'continuity') ? 'continuity' : 'ground_time';
+    const [x, width] = [Math.round(start), Math.round(end) - Math.round(start)];
+    if (width <= 0) return;
+    context.fillStyle = look.theme.marks[kind] ?? look.theme.text;
+    context.globalAlpha = 0.18;
+    context.fillRect(x, y, width, height);
+    context.globalAlpha = 1;
+    context.fillRect(x, y + height - 2, width, 2);
 }
 
 /**
@@ -110,41 +143,86 @@ export function drawLegs(context, part, content, y, height, look) {
  * @param {Violation} violation @param {Leg} leg @param {Leg|undefined} next @param {Part} part
  */
 function placeOf(violation, leg, next, { left, perPixel }) {
-    if (violation.kind === 'airplane') return Math.round(leg.departure / perPixel - left);
-    const end = Math.min(next?.departure ?? leg.arrival, leg.arrival + DAY);
-    return Math.round((leg.arrival + end) / 2 / perPixel - left);
+    return Math.round(markerTime(violation, leg, next) / perPixel - left);
 }
 
 /**
- * Draws a violation marker, with a label if it fits. Returns the right edge of the occupied space.
- * @param {CanvasRenderingContext2D} context @param {Violation} violation @param {number} x @param {number} written
- * @param {number} y @param {ReturnType<typeof rowOf>} row @param {Look} look @param {number} level
+ * Returns the timestamp at which a violation's marker is drawn.
+ * @param {Violation} violation @param {Leg} leg @param {Leg|undefined} next
  */
-function drawViolation(context, violation, x, written, y, row, look, level) {
-    const size = 8 * look.em;
+export function markerTime(violation, leg, next) {
+    if (violation.kind === 'airplane') return leg.departure;
+    return (leg.arrival + Math.min(next?.departure ?? leg.arrival, leg.arrival + DAY)) / 2;
+}
+
+/** The size of a violation marker, and the distance of its labels from its centre, in pixels. */
+const MARKER = 8;
+const LABEL_GAP = 8;
+
+/** The narrowest hour at which markers have labels, in pixels. */
+const LABELLED_HOUR_MIN = 10;
+
+/** @param {Look} look */
+const labelFont = look => font(look, true, 10);
+
+/**
+ * Returns the texts on both sides of a marker: the two airports, or the actual and minimum ground time.
+ * @param {Violation} violation @param {Look} look
+ */
+function labelsOf(violation, look) {
+    if (look.hour < LABELLED_HOUR_MIN) return { left: '', right: '' };
+    if (violation.kind === 'ground_time') return { left: '', right: `${duration(violation.stood ?? 0)} < ${duration(violation.needed ?? 0)}` };
+    const [left = '', right = ''] = (violation.detail ?? '').split(' ');
+    return { left, right };
+}
+
+/**
+ * Returns the left edge of a marker and its labels.
+ * @param {Violation} violation @param {number} x @param {Look} look
+ */
+const labelStart = (violation, x, look) => x - LABEL_GAP * look.em - widthOf(labelsOf(violation, look).left, labelFont(look));
+
+/**
+ * Returns whether a marker's labels fit after the text that ends at `written`.
+ * @param {Violation} violation @param {number} x @param {number} written @param {ReturnType<typeof rowOf>} row
+ * @param {Look} look
+ */
+const isLabelled = (violation, x, written, row, look) => row.below > 0 && labelStart(violation, x, look) >= written - 1;
+
+/**
+ * Returns the right edge of the space that a violation occupies below the bars.
+ * @param {Violation} violation @param {number} x @param {number} written @param {ReturnType<typeof rowOf>} row
+ * @param {Look} look
+ */
+function violationEnd(violation, x, written, row, look) {
+    if (violation.kind === 'airplane') return written;
+    const label = isLabelled(violation, x, written, row, look) ? labelsOf(violation, look).right : '';
+    return x + LABEL_GAP * look.em + widthOf(label, labelFont(look));
+}
+
+/**
+ * Draws a violation marker, with labels if they fit.
+ * @param {CanvasRenderingContext2D} context @param {Violation} violation @param {number} x @param {number} written
+ * @param {number} y @param {ReturnType<typeof rowOf>} row @param {Look} look
+ */
+function drawViolation(context, violation, x, written, y, row, look) {
+    const size = MARKER * look.em;
     if (violation.kind === 'airplane') {
         // The track is empty before the overlapping rotation starts, so draw the marker there.
-        drawMark(context, violation.kind, x - size / 2 - 1, y + row.top + row.bar / 2, size, look);
-        return written;
+        drawMark(context, violation.kind, x - size / 2 - 3, y + row.top + row.bar / 2, size, look);
+        return;
     }
-    const middle = y + (row.below ? row.middle : row.top + row.bar - size / 2);
+    const middle = y + (row.below ? row.middle - 0.5 : row.top + row.bar / 2);
     drawMark(context, violation.kind, x, middle, size, look);
-    const edge = x + size / 2 + 2;
-    if (!row.below || level < LEVEL.numbers) return edge;
-    // The marker is centred below the gap. Its label shows the actual and minimum ground time, or the two airports.
-    const isBroken = violation.kind === 'continuity';
-    const [left, right] = isBroken ? (violation.detail ?? '').split(' ') : ['', `${violation.stood}/${violation.needed}`];
-    const small = font(look, true, 10);
-    const wide = left ? widthOf(left, small) : 0;
-    if (x - size / 2 - 2 - wide < written) return edge;
-    context.font = small;
+    if (!isLabelled(violation, x, written, row, look)) return;
+    const { left, right } = labelsOf(violation, look);
+    context.font = labelFont(look);
     context.fillStyle = look.theme.marks[violation.kind] ?? look.theme.text;
     context.textBaseline = 'middle';
     context.textAlign = 'right';
-    if (left) context.fillText(left, x - size / 2 - 2, middle + 0.5);
+    if (left) context.fillText(left, x - LABEL_GAP * look.em, middle + 1);
     context.textAlign = 'left';
-    context.fillText(right ?? '', edge, middle + 0.5);
-    return edge + widthOf(right ?? '', small);
+    if (right) context.fillText(right, x + LABEL_GAP * look.em, middle + 1);
 }
 
 /**
@@ -157,17 +235,15 @@ function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, is
     const end = next.departure / perPixel - left;
     if (end <= start || end < 0 || start > width) return;
     if (isThrough(leg, next)) {
-        const colours = /** @type {import('./theme.js').Colours} */ (look.theme[look.colour(leg)]);
-        context.fillStyle = colours.edge;
+        context.fillStyle = coloursOf(leg, look).edge;
         context.fillRect(Math.round(start), y + row.top + Math.round(row.bar / 2) - 1, Math.round(end) - Math.round(start), 2);
         return;
     }
     if (isWrong && row.below === 0) return;
-    const minutes = Math.round((next.departure - leg.arrival) / MINUTE);
-    const time = minutes < 1000 ? String(minutes) : `${Math.round(minutes / 60)} h`;
+    const time = duration((next.departure - leg.arrival) / MINUTE);
     const isNamed = !saysAirports(leg, (leg.arrival - leg.departure) / perPixel, look) && leg.to === next.from;
-    const small = font(look, false, 10.5);
-    const text = [isNamed ? `${leg.to} ${time}` : time, time].find(it => widthOf(it, small) + 5 <= end - start);
+    const small = font(look, false, 10);
+    const text = [isNamed ? `${leg.to} ${time}` : time, time].find(it => widthOf(it, small) + 4 <= end - start);
     if (!text) return;
     context.font = small;
     context.fillStyle = look.theme.quiet;
@@ -184,28 +260,36 @@ export const isThrough = (leg, next) => leg.number === next.number && leg.carrie
     && leg.suffix === next.suffix && leg.day === next.day && leg.to === next.from;
 
 /**
- * Draws the duplicate flight number marker in the corner of a bar, clear of its text.
- * @param {CanvasRenderingContext2D} context @param {number} x @param {number} y @param {Look} look
+ * Draws the markers in the corners of a bar, clear of its text: a type mismatch on the left, and a duplicate flight
+ * number on the right.
+ * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {string|null|undefined} type the aircraft's type
+ * @param {number} x @param {number} y @param {number} width @param {Look} look
  */
-function drawCorner(context, x, y, look) {
+export function drawCorners(context, leg, type, x, y, width, look) {
+    if (isMismatch(leg, type)) drawMark(context, 'type', x + 1, y + 2 * look.em, (width < 12 ? 7 : 10) * look.em, look);
+    if (!leg.isShared) return;
     const size = 6 * look.em;
     context.fillStyle = look.theme.ground;
-    context.fillRect(x - size - 1, y - 2, size + 3, size);
-    drawMark(context, 'designator', x - size / 2, y + size / 2 - 2, size, look);
+    context.fillRect(x + width - size - 1, y - 2, size + 3, size);
+    drawMark(context, 'designator', x + width - size / 2, y + size / 2 - 2, size, look);
 }
 
 /** The daily block minutes at which a cell reaches full height. */
 const DAY_FULL = 18 * 60;
 
 /**
- * Draws one cell per day, with a height proportional to its block hours and a marker for its worst violation.
+ * Draws one cell per day, with a height proportional to its block hours and a marker for its worst violation. Cells
+ * cover UTC days, and markers follow the days of the axis.
  * @param {CanvasRenderingContext2D} context @param {Part} part @param {Content} content @param {number} y
  * @param {number} height @param {Look} look
  */
 export function drawDays(context, { left, width, perPixel }, content, y, height, look) {
     const { theme } = look;
-    const first = dayOf(left * perPixel);
-    const last = dayOf((left + width) * perPixel);
+    // A marker may belong to a local day that starts or ends outside this part.
+    const first = dayOf(left * perPixel) - 1;
+    const last = dayOf((left + width) * perPixel) + 1;
+    /** @type {[string, number][]} */
+    const marks = [];
     const room = height - 4;
     for (let day = first; day <= last; day++) {
         const cell = content.day?.(day);
@@ -219,6 +303,7 @@ export function drawDays(context, { left, width, perPixel }, content, y, height,
             context.fillStyle = theme.passenger.edge;
             context.fillRect(x, y + height - 2 - high, wide, 1);
         }
-        if (cell.worst) drawMark(context, cell.worst, x + wide / 2, y + 6 * look.em, Math.min(8 * look.em, wide + 3), look);
+        if (cell.worst) marks.push([cell.worst, (look.zone.start(day) + DAY / 2) / perPixel - left]);
     }
+    for (const [kind, x] of marks) drawMark(context, kind, x, y + 7 * look.em, Math.min(8 * look.em, DAY / perPixel + 2), look);
 }

@@ -17,12 +17,13 @@ export function attachEmpty(board) {
         if (what === shown) return;
         shown = what;
         place.hidden = what === '';
+        place.classList.toggle('above-pool', what === 'rotations');
         const content = what === 'legs' ? await loading(board) : what === 'filtered' ? filtered(board)
             : what === 'rotations' ? unbuilt(board) : what === 'past' ? [make('h2', {}, 'The schedule had no legs at that time.')]
                 : what ? elsewhere(board) : [];
         if (shown === what) place.replaceChildren(...content);
     };
-    for (const name of ['findings', 'lines', 'rest']) board.addEventListener(name, () => void show());
+    for (const name of ['findings', 'lines', 'rest', 'pool']) board.addEventListener(name, () => void show());
 }
 
 /**
@@ -30,15 +31,14 @@ export function attachEmpty(board) {
  * @param {Board} board
  */
 function whatIsMissing(board) {
-    const { rows, schedule, sheet } = board;
+    const { rows, schedule, reading, layout } = board;
     if (!board.isRead || !board.findings.isRead || rows.lines.length) return '';
-    if (board.filter.length) return 'filtered';
     if (!board.hasLegs) return board.remote.asOf ? 'past' : 'legs';
     const [from, to] = board.span;
-    const [first, last] = board.season;
-    if (to < first || from > last) return `${first} ${last}`;
-    if (!schedule.season) return 'rotations';
-    return sheet.lanes || !board.reading.readsOpen(from, to) ? '' : `${first} ${last}`;
+    const hasUnassigned = reading.countOpen(from, to - 2 * board.scale.perPixel) > 0 || layout.pool.firstSurface > 0;
+    if (hasUnassigned) return schedule.season || board.remote.asOf ? '' : 'rotations';
+    if (layout.pool.lanes.length) return '';
+    return board.filter.length ? 'filtered' : board.season.join(' ');
 }
 
 /** @param {Board} board */
@@ -54,7 +54,7 @@ function elsewhere(board) {
     const [first, last] = board.season.map(it => dayOf(it));
     /** @param {number} [day] */
     const go = (day = 0) => button(dayName(day, true), () => goToDay(board, day));
-    const where = first === last ? ['All legs fly on ', go(first)] : ['The schedule runs from ', go(first), ' to ', go(last)];
+    const where = first === last ? ['All legs operate on ', go(first)] : ['The schedule runs from ', go(first), ' to ', go(last)];
     return [make('h2', {}, 'No legs on these days.'), make('p', {}, ...where)];
 }
 
@@ -63,9 +63,19 @@ function elsewhere(board) {
  * @param {Board} board
  */
 function unbuilt(board) {
-    const build = board.keys.get('B')?.[0];
-    return [make('h2', {}, 'No leg has a rotation yet. The unassigned legs are shown below.'),
-        ...build ? [button('Build rotations', () => void build.run(), 'B')] : []];
+    return [make('p', {}, 'No leg has a rotation yet.'), ...action(board, 'B', 'Build rotations', 'main')];
+}
+
+/**
+ * Returns a button that runs an editing shortcut, or nothing if the user cannot edit.
+ * @param {Board} board @param {string} key @param {string} name @param {string} [style]
+ */
+function action(board, key, name, style = '') {
+    const shortcut = board.keys.get(key)?.[0];
+    if (!shortcut || !board.me?.grants?.update || board.me.read_only) return [];
+    const element = button(name, () => void shortcut.run(), `${name} (${key})`);
+    element.className = style;
+    return [element];
 }
 
 /**
@@ -81,6 +91,7 @@ async function loading(board) {
         + "-c \"\\copy ssim FROM 'schedule.ssim'\"";
     const code = make('pre', { tabindex: '0' }, command);
     return [make('h2', {}, 'No legs yet.'),
-        make('p', {}, make('a', { href: '/data', class: 'button main' }, 'Import an SSIM file')),
-        make('p', {}, 'or from a shell:'), code, copyButton(command, code)];
+        make('p', {}, 'Import a schedule, or create its first flight.'),
+        make('div', { class: 'row' }, make('a', { href: '/data', class: 'button main' }, 'Import an SSIM file'), ...action(board, 'I', 'New leg')),
+        make('p', {}, 'For very large files use psql:'), code, copyButton(command, code)];
 }

@@ -9,11 +9,11 @@ import { OPEN, weekOf, weekStart, LEG_LONGEST } from './store.js';
 /** @typedef {{ keys: string[], from: number, to: number }} Wanted */
 
 /** Display names of columns. */
-const COLUMNS = { departure_time: 'departure', arrival_time: 'arrival', rotation_id: 'rotation', day_of_origin: 'day of origin',
+const COLUMNS = { departure_time: 'STD', arrival_time: 'STA', rotation_id: 'rotation', day_of_origin: 'day of origin',
     aircraft_type: 'aircraft type', service_type: 'service type' };
 
 /**
- * Rewrites a database message for planners: removes ids and uses the board's dates, times and column names.
+ * Rewrites a database message for planners: removes ids and uses the board's dates, durations and terms.
  * @param {string} text
  */
 export const forPlanners = text => text.replace(/, id [0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '')
@@ -21,6 +21,8 @@ export const forPlanners = text => text.replace(/, id [0-9a-f]{8}(?:-[0-9a-f]{4}
         const day = Date.parse(date) / 86400e3;
         return Number.isNaN(day) ? whole : `${dayName(day)}${time ? ` ${time}Z` : ''}`;
     })
+    .replace(/\b0?(\d+:\d\d):00\b/g, '$1')
+    .replace(/\b([Aa])irplane\b/g, '$1ircraft')
     .replace(/\b[a-z]+(?:_[a-z]+)+\b/g, name => COLUMNS[/** @type {keyof typeof COLUMNS} */ (name)] ?? name);
 
 /** A failed request, with the SQLSTATE, detail and hint that the database reported. */
@@ -134,6 +136,11 @@ export class Reader {
     #wanted = [];
     /** @type {(() => void)[]} */
     #waiting = [];
+    /**
+     * The filter that restricts the unassigned legs.
+     * @type {import('./board.js').Word[]}
+     */
+    filter = [];
 
     /**
      * @param {Remote} remote
@@ -218,7 +225,7 @@ export class Reader {
         this.#running.push(running);
         const [from, to] = [weekStart(first), weekStart(last + 1)];
         const open = keys[0] === OPEN;
-        const question = { rotations: open ? [] : keys, open, from: isoTime(from), to: isoTime(to) };
+        const question = { rotations: open ? [] : keys, open, filter: open ? this.filter : [], from: isoTime(from), to: isoTime(to) };
         try {
             const answer = await this.remote.ask('legs', question, controller.signal);
             const buffer = await answer.arrayBuffer();

@@ -9,18 +9,22 @@ import { button, make } from './page.js';
 /** @typedef {import('./board.js').Word} Word */
 
 /**
- * The kinds of filter, each with an example value.
- * @type {Record<string, string>}
+ * The kinds of filter, each with its label and an example value.
+ * @type {Record<string, [string, string]>}
  */
 const WORDS = {
-    airport: 'FRA', registration: 'D-RBAA', type: '359', carrier: 'RB', service: 'J', violations: 'any',
-    'changed since': '2026-11-02 18:00', 'changed by': 'anna',
+    airport: ['Airport', 'FRA'], registration: ['Registration', 'D-RBAA'], type: ['Aircraft type', '359'], carrier: ['Carrier', 'RB'],
+    service: ['Service type', 'J'], violations: ['Violations', 'any'], 'changed since': ['Changed since', '2026-11-02 18:00'],
+    'changed by': ['Changed by', 'anna'],
 };
 
-/** @param {Word} word */
-const nameOf = ({ kind, value }) => {
-    if (kind !== 'violations') return `${kind} ${value}`;
-    return value === 'any' ? 'with violations' : `with violations: ${KINDS[/** @type {import('./marks.js').Kind} */ (value)]?.name ?? value}`;
+/**
+ * Returns the label of a filter term.
+ * @param {Word} word
+ */
+export const nameOf = ({ kind, value }) => {
+    if (kind !== 'violations') return `${WORDS[kind]?.[0] ?? kind} ${value}`;
+    return value === 'any' ? 'With violations' : `With violations: ${KINDS[/** @type {import('./marks.js').Kind} */ (value)]?.name ?? value}`;
 };
 
 /**
@@ -35,9 +39,9 @@ export function addWord(board, word) {
 /** @param {Board} board */
 export function attachFilters(board) {
     const words = make('span', { class: 'words' });
-    const adder = menu('+ Filter', 'Filter the rows (F)', close => form(board, close));
+    const adder = menu('Filter', 'Filter aircraft and unassigned legs (F)', close => form(board, close));
     const show = () => words.replaceChildren(...board.filter.map(word => {
-        const remove = button(`${nameOf(word)} ×`, () => void board.setFilter(board.filter.filter(it => it !== word)), 'Remove');
+        const remove = button(`${nameOf(word)} ×`, () => void board.setFilter(board.filter.filter(it => it !== word)), 'Remove this filter');
         remove.className = 'word';
         return remove;
     }));
@@ -48,19 +52,20 @@ export function attachFilters(board) {
 
 /** @param {Board} board @param {() => void} close */
 function form(board, close) {
-    const value = make('input', { list: 'filter-values', placeholder: WORDS.airport ?? '', 'aria-label': 'Value', autocomplete: 'off', autofocus: '' });
+    const value = make('input', { list: 'filter-values', 'aria-label': 'Value', autocomplete: 'off', autofocus: '' });
     const values = make('datalist', { id: 'filter-values' });
     let kind = 'airport';
     const suggest = () => {
-        value.placeholder = WORDS[kind] ?? '';
+        value.placeholder = WORDS[kind]?.[1] ?? '';
         values.replaceChildren(...valuesOf(board, kind).map(([it, name]) => make('option', { value: it }, name)));
     };
-    const chooser = choice('', Object.keys(WORDS).map(it => [it, it]), kind, chosen => {
+    const chooser = choice('', Object.entries(WORDS).map(([it, [label]]) => [it, label]), kind, chosen => {
         kind = chosen;
         value.value = '';
         suggest();
         value.focus();
     });
+    chooser.querySelector('select')?.setAttribute('aria-label', 'Filter by');
     suggest();
     const element = make('form', { class: 'row' }, chooser, value, values, make('button', { type: 'submit', class: 'main' }, 'Add'));
     element.addEventListener('submit', event => {
@@ -88,7 +93,7 @@ function valuesOf(board, kind) {
     if (kind === 'airport') return [...board.airports.keys()].sort().map(it => [it, '']);
     if (kind === 'registration') return [...board.airplanes].map(([it, { type }]) => [it, type ?? '']);
     if (kind === 'type') return [...new Set([...board.airplanes.values()].flatMap(it => it.type ?? []))].sort().map(it => [it, '']);
-    if (kind === 'violations') return [['any', 'any kind'], ...Object.entries(KINDS).map(([it, { title }]) => /** @type {[string, string]} */ ([it, title]))];
-    if (kind === 'service') return [['J', 'passenger'], ['F', 'cargo'], ['P', 'positioning'], ['C', 'charter']];
+    if (kind === 'violations') return [['any', 'Any kind'], ...Object.entries(KINDS).map(([it, { title }]) => /** @type {[string, string]} */ ([it, title]))];
+    if (kind === 'service') return [['J', 'Passenger'], ['F', 'Cargo'], ['P', 'Positioning'], ['C', 'Charter'], ['U', 'Surface, passenger'], ['V', 'Surface, cargo']];
     return [];
 }

@@ -2,6 +2,7 @@
 
 import { addWord } from './filters.js';
 import { goToDay, localDay } from './go.js';
+import { isSurface } from './marks.js';
 import { make } from './page.js';
 import { DAY, dateOf, dayName, dayOf, isoDay } from './time.js';
 
@@ -41,10 +42,10 @@ function readDay(text, near) {
 /** @param {Board} board */
 export function attachFind(board) {
     const input = make('input', {
-        type: 'search', placeholder: 'Find: RB145 2nov, DEL, D-RBAA', title: 'Find (/)', 'aria-label': 'Find', autocomplete: 'off',
+        type: 'search', placeholder: 'Find', title: 'Find a flight (RB145 2nov), airport, aircraft, rotation or day (/)', 'aria-label': 'Find', autocomplete: 'off',
         role: 'combobox', 'aria-expanded': 'false', 'aria-controls': 'found',
     });
-    const list = make('ul', { class: 'found', id: 'found', role: 'listbox', hidden: '' });
+    const list = make('ul', { class: 'found', id: 'found', role: 'listbox', 'aria-label': 'Matches', hidden: '' });
     /** @type {Hit[]} */
     let hits = [];
     let at = 0;
@@ -54,19 +55,20 @@ export function attachFind(board) {
         list.hidden = !input.value.trim() || document.activeElement !== input;
         input.setAttribute('aria-expanded', String(!list.hidden));
         list.replaceChildren(...hits.map((hit, index) => {
-            const item = make('li', { role: 'option', 'aria-selected': String(index === at) }, make('b', {}, hit.name), ` ${hit.note}`);
+            const item = make('li', { role: 'option', id: `found-${index}`, 'aria-selected': String(index === at) }, make('b', {}, hit.name), ` ${hit.note}`);
             item.addEventListener('pointerdown', event => {
                 event.preventDefault();
                 take(hit);
             });
             return item;
-        }), ...hits.length ? [] : [make('li', { class: 'quiet' }, 'No matches.')]);
+        }), ...hits.length ? [] : [make('li', { role: 'option', 'aria-disabled': 'true', class: 'quiet' }, 'No matches.')]);
+        if (hits.length) input.setAttribute('aria-activedescendant', `found-${at}`);
+        else input.removeAttribute('aria-activedescendant');
     };
     /** @param {Hit|undefined} hit */
     const take = hit => {
         if (!hit) return;
         hit.run();
-        list.hidden = true;
         board.surface.focus();
     };
     const read = async () => {
@@ -99,7 +101,11 @@ export function attachFind(board) {
         event.preventDefault();
     });
     input.addEventListener('focus', () => input.select());
-    input.addEventListener('blur', () => (list.hidden = true));
+    input.addEventListener('blur', () => {
+        list.hidden = true;
+        input.setAttribute('aria-expanded', 'false');
+        input.removeAttribute('aria-activedescendant');
+    });
     board.key('/', 'find', () => input.focus());
     return make('span', { class: 'find' }, input, list);
 }
@@ -131,7 +137,7 @@ function known(board, text) {
         .map(it => ({ ...it, distance: timeOf(board, it.id, it.first) === null ? 0 : Math.abs((it.first ?? 0) - board.span[0]) }));
     // Rotations in or near the view are the most likely matches, so list them first.
     for (const { id, name, first } of named.sort((a, b) => a.distance - b.distance).slice(0, Math.max(0, HITS_MAX - hits.length))) {
-        hits.push({ name: name ?? 'unnamed', note: 'rotation', run: () => void board.show({ rotation: id, time: timeOf(board, id, first) }) });
+        hits.push({ name: name ?? 'Unnamed', note: 'rotation', run: () => void board.show({ rotation: id, time: timeOf(board, id, first) }) });
     }
     return hits;
 }
@@ -153,7 +159,7 @@ function timeOf(board, id, first) {
  */
 async function flights(board, text, signal) {
     const [from, to] = board.span;
-    const columns = 'id, rotation_id, extract(epoch FROM departure_time)::float8, carrier, flight_number, suffix, departure_airport, arrival_airport, day_of_origin';
+    const columns = 'id, rotation_id, extract(epoch FROM departure_time)::float8, carrier, flight_number, suffix, departure_airport, arrival_airport, day_of_origin, service_type, operating_carrier';
     /** @type {(string|null)[][]} */
     let rows;
     if (/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) {
@@ -188,11 +194,11 @@ async function flights(board, text, signal) {
 }
 
 /** @param {Board} board @param {(string|null)[]} row @returns {Hit} */
-function hit(board, [id, rotation, seconds, carrier, number, suffix, from, to, day]) {
+function hit(board, [id, rotation, seconds, carrier, number, suffix, from, to, day, service, operator]) {
     const time = Number(seconds) * 1e6;
     return {
         name: `${carrier}${number}${suffix} ${from}–${to}`,
-        note: dayName(Date.parse(day ?? '') / 86400e3, true) + (rotation ? '' : ', unassigned'),
+        note: dayName(Date.parse(day ?? '') / 86400e3, true) + (rotation ? '' : operator ? `, operated by ${operator}` : isSurface({ service: service ?? '' }) ? ', surface transport' : ', unassigned'),
         run: () => void board.show({ leg: id ?? null, rotation: rotation ?? null, time }),
     };
 }

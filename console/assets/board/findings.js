@@ -1,18 +1,18 @@
 // All violations of the schedule with the times of their legs. The season overview, the row headers and navigation
 // between violations use them.
 
-import { DAY } from './time.js';
-
 /**
- * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, time: number }} Finding
- *    time: the first leg's departure, or the start of the overlap of two rotations.
+ * @typedef {{ kind: string, rotation: string|null, leg: string, time: number, end: number }} Finding
+ *    leg: the leg at which the board draws the violation, which is the arriving leg of a turn or the first leg of the
+ *    later of two overlapping rotations; time: its departure; end: its arrival, or the end of the turn.
  */
 
-const SQL = `SELECT v.kind, v.rotation_id, v.leg_id, v.other_leg_id, extract(epoch FROM l.departure_time)::float8,
-        l.rotation_id
+const SQL = `SELECT v.kind, l.rotation_id, l.id, extract(epoch FROM l.departure_time)::float8,
+        extract(epoch FROM CASE WHEN v.kind IN ('continuity', 'ground_time')
+            THEN (SELECT departure_time FROM legs n WHERE n.id = v.other_leg_id) ELSE l.arrival_time END)::float8
     FROM schedule_violations v JOIN legs l
         ON l.id = CASE WHEN v.kind = 'airplane' THEN coalesce(v.other_leg_id, v.leg_id) ELSE v.leg_id END
-    ORDER BY l.departure_time, v.leg_id`;
+    ORDER BY l.departure_time, l.id`;
 const COUNT = 'SELECT count(*) FROM schedule_violations';
 
 export class Findings {
@@ -31,8 +31,8 @@ export class Findings {
     async read(remote) {
         const answer = await remote.json('sql', { sql: SQL });
         this.count = answer.has_more ? Number((await remote.rows(COUNT))[0]?.[0]) : answer.rows.length;
-        this.all = answer.rows.map((/** @type {string[]} */ [kind, rotation, leg, other, seconds, own]) => ({
-            kind, rotation: rotation ?? own ?? null, leg, other: other ?? null, time: Number(seconds) * 1e6,
+        this.all = answer.rows.map((/** @type {string[]} */ [kind, rotation, leg, start, end]) => ({
+            kind, rotation: rotation ?? null, leg, time: Number(start) * 1e6, end: Number(end) * 1e6,
         }));
         this.#byRotation.clear();
         for (const finding of this.all) {
@@ -44,17 +44,28 @@ export class Findings {
     }
 
     /**
-     * Returns the kinds of violations that the rotations have within a time range.
-     * @param {{ id: string }[]} rotations
-     * @param {number} from @param {number} to
+     * Returns the kinds of the rotations' violations that are at least partly within a time range.
+     * @param {{ id: string }[]} rotations @param {number} from @param {number} to
      */
     kinds(rotations, from, to) {
+        return this.#kinds(rotations, it => it.end > from && it.time < to);
+    }
+
+    /**
+     * Returns the kinds of the rotations' violations on a day. Each violation belongs to the one day on which its leg
+     * departs.
+     * @param {{ id: string }[]} rotations @param {number} start @param {number} end
+     */
+    kindsOn(rotations, start, end) {
+        return this.#kinds(rotations, it => it.time >= start && it.time < end);
+    }
+
+    /** @param {{ id: string }[]} rotations @param {(finding: Finding) => boolean} matches */
+    #kinds(rotations, matches) {
         /** @type {Set<string>} */
         const kinds = new Set();
         for (const { id } of rotations) {
-            for (const { kind, time } of this.#byRotation.get(id) ?? []) {
-                if (time >= from - DAY / 2 && time < to) kinds.add(kind);
-            }
+            for (const finding of this.#byRotation.get(id) ?? []) if (matches(finding)) kinds.add(finding.kind);
         }
         return kinds;
     }

@@ -1,9 +1,13 @@
 // Navigation along the time axis: scrolling to dates and zooming.
 
+import { Scale } from './scale.js';
 import { look } from './theme.js';
 import { DAY, HOUR, dateOf, dayOf } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
+
+/** The margin on each side of a fitted time range, as a fraction of it. */
+const SPAN_MARGIN = 0.04;
 
 /**
  * Returns the day of a timestamp in the board's time zone.
@@ -49,7 +53,7 @@ export function showMonth(board) {
  * @param {Board} board @param {number} from @param {number} to
  */
 function showSpan(board, from, to) {
-    const space = (to - from) * 0.04;
+    const space = (to - from) * SPAN_MARGIN;
     board.scale.fit(from - space, to + space, board.sheet.planWidth);
     board.sheet.zoomed();
     board.moved();
@@ -57,6 +61,41 @@ function showSpan(board, from, to) {
 
 /** @param {Board} board */
 export const showSeason = board => showSpan(board, ...board.season);
+
+/**
+ * The zoom presets, in the order of their keys 1 to 5. `days` returns the lengths that the preset can show.
+ * @type {{ name: string, show: (board: Board) => void, days: (board: Board) => number[] }[]}
+ */
+export const PRESETS = [
+    { name: 'Day', show: board => showDays(board, 1), days: () => [1] },
+    { name: '3 days', show: board => showDays(board, 3), days: () => [3] },
+    { name: 'Week', show: board => showDays(board, 7), days: () => [7] },
+    { name: 'Month', show: showMonth, days: () => [28, 29, 30, 31] },
+    { name: 'Season', show: showSeason, days: ({ hasLegs, season }) => (hasLegs ? [(season[1] - season[0]) * (1 + 2 * SPAN_MARGIN) / DAY] : []) },
+];
+
+/** The relative difference up to which a zoom matches a preset. It allows for a day of 23 or 25 hours. */
+const PRESET_TOLERANCE = 0.05;
+
+/**
+ * Returns the preset that is closest to the current zoom, or null if none is close.
+ * @param {Board} board @param {number[]} widths the widths for which the preset may have been chosen
+ */
+export function activePreset(board, widths) {
+    const fitted = new Scale(0, 1);
+    /** @type {{ preset: typeof PRESETS[0]|null, distance: number }} */
+    let best = { preset: null, distance: PRESET_TOLERANCE };
+    for (const preset of PRESETS) {
+        for (const days of preset.days(board)) {
+            for (const width of widths) {
+                fitted.fit(0, days * DAY, width);
+                const distance = Math.abs(fitted.perPixel / board.scale.perPixel - 1);
+                if (distance < best.distance) best = { preset, distance };
+            }
+        }
+    }
+    return best.preset;
+}
 
 /**
  * Zooms to the selected legs.

@@ -25,10 +25,12 @@ function shortened(text, ofFont, width) {
  * @param {number} width @param {number} height @param {Look} look */
 export function drawHead(context, head, x, y, width, height, look) {
     const { theme, em } = look;
-    context.fillStyle = head.isTitle ? theme.weekend : theme.ground;
+    context.fillStyle = theme.weekend;
     context.fillRect(x, y, width, height);
     context.fillStyle = theme.row;
     context.fillRect(x, y + height - 1, width, 1);
+    context.fillStyle = theme.day;
+    context.fillRect(x + width - 1, y, 1, height);
     const hasTwo = height >= 29 * em;
     const [upper, lower] = hasTwo ? [y + height * 0.31, y + height * 0.71] : [y + height / 2, y + height / 2];
     if (head.worst) drawMark(context, head.worst, x + 9 * em, upper, 8 * em, look);
@@ -39,12 +41,13 @@ export function drawHead(context, head, x, y, width, height, look) {
     context.textBaseline = 'middle';
     context.textAlign = 'right';
     context.font = plain;
-    context.fillStyle = theme.text;
+    context.fillStyle = theme.quiet;
     context.fillText(head.hours, end, upper);
     const room = end - start - widthOf(head.hours, plain) - 8 * em;
     const title = shortened(head.title, strong, room);
     context.textAlign = 'left';
     context.font = strong;
+    context.fillStyle = head.isTitle ? theme.quiet : theme.text;
     context.fillText(title, start, upper);
     context.font = plain;
     context.fillStyle = theme.quiet;

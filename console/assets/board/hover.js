@@ -1,10 +1,12 @@
 // The tooltip for legs, row headers and, in season views, days. It appears below or above the line so that it does not
 // cover adjacent legs.
 
+import { localDay } from './go.js';
 import { KINDS } from './marks.js';
 import { make } from './page.js';
-import { DAY, dayName, dayOf, duration, MINUTE } from './time.js';
-import { staysOf, timeOf, titleOf } from './words.js';
+import { look } from './theme.js';
+import { DAY, dayName, duration, MINUTE } from './time.js';
+import { problemsOf, timeOf, titleOf } from './words.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
@@ -33,7 +35,7 @@ export function attachHover(board) {
             return hide();
         }
         const { leg, line, time, x, y } = board.hit(event);
-        const cell = board.isFar && line && x >= board.headWidth ? { line, day: dayOf(time) } : null;
+        const cell = board.isFar && line && x >= board.headWidth ? { line, day: localDay(time) } : null;
         board.surface.style.cursor = y < board.sheet.axisHeight ? 'ew-resize' : cell ? 'zoom-in' : '';
         const head = line && x < board.headWidth ? line : null;
         const what = leg ? leg.id : cell ? `${cell.line.id} ${cell.day}` : head ? head.id : null;
@@ -52,18 +54,12 @@ export function attachHover(board) {
 function show(board, card, leg) {
     const place = board.layout.place(leg);
     if (!place) return;
-    const { before, after } = staysOf(board, leg);
     const { departure, arrival, departureOffset, arrivalOffset } = leg;
     const lines = [
         `${timeOf(leg, departure)} – ${timeOf(leg, arrival)} UTC · ${duration((arrival - departure) / MINUTE)}${leg.type ? ` · ${leg.type}` : ''}`,
         `${timeOf(leg, departure, departureOffset)} – ${timeOf(leg, arrival, arrivalOffset)} local`,
     ];
-    for (const [name, stay] of /** @type {const} */ ([['before', before], ['after', after]])) {
-        if (stay && stay.minutes < stay.needed) {
-            lines.push(`${KINDS.ground_time.sign} Ground time ${name} ${duration(stay.minutes)}, minimum ${duration(stay.needed)}`);
-        }
-    }
-    put(board, card, place.x, place.y, [titleOf(leg), ...lines]);
+    put(board, card, place.x, place.y, [titleOf(leg), ...lines, ...problemsOf(board, leg).map(it => `${it.sign} ${it.text}`)]);
 }
 
 /** @param {Board} board @param {HTMLElement} card @param {Line} line @param {number} day */
@@ -71,9 +67,9 @@ function showDay(board, card, line, day) {
     const top = board.y(line);
     if (top === null) return;
     const minutes = board.reading.days.minutes(line.rotations, day);
-    const name = line.registration ?? line.rotations[0]?.name ?? 'no aircraft';
-    put(board, card, board.x(day * DAY), top, [`${name} · ${dayName(day, true)}`, minutes ? `${duration(minutes)} block` : 'no legs',
-        ...violationsIn(board, line, day * DAY, (day + 1) * DAY)]);
+    const name = line.registration ?? line.rotations[0]?.name ?? 'No aircraft';
+    put(board, card, board.x(day * DAY), top, [`${name} · ${dayName(day, true)}`, minutes ? `Block time ${duration(minutes)} (UTC day)` : 'No legs',
+        ...titlesOf(board.findings.kindsOn(line.rotations, look.zone.start(day), look.zone.start(day + 1)))]);
 }
 
 /** @param {Board} board @param {HTMLElement} card @param {Line} line */
@@ -83,17 +79,17 @@ function showHead(board, card, line) {
     const [from, to] = board.span;
     const { title, type, hours } = board.layout.headOf(line, from, to);
     const flown = line.rotations.filter(it => it.first !== null && it.last !== null && it.first < to && it.last > from);
-    const names = flown.slice(0, NAMED_MAX).map(it => it.name ?? 'unnamed');
+    const names = flown.slice(0, NAMED_MAX).map(it => it.name ?? 'Unnamed');
     if (flown.length > NAMED_MAX) names.push(`and ${flown.length - NAMED_MAX} more`);
-    put(board, card, board.headWidth + 4, top - board.lineHeight, [[title, type].filter(Boolean).join(' · '), ...names, hours ? `${hours} block hours per day` : 'no legs in view',
-        ...violationsIn(board, line, from, to)]);
+    put(board, card, board.headWidth + 4, top - board.lineHeight, [[title, type].filter(Boolean).join(' · '), ...names, hours ? `${hours} block hours per day` : 'No legs in view',
+        ...titlesOf(board.findings.kinds(line.rotations, from, to))]);
 }
 
 /**
- * Returns the symbol and description of each kind of violation that a line has in a time range.
- * @param {Board} board @param {Line} line @param {number} from @param {number} to
+ * Returns the symbol and description of each kind of violation.
+ * @param {Set<string>} kinds
  */
-const violationsIn = (board, line, from, to) => [...board.findings.kinds(line.rotations, from, to)]
+const titlesOf = kinds => [...kinds]
     .map(it => KINDS[/** @type {import('./marks.js').Kind} */ (it)]).map(it => `${it.sign} ${it.title}`);
 
 /** @param {Board} board @param {HTMLElement} card @param {number} x @param {number} top @param {string[]} texts */

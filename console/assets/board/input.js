@@ -13,7 +13,7 @@ const CLICK_MAX = 4;
 export class Input {
     /** @type {Map<number, Point>} */
     #pointers = new Map();
-    /** @type {{ start: Point, what: 'view'|'time'|'frame', hasMoved: boolean }|null} */
+    /** @type {{ start: Point, what: 'view'|'pool'|'time'|'frame', hasMoved: boolean }|null} */
     #press = null;
     /**
      * The id of the leg at which a range selection starts.
@@ -40,14 +40,16 @@ export class Input {
     /** @param {PointerEvent} event */
     #down(event) {
         const { board } = this;
+        // Buttons and notices on the surface handle their own clicks.
+        if (event.target instanceof Element && event.target.closest('button, a, pre')) return;
         board.surface.focus({ preventScroll: true });
         if (event.defaultPrevented || event.button > 1) return;
         const point = { x: event.clientX, y: event.clientY };
         this.#pointers.set(event.pointerId, point);
-        const { y } = board.hit(event);
+        const { y, inPool } = board.hit(event);
         // Rectangle selection needs individual legs, so a drag pans when they are not shown.
         const isView = event.button === 1 || event.pointerType === 'touch' || board.isFar;
-        const what = y < board.sheet.axisHeight ? 'time' : isView ? 'view' : 'frame';
+        const what = y < board.sheet.axisHeight ? 'time' : !isView ? 'frame' : inPool ? 'pool' : 'view';
         this.#press = { start: point, what, hasMoved: false };
         if (event.button === 1) event.preventDefault();
     }
@@ -78,6 +80,7 @@ export class Input {
         }
         this.board.scale.scroll(last.x - point.x);
         if (press.what === 'view') this.board.sheet.top += last.y - point.y;
+        if (press.what === 'pool') this.board.sheet.poolTop += last.y - point.y;
         this.board.moved();
     }
 
@@ -137,7 +140,7 @@ export class Input {
             const at = board.y(line);
             return at !== null && at < bottom && at + board.lineHeight > top;
         });
-        const open = board.layout.pool.lanes.flat().filter(leg => {
+        const open = board.layout.visiblePool.filter(leg => {
             const place = board.layout.place(leg);
             return place && place.y < bottom && place.y + place.height > top && leg.departure < to && leg.arrival > from;
         });

@@ -1,6 +1,7 @@
 // Keyboard shortcuts. They apply only while the board has focus, so they do not interfere with typing elsewhere.
 
 import { goToNow, showDays, showMonth, showPicked, showSeason, zoom } from './go.js';
+import { revealLane } from './reveal.js';
 import { DAY } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -35,7 +36,7 @@ function firstInView(board) {
         const leg = board.y(line) === null ? undefined : board.legsOf(line, from, to).find(it => it.departure >= from);
         if (leg) return leg;
     }
-    return undefined;
+    return board.layout.visiblePool.find(it => it.departure >= from && it.departure < to);
 }
 
 /**
@@ -48,14 +49,17 @@ function along(board, leg, step) {
 }
 
 /**
- * Returns the closest leg on the next line, above or below, that has one nearby.
+ * Returns the closest leg on the next line or lane, above or below, that has one nearby.
  * @param {Board} board @param {Leg} leg @param {1|-1} step
  */
 function across(board, leg, step) {
     const line = board.lineOf(leg);
-    let at = (line ? board.lines.indexOf(line) : board.lines.length) + step;
-    for (; board.lines[at]; at += step) {
-        const legs = board.legsOf(board.lines[at] ?? null, leg.departure - 2 * DAY, leg.departure + 2 * DAY);
+    const { lines, layout: { pool: { lanes } } } = board;
+    const [from, to] = [leg.departure - 2 * DAY, leg.departure + 2 * DAY];
+    let at = (line ? lines.indexOf(line) : lines.length + Math.max(0, board.layout.laneOf(leg))) + step;
+    for (; at >= 0 && at < lines.length + lanes.length; at += step) {
+        const legs = at < lines.length ? board.legsOf(lines[at], from, to)
+            : lanes[at - lines.length].filter(it => it.departure < to && it.arrival > from);
         /** @param {Leg} it */
         const distance = it => Math.abs(it.departure - leg.departure);
         const nearest = legs.sort((a, b) => distance(a) - distance(b))[0];
@@ -71,6 +75,7 @@ function go(board, find, isRange = false) {
     if (!leg) return;
     board.goTo(leg.rotation, leg.departure);
     board.pick(isRange ? [...[...board.picked].filter(it => it !== leg.id), leg.id] : [leg.id]);
+    revealLane(board, leg);
 }
 
 /**
@@ -85,7 +90,7 @@ async function goToViolation(board, step) {
     const time = from?.departure ?? (step > 0 ? start : end);
     const next = board.findings.next(time, from?.id ?? null, step, it => !isFiltered || (it.rotation !== null && shown.has(it.rotation)));
     if (!next) return board.say(step > 0 ? 'There is no later violation.' : 'There is no earlier violation.');
-    await board.show({ leg: next.leg, rotation: next.rotation, time: next.time });
+    await board.show({ leg: next.leg });
     const rest = board.findings.all.indexOf(next) + 1;
     board.say(`Violation ${rest.toLocaleString('en')} of ${board.findings.all.length.toLocaleString('en')}`);
 }
@@ -111,7 +116,10 @@ export function attachKeys(board) {
     board.key('-', 'zoom out', () => zoom(board, 1 / 1.4));
     board.key('Home', 'today', () => goToNow(board));
     const page = (/** @type {number} */ step) => () => {
-        board.sheet.top += step * (board.sheet.planHeight - board.lineHeight);
+        const { sheet } = board;
+        const isPool = current(board)?.rotation === null || !board.lines.length;
+        if (isPool) sheet.poolTop += step * Math.max(1, sheet.lanes - 1) * sheet.laneHeight;
+        else sheet.top += step * (sheet.planHeight - board.lineHeight);
         board.moved();
     };
     board.key('PageDown', 'rows below', page(1));

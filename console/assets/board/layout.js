@@ -1,12 +1,14 @@
 // The layout of lines, row headers and lanes of unassigned legs, and hit testing.
 
 import { rowOf } from './draw.js';
+import { outerWidth } from './labels.js';
 import { rotationsIn, trackOf, tracksOn } from './lines.js';
-import { worst } from './marks.js';
-import { lanesOf } from './pool.js';
+import { isMismatch, isSurface, worst } from './marks.js';
+import { poolOf } from './pool.js';
+import { counted } from './rows.js';
 import { OPEN } from './store.js';
 import { look } from './theme.js';
-import { DAY } from './time.js';
+import { DAY, duration } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./lines.js').Line} Line */
@@ -15,8 +17,8 @@ import { DAY } from './time.js';
 /** @typedef {{ x: number, y: number, width: number, height: number }} Place */
 
 export class BoardLayout {
-    /** @type {{ lanes: Leg[][], more: Leg[] }} */
-    pool = { lanes: [], more: [] };
+    /** @type {import('./pool.js').Pool} */
+    pool = { lanes: [], firstSurface: 0 };
     isPoolFolded = false;
     titles = { lines: '', hours: '', pool: '' };
     /** @type {Map<string, number>} */
@@ -58,8 +60,11 @@ export class BoardLayout {
         const near = 2 * board.scale.perPixel;
         /** @type {Leg[]} */
         let legs = [];
-        if (x >= sheet.headWidth && line) legs = board.legsOf(line, time - near, time + near);
-        else if (x >= sheet.headWidth && inPool) legs = pool.lanes[lane] ?? [];
+        // The scrollbars cover the right edge.
+        const isCovered = 'target' in event && /** @type {any} */ (event).target?.closest?.('.scrollbar');
+        if (isCovered) legs = [];
+        else if (x >= sheet.headWidth && line) legs = board.legsOf(line, time - near, time + near);
+        else if (x >= sheet.headWidth && lane >= 0 && lane < sheet.lanes) legs = pool.lanes[sheet.firstLane + lane] ?? [];
         const there = legs.filter(it => it.departure < time + near && it.arrival > time - near);
         const leg = (there.length > 1 && line ? there.filter(it => this.#isAt(it, y)).at(-1) : null) ?? there.at(-1) ?? null;
         return { line, leg, time, inPool, x, y };
@@ -75,7 +80,7 @@ export class BoardLayout {
     }
 
     /**
-     * Returns the rectangle of a leg's bar, or null if its line is out of view.
+     * Returns the rectangle of a leg's bar, or null if its line or lane is out of view.
      * @param {Leg} leg
      * @returns {Place|null}
      */
@@ -85,8 +90,8 @@ export class BoardLayout {
         const x = board.x(leg.departure);
         const width = Math.max(2, (leg.arrival - leg.departure) / board.scale.perPixel);
         if (leg.rotation === null) {
-            const lane = this.#laneOf.get(leg.id);
-            if (lane === undefined) return null;
+            const lane = this.laneOf(leg) - sheet.firstLane;
+            if (lane < 0 || lane >= sheet.lanes) return null;
             const row = rowOf(sheet.laneHeight, look);
             return { x, y: sheet.lanesTop + lane * sheet.laneHeight + row.top, width, height: row.bar };
         }
@@ -97,6 +102,18 @@ export class BoardLayout {
     }
 
     /**
+     * Returns the index of a leg's lane in the pool, or -1.
+     * @param {Leg} leg
+     */
+    laneOf(leg) { return this.#laneOf.get(leg.id) ?? -1; }
+
+    /** The legs in the lanes that are in view. */
+    get visiblePool() {
+        const { firstLane, lanes } = this.board.sheet;
+        return this.pool.lanes.slice(firstLane, firstLane + lanes).flat();
+    }
+
+    /**
      * Returns the data needed to draw a section of a line or lane.
      * @param {number} index @param {import('./draw.js').Part} part @param {boolean} isPool
      * @returns {import('./draw.js').Content|null}
@@ -104,15 +121,22 @@ export class BoardLayout {
     content(index, { left, width, perPixel }, isPool) {
         const { board } = this;
         const [from, to] = [left * perPixel - DAY, (left + width) * perPixel + DAY];
-        const { hidden } = board;
         if (isPool) {
             const legs = (this.pool.lanes[index] ?? []).filter(it => it.departure < to && it.arrival > from);
-            return { legs, after: () => [], hidden, isPool };
+            return { legs, after: () => [], hidden: board.hidden, isPool };
         }
         const line = board.rows.rows[index]?.line;
-        if (!line) return null;
-        const { findings, reading: { days } } = board;
-        const legs = board.isFar ? [] : board.legsOf(line, from, to);
+        return line ? this.contentOf(line, board.isFar ? [] : board.legsOf(line, from, to)) : null;
+    }
+
+    /**
+     * Returns the data needed to draw some legs of a line, or its daily totals.
+     * @param {Line} line @param {Leg[]} legs
+     * @returns {import('./draw.js').Content}
+     */
+    contentOf(line, legs) {
+        const { board } = this;
+        const { findings, hidden, reading: { days } } = board;
         return {
             legs,
             ...tracksOn(line, legs),
@@ -120,7 +144,7 @@ export class BoardLayout {
             hidden,
             day: day => ({
                 minutes: days.minutes(line.rotations, day),
-                worst: worst(findings.kinds(line.rotations, day * DAY, (day + 1) * DAY)),
+                worst: worst(findings.kindsOn(line.rotations, look.zone.start(day), look.zone.start(day + 1))),
             }),
         };
     }
@@ -152,8 +176,8 @@ export class BoardLayout {
         const name = rotationsIn(line, from, to);
         return {
             title: line.registration ?? name, type: line.type ?? '',
-            rotation: line.registration ? name : 'no aircraft',
-            hours: minutes && days > 0 ? (minutes / 60 / days).toFixed(1) : '',
+            rotation: line.registration ? name : 'No aircraft',
+            hours: minutes && days > 0 ? duration(minutes / days) : '',
             worst: worst(board.findings.kinds(line.rotations, from, to)),
         };
     }
@@ -179,44 +203,61 @@ export class BoardLayout {
 
     /** Counts the unassigned legs in view, using the daily counts if the legs are not loaded. */
     #countOpen() {
-        const { board } = this;
-        const [from, to] = board.span;
-        return board.reading.readsOpen(from, to) ? board.store.legs(OPEN, from, to).length : board.reading.countOpen(from, to);
+        const { reading, store, span: [from, to] } = this.board;
+        if (!reading.readsOpen(from, to)) return reading.countOpen(from, to);
+        return store.legs(OPEN, from, to).filter(it => !isSurface(it)).length;
     }
 
     /** Updates the titles above the row headers and the lanes. */
     entitle() {
         const { board } = this;
-        const count = board.rows.lines.length;
+        const { lines } = board.rows;
         const open = this.#countOpen();
+        board.surface.classList.toggle('is-assigned', open === 0);
         // Leave the titles blank until the schedule is loaded.
         this.titles = !board.isRead ? { lines: '', hours: '', pool: '' } : {
-            lines: `${count.toLocaleString('en')} ${count === 1 ? 'row' : 'rows'}`,
-            hours: count ? 'BH/day' : '',
-            pool: !open && !board.findings.isRead ? 'unassigned' : `${open.toLocaleString('en')} unassigned`,
+            lines: lines.length ? counted(lines.length, lines.every(it => it.registration !== null)) : '',
+            hours: lines.length ? 'BH/day' : '',
+            pool: !open && !board.findings.isRead ? 'Unassigned' : `${open.toLocaleString('en')} unassigned`,
         };
     }
 
     /**
-     * Distributes the unassigned legs over lanes.
-     * @param {boolean} hasNew
+     * Distributes legs without a rotation over lanes for a time range, leaving space for labels beside narrow bars.
+     * @param {[number, number]} span @param {number} margin the time on both sides that is arranged as well
+     * @param {number} perPixel @param {import('./theme.js').Look} style
+     */
+    poolIn(span, margin, perPixel, style) {
+        /** @param {Leg} leg */
+        const endOf = leg => leg.arrival + (3 + outerWidth(leg, (leg.arrival - leg.departure) / perPixel, style)) * perPixel;
+        return poolOf(this.board.store.legs(OPEN, span[0] - margin, span[1] + margin), endOf, span);
+    }
+
+    /**
+     * Arranges the pool for the current view.
+     * @param {boolean} hasNew whether legs have changed
      */
     arrangePool(hasNew) {
         const { board } = this;
         const [from, to] = board.span;
         const isShown = !this.isPoolFolded && board.reading.readsOpen(from, to);
-        const legs = isShown ? board.store.legs(OPEN, from - (to - from), to + (to - from)) : [];
-        const pool = lanesOf(legs, 3 * board.scale.perPixel);
-        const lanes = new Map(pool.lanes.flatMap((lane, index) => lane.map(leg => [leg.id, index])));
-        const isOther = lanes.size !== this.#laneOf.size
-            || [...lanes].some(([id, lane]) => this.#laneOf.get(id) !== lane);
+        const pool = isShown ? this.poolIn([from, to], to - from, board.scale.perPixel, { ...look, hour: board.scale.hour })
+            : { lanes: [], firstSurface: 0 };
+        /** @type {Map<string, number>} */
+        const lanes = new Map();
+        let isOther = false;
+        for (const [index, lane] of pool.lanes.entries()) {
+            for (const { id } of lane) {
+                lanes.set(id, index);
+                isOther ||= this.#laneOf.get(id) !== index;
+            }
+        }
+        if (isOther || hasNew || lanes.size !== this.#laneOf.size) board.sheet.pool.renew(null);
         this.pool = pool;
         this.#laneOf = lanes;
-        // Omit trailing lanes that have no legs in view.
-        const isSeen = (/** @type {Leg} */ leg) => leg.departure < to && leg.arrival > from;
-        board.sheet.lanes = pool.lanes.reduce((count, lane, index) => (lane.some(isSeen) ? index + 1 : count), 0);
-        if (isOther || hasNew) board.sheet.pool.renew(null);
+        board.sheet.clamp();
         this.entitle();
+        board.dispatchEvent(new Event('pool'));
     }
 
     /** Returns the visible lines, legs and markers with their window coordinates. */
@@ -230,7 +271,9 @@ export class BoardLayout {
         });
         /** @type {{ kind: string, leg: string, x: number, y: number }[]} */
         const marks = [];
-        const open = this.pool.lanes.flat().filter(it => it.departure < to && it.arrival > from);
+        /** @type {{ kind: string, leg: string }[]} */
+        const warnings = [];
+        const open = this.visiblePool.filter(it => it.departure < to && it.arrival > from);
         const legs = [...lines.flatMap(({ line }) => board.legsOf(line, from, to)), ...open].flatMap(leg => {
             const place = this.place(leg);
             if (!place || board.hidden.has(leg.id)) return [];
@@ -239,8 +282,9 @@ export class BoardLayout {
                 marks.push({ kind, leg: leg.id, x: x + place.width, y: y + place.height });
             }
             if (leg.isShared) marks.push({ kind: 'designator', leg: leg.id, x: x + place.width, y });
+            if (isMismatch(leg, board.lineOf(leg)?.type)) warnings.push({ kind: 'type', leg: leg.id });
             return [{ id: leg.id, x, y, width: place.width, height: place.height }];
         });
-        return { from, to, lines: lines.map(({ line, y }) => ({ id: line.id, y: frame.y + y })), legs, marks };
+        return { from, to, lines: lines.map(({ line, y }) => ({ id: line.id, y: frame.y + y })), legs, marks, warnings };
     }
 }

@@ -10,9 +10,10 @@ import { DAY } from './time.js';
  *    A rotation's totals: leg count, block minutes and first departure in view, and violations by kind.
  * @typedef {{ airports: Map<string, { minutes: number, zone: string|null }>,
  *    airplanes: Map<string, { type: string|null, minutes: number }>, rotations: Map<string, Rotation>,
- *    flown: Map<string, string[]>, sums: Map<string, Sum>, condition: string|null, hasMore: boolean,
- *    season: [number, number]|null }} Schedule
- *    season: the first departure and the last arrival
+ *    flown: Map<string, string[]>, sums: Map<string, Sum>, condition: string|null, poolCondition: string|null,
+ *    hasMore: boolean, season: [number, number]|null }} Schedule
+ *    condition: the filter in SQL; poolCondition: the part of it that applies to unassigned legs; season: the first
+ *    departure and the last arrival
  * @typedef {'name'|'type'|'departure'|'violations'|'hours'} Sorting
  */
 
@@ -24,7 +25,7 @@ export function readSchedule(answer) {
     /** @type {Schedule} */
     const schedule = {
         airports: new Map(), airplanes: new Map(), rotations: new Map(), flown: new Map(), sums: new Map(),
-        condition: answer.condition, hasMore: answer.has_more, season: null,
+        condition: answer.condition, poolCondition: answer.unassigned_condition ?? null, hasMore: answer.has_more, season: null,
     };
     for (const [code, minutes, zone] of answer.airports) schedule.airports.set(code, { minutes, zone });
     for (const [registration, type, minutes] of answer.airplanes) schedule.airplanes.set(registration, { type, minutes });
@@ -136,14 +137,13 @@ export function rotationsIn(line, from, to) {
     const [first, ...others] = flown;
     const most = others.reduce((best, it) => (best && days(it) > days(best) ? it : best), first)
         ?? line.rotations.find(it => it.last !== null && it.last > from) ?? line.rotations.at(-1);
-    if (!most) return 'no rotation';
-    return `${most.name ?? 'unnamed'}${others.length ? ` +${others.length}` : ''}`;
+    if (!most) return 'No rotation';
+    return `${most.name ?? 'Unnamed'}${others.length ? ` +${others.length}` : ''}`;
 }
 
 /**
  * Returns whether any rotation of a line overlaps a time range.
- * @param {Line} line @param {number} from
- * @param {number} to
+ * @param {{ rotations: Rotation[] }} line @param {number} from @param {number} to
  */
 export const fliesIn = (line, from, to) => line.rotations.some(it =>
     it.first !== null && it.last !== null && it.first < to && it.last > from);
@@ -255,9 +255,10 @@ export function followers(line, legs) {
 }
 
 /**
- * Returns the tracks and successors needed to draw a line whose rotations overlap or have no aircraft.
+ * Returns the aircraft type needed to draw a line, and the tracks and successors if its rotations overlap or have no
+ * aircraft.
  * @param {Line} line @param {readonly Leg[]} legs by departure
  * @returns {Partial<import('./draw.js').Content>}
  */
 export const tracksOn = (line, legs) => (line.rotations.length > 1 && (line.registration === null || tracksOf(line))
-    ? { track: leg => trackOf(line, leg), next: followers(line, legs) } : {});
+    ? { type: line.type, track: leg => trackOf(line, leg), next: followers(line, legs) } : { type: line.type });

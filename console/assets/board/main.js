@@ -9,15 +9,17 @@ import { attachGrid } from './grid.js';
 import { attachHover } from './hover.js';
 import { Input } from './input.js';
 import { attachKeys } from './keys.js';
+import { attachLegend } from './legend.js';
 import { Overlay } from './overlay.js';
-import { askToPrint, savePicture } from './paper.js';
 import { Season } from './season.js';
-import { Table } from './table.js';
 import { look } from './theme.js';
-import { dayOf } from './time.js';
+import { DAY, dayOf } from './time.js';
 import { attachTools } from './tools.js';
-import { attachScrollbar, attachWheel } from './wheel.js';
+import { attachScrollbars, attachWheel } from './wheel.js';
 import { attach } from '../plan/main.js';
+
+/** The narrowest hour at which the board opens with three days instead of one, in pixels. */
+const THREE_DAYS_HOUR_MIN = 20;
 
 const element = document.getElementById('board');
 if (element) {
@@ -26,7 +28,8 @@ if (element) {
     Object.assign(element, { board });
     attachTools(board);
     attachWheel(board);
-    attachScrollbar(board);
+    attachScrollbars(board);
+    attachLegend(board);
     new Season(board);
     const card = new Card(board);
     attachHover(board);
@@ -34,15 +37,35 @@ if (element) {
     new Input(board, new Overlay(board));
     attachKeys(board);
     attachGrid(board);
-    const table = new Table(board);
-    board.key('L', 'as a table', () => table.toggle());
-    board.commands.push({ name: 'As a table', title: 'L', run: () => table.toggle() },
-        { name: 'Print …', title: 'Print the board on several pages', run: () => askToPrint(board) },
-        { name: 'Export PNG', title: 'Image of the board at twice the screen size', run: () => savePicture(board) });
+    attachCommands(board);
     board.key('H', 'leg history', () => card.history.toggle());
     attach(board);
     board.surface.focus({ preventScroll: true });
     begin(board).catch(error => board.fail(error));
+}
+
+/**
+ * Adds the table view, printing and PNG export. Their modules are not needed for the first bar, so they load later.
+ * @param {Board} board
+ */
+function attachCommands(board) {
+    /** @param {() => Promise<void>} run */
+    const command = run => () => void run().catch(error => board.fail(error));
+    /** @type {import('./table.js').Table|undefined} */
+    let table;
+    const toggleTable = command(async () => {
+        const { Table } = await import('./table.js');
+        (table ??= new Table(board)).toggle();
+    });
+    board.key('L', 'show as a table', toggleTable);
+    board.commands.push({ name: 'Show as a table', title: 'Show as a table (L)', run: toggleTable },
+        { name: 'Print…', title: 'Print the board on several pages', run: command(async () => (await import('./paper.js')).askToPrint(board)) },
+        { name: 'Export PNG', title: 'Image of the board at twice the screen size', run: command(async () => (await import('./paper.js')).savePicture(board)) });
+    board.addEventListener('ready', command(async () => {
+        await board.reading.reader.settled();
+        (await import('./paper.js')).attachPrinting(board);
+        board.canPrint = true;
+    }), { once: true });
 }
 
 /**
@@ -52,9 +75,14 @@ if (element) {
 async function begin(board) {
     const query = asked();
     takeSettings(board, query);
+    if (!['from', 'hour', 'leg'].some(name => query.has(name))) {
+        const { scale, sheet } = board;
+        scale.fit(scale.from, scale.from + (sheet.planWidth / 72 >= THREE_DAYS_HOUR_MIN ? 3 : 1) * DAY, sheet.planWidth);
+    }
     await start(board, query.has('from'));
     await takePlace(board, query);
     attachAddress(board);
+    board.dispatchEvent(new Event('ready'));
 }
 
 /**

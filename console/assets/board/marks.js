@@ -1,14 +1,29 @@
-// Violation markers. They are drawn as paths because the size of these characters varies between fonts.
+// Markers of violations and warnings. They are drawn as paths because the size of these characters varies between fonts.
 
 /** @typedef {import('./theme.js').Look} Look */
 
-/** The text symbol and names of each kind of violation, most severe first. */
+/** The text symbol of each kind of violation, and its names in sentences and in headings. */
 export const KINDS = {
-    continuity: { sign: '≠', name: 'continuity', title: 'Station mismatch' },
+    continuity: { sign: '≠', name: 'station mismatch', title: 'Station mismatch' },
     airplane: { sign: '‖', name: 'overlap', title: 'Overlapping rotations' },
     ground_time: { sign: '▲', name: 'ground time', title: 'Below minimum ground time' },
-    designator: { sign: '=', name: 'designator', title: 'Duplicate flight number' },
+    designator: { sign: '=', name: 'duplicate flight number', title: 'Duplicate flight number' },
 };
+
+/** The warning for a leg that is planned for another aircraft type. It is not a violation. */
+export const MISMATCH = { sign: '◆', title: 'Aircraft type mismatch' };
+
+/** The IATA service types of surface transport, which needs no aircraft. */
+export const SURFACE_SERVICES = ['U', 'V'];
+
+/** @param {{ service: string }} leg */
+export const isSurface = leg => SURFACE_SERVICES.includes(leg.service);
+
+/**
+ * Returns whether a leg's aircraft type differs from an aircraft's, as in the view `type_mismatches`.
+ * @param {{ type: string, service: string }} leg @param {string|null|undefined} type
+ */
+export const isMismatch = (leg, type) => Boolean(leg.type && type) && leg.type !== type && !isSurface(leg);
 
 /** @typedef {keyof typeof KINDS} Kind */
 
@@ -25,7 +40,7 @@ export function worst(kinds) {
 }
 
 /**
- * Draws a marker centred on a point.
+ * Draws a marker centred on a point. `kind` is a kind of violation, or `type` for a type mismatch.
  * @param {CanvasRenderingContext2D} context @param {string} kind @param {number} x @param {number} y
  * @param {number} size @param {Look} look
  */
@@ -36,29 +51,54 @@ export function drawMark(context, kind, x, y, size, look) {
     if (kind === 'ground_time') {
         context.fillStyle = colour;
         context.moveTo(x, y - half);
-        context.lineTo(x + half, y + half);
-        context.lineTo(x - half, y + half);
+        context.lineTo(x + half + 0.5, y + half);
+        context.lineTo(x - half - 0.5, y + half);
         context.closePath();
         context.fill();
-        return;
-    }
-    const third = size / 4.5;
-    if (kind === 'airplane') {
-        context.moveTo(x - third, y - half);
-        context.lineTo(x - third, y + half);
-        context.moveTo(x + third, y - half);
-        context.lineTo(x + third, y + half);
+    } else if (kind === 'type') {
+        context.moveTo(x, y - half);
+        context.lineTo(x + half, y);
+        context.lineTo(x, y + half);
+        context.lineTo(x - half, y);
+        context.closePath();
+        context.fillStyle = look.theme.warning.fill;
+        context.fill();
+        context.strokeStyle = look.theme.warning.edge;
+        context.lineWidth = 1;
+        context.stroke();
+    } else if (kind === 'designator') {
+        drawSign(context, kind, x, y, size, colour);
     } else {
-        context.moveTo(x - half, y - third);
-        context.lineTo(x + half, y - third);
-        context.moveTo(x - half, y + third);
-        context.lineTo(x + half, y + third);
+        // These violations make a rotation impossible to fly, so they get a filled badge.
+        const side = Math.round(size + 3);
+        const [left, top] = [Math.round(x - side / 2), Math.round(y - side / 2)];
+        context.fillStyle = colour;
+        context.fillRect(left, top, side, side);
+        drawSign(context, kind, left + side / 2, top + side / 2, size - 1, look.theme.ground);
+    }
+}
+
+/**
+ * Draws `=`, `≠` or `‖`.
+ * @param {CanvasRenderingContext2D} context @param {string} kind @param {number} x @param {number} y
+ * @param {number} size @param {string} colour
+ */
+function drawSign(context, kind, x, y, size, colour) {
+    const [half, third] = [size / 2, size / 4.5];
+    for (const side of [-third, third]) {
+        if (kind === 'airplane') {
+            context.moveTo(x + side, y - half);
+            context.lineTo(x + side, y + half);
+        } else {
+            context.moveTo(x - half, y + side);
+            context.lineTo(x + half, y + side);
+        }
     }
     if (kind === 'continuity') {
-        context.moveTo(x - third, y + half);
-        context.lineTo(x + third, y - half);
+        context.moveTo(x - third, y + half + 0.5);
+        context.lineTo(x + third, y - half - 0.5);
     }
     context.strokeStyle = colour;
-    context.lineWidth = Math.max(1.4, size / 5.5);
+    context.lineWidth = Math.max(1.1, size / 5.5);
     context.stroke();
 }

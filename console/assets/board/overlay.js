@@ -1,6 +1,7 @@
 // Draws the overlay above the strips: the current-time marker, the selected legs and the selection rectangle.
 
 import { drawBar } from './bar.js';
+import { drawCorners } from './draw.js';
 import { make } from './page.js';
 import { look } from './theme.js';
 
@@ -22,7 +23,7 @@ export class Overlay {
     constructor(board) {
         this.board = board;
         board.surface.append(this.now);
-        for (const name of ['view', 'rest', 'lines', 'legs']) board.addEventListener(name, () => this.#placeNow());
+        for (const name of ['view', 'rest', 'lines', 'legs', 'findings']) board.addEventListener(name, () => this.#placeNow());
         board.layer(context => {
             const { axisHeight, width, height } = board.sheet;
             context.beginPath();
@@ -52,16 +53,16 @@ export class Overlay {
     #drawPicked(context) {
         const { board } = this;
         if (board.isFar) return;
-        const { axisHeight, planHeight, lanesTop, laneHeight, width } = board.sheet;
+        const { axisHeight, planHeight, width } = board.sheet;
         for (const id of board.picked) {
             const leg = board.hidden.has(id) ? undefined : board.leg(id);
             const place = leg && board.layout.place(leg);
             if (!leg || !place || place.x > width || place.x + place.width < board.headWidth) continue;
             // Keep bars from crossing the boundary between the lines and the lanes of unassigned legs.
             if (leg.rotation !== null && place.y > axisHeight + planHeight - 2) continue;
-            if (leg.rotation === null && place.y < lanesTop - laneHeight) continue;
             const height = leg.rotation === null ? place.height : Math.min(place.height, axisHeight + planHeight - place.y);
             drawBar(context, leg, place.x, place.y, place.width, height, { isPicked: true });
+            drawCorners(context, leg, board.lineOf(leg)?.type, place.x, place.y, place.width, look);
         }
     }
 

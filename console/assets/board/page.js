@@ -30,21 +30,22 @@ export function button(name, run, title = '') {
  */
 export function makeParts(main) {
     const parts = {
-        tools: make('div', { class: 'tools', role: 'toolbar', 'aria-label': 'View' }),
+        tools: make('div', { class: 'tools', role: 'toolbar', 'aria-label': 'Board tools' }),
         season: make('div', { class: 'season' }),
         sheet: make('div', { class: 'sheet', tabindex: '0', 'aria-label': 'Board' }),
-        panel: make('aside', { class: 'panel', 'aria-label': 'Leg', hidden: '' }),
+        panel: make('aside', { class: 'panel', 'aria-label': 'Selected legs', hidden: '' }),
         card: make('div', { class: 'card' }),
         actions: make('div', { class: 'actions' }),
+        legend: make('ul', { class: 'legend', 'aria-label': 'Legend' }),
         status: make('div', { class: 'status' }),
         said: make('span', { class: 'said', role: 'status', 'aria-live': 'polite' }),
         saidActions: make('span', { class: 'said-actions' }),
-        waiting: make('span', { class: 'quiet', hidden: '' }, 'Waiting for the database …'),
+        waiting: make('span', { class: 'quiet', hidden: '' }, 'Waiting for the database…'),
         state: make('span', { class: 'state' }),
     };
     parts.panel.append(parts.card, parts.actions);
     parts.status.append(parts.said, parts.saidActions, parts.waiting, parts.state);
-    main.replaceChildren(parts.tools, parts.season, parts.sheet, parts.panel, parts.status);
+    main.replaceChildren(make('h1', { class: 'unseen' }, 'Board'), parts.tools, parts.season, parts.sheet, parts.panel, parts.legend, parts.status);
     return parts;
 }
 

@@ -4,7 +4,7 @@ import { drawBar } from './bar.js';
 import { choice, menu } from './menu.js';
 import { button, make } from './page.js';
 import { look } from './theme.js';
-import { DAY, MINUTE, isoTime } from './time.js';
+import { DAY, MINUTE, duration, isoTime, timestampName } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
@@ -73,7 +73,7 @@ export class Past {
                 run().catch(error => this.board.fail(error));
             };
             return [
-                choice('', [['1', 'yesterday at this time'], ['7', 'a week ago'], ['0', 'an hour ago']], '1', days => {
+                choice('Plan as of', [['0', 'An hour ago'], ['1', 'Yesterday at this time'], ['7', 'A week ago']], '1', days => {
                     input.value = localInput(Date.now() - (Number(days) * 24 || 1) * 36e5);
                 }),
                 input,
@@ -165,7 +165,7 @@ export class Past {
         this.place.hidden = !asOf && !comparedWith;
         board.parts.sheet.classList.toggle('is-past', Boolean(asOf));
         /** @param {string} instant */
-        const named = instant => new Date(instant).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' });
+        const named = instant => timestampName(new Date(instant));
         if (asOf) {
             this.place.replaceChildren(make('b', {}, `Plan as of ${named(asOf)}`), 'Read-only.',
                 button('Back to now', () => void this.lookAt(null).catch(error => board.fail(error))));
@@ -173,7 +173,7 @@ export class Past {
             const only = make('input', { type: 'checkbox' });
             only.checked = this.#isOnly;
             only.addEventListener('change', () => this.#showOnly(only.checked));
-            this.place.replaceChildren(make('b', {}, `Compared with ${named(comparedWith)}`), this.#isReading ? 'loading …' : this.#sum(),
+            this.place.replaceChildren(make('b', {}, `Compared with ${named(comparedWith)}`), this.#isReading ? 'Loading…' : this.#sum(),
                 make('label', { class: 'toggle' }, only, 'Only differences'), button('End comparison', () => this.leave()));
         }
     }
@@ -188,19 +188,19 @@ export class Past {
         const count = (name, is) => said(all.filter(is).length, name);
         const minutes = all.reduce((sum, { before, after }) => sum + (after ? after.arrival - after.departure : 0)
             - (before ? before.arrival - before.departure : 0), 0) / MINUTE;
-        const hours = `${minutes < 0 ? '−' : '+'}${Math.abs(minutes / 60).toLocaleString('en', { maximumFractionDigits: 1 })} block hours`;
+        const hours = `${minutes < 0 ? '−' : '+'}${duration(Math.abs(minutes))} block time`;
         const parts = [
             ...count('legs changed', it => it.effect === 'changed'),
-            ...count('legs added', it => it.effect === 'added'), ...count('legs deleted', it => it.effect === 'removed'),
-            ...count('re-timed', ({ before, after }) => Boolean(before && after && before.departure !== after.departure)),
+            ...count('legs added', it => it.effect === 'added'), ...count('legs cancelled', it => it.effect === 'removed'),
+            ...count('retimed', ({ before, after }) => Boolean(before && after && before.departure !== after.departure)),
             ...count('rerouted', ({ before, after }) => Boolean(before && after && (before.from !== after.from || before.to !== after.to))),
             ...count('reassigned', ({ before, after }) => Boolean(before && after && before.rotation !== after.rotation)),
-            ...Math.abs(minutes) >= 3 ? [hours] : [],
+            ...Math.abs(minutes) >= 1 ? [hours] : [],
             ...said(come, come === 1 ? 'new violation' : 'new violations'), ...said(gone, gone === 1 ? 'violation resolved' : 'violations resolved'),
             ...said(Math.abs(airplanes), `${airplanes > 0 ? 'more' : 'fewer'} aircraft in use`),
         ];
         if (this.#hasMore) parts.push('further changes not shown');
-        return parts.join(' · ') || 'no changes';
+        return parts.join(' · ') || 'No changes';
     }
 
     /**

@@ -5,6 +5,7 @@ import { Days } from './days.js';
 import { needsSums } from './early.js';
 import { Reader } from './fetch.js';
 import { readSchedule } from './lines.js';
+import { SURFACE_SERVICES } from './marks.js';
 import { AROUND, LEG_LONGEST, OPEN, weekOf, weekStart } from './store.js';
 import { DAY, isoTime } from './time.js';
 
@@ -20,7 +21,37 @@ const RESTS_AFTER = 160;
  */
 const OPEN_MAX = 120_000;
 
-const OPEN_DAYS = 'SELECT departure_time::date, count(*) FROM open_legs GROUP BY 1';
+/**
+ * Returns the query that counts the pool's legs by day and service type.
+ * @param {string|null} condition
+ */
+const poolDays = condition => `SELECT departure_time::date, service_type, count(*) FROM legs
+    WHERE rotation_id IS NULL AND operating_carrier IS NULL${condition ? ` AND ${condition}` : ''} GROUP BY 1, 2`;
+
+/**
+ * Sums the rows of `poolDays` by day.
+ * @param {(string|null)[][]} rows
+ */
+function byDay(rows) {
+    /** @type {Map<number, number>} */
+    const days = new Map();
+    for (const [date, , count] of rows) {
+        const day = Date.parse(date ?? '') / 86400e3;
+        days.set(day, (days.get(day) ?? 0) + Number(count));
+    }
+    return days;
+}
+
+/**
+ * Sums daily counts over the days of a time range.
+ * @param {Map<number, number>} days @param {number} from @param {number} to
+ */
+function sumIn(days, from, to) {
+    let count = 0;
+    for (const [day, legs] of days) if (day * DAY < to && (day + 1) * DAY > from) count += legs;
+    return count;
+}
+
 const ROTATIONS = `SELECT id, name, floor(extract(epoch FROM first_departure) * 1000), floor(extract(epoch FROM last_arrival) * 1000)
     FROM rotations WHERE id = ANY ($1::uuid[])`;
 
@@ -37,10 +68,22 @@ export class Reading {
      */
     #filtered = [0, 0];
     /**
-     * The number of unassigned legs on each day.
+     * The daily number of unassigned legs that match the filter.
      * @type {Map<number, number>}
      */
     openDays = new Map();
+    /**
+     * The same counts including surface transport.
+     * @type {Map<number, number>}
+     */
+    #poolDays = new Map();
+    /**
+     * The time range of all legs without a rotation, regardless of the filter.
+     * @type {[number, number]|null}
+     */
+    poolSeason = null;
+    /** Whether any leg without a rotation is surface transport. */
+    hasSurface = false;
 
     /** @param {Board} board */
     constructor(board) {
@@ -89,13 +132,21 @@ export class Reading {
     }
 
     /**
+     * Loads the legs of some lines and the unassigned legs in a time range, whether or not they are in view.
+     * @param {import('./lines.js').Line[]} lines @param {number} from @param {number} to
+     */
+    async load(lines, from, to) {
+        const keys = lines.flatMap(line => line.rotations.map(it => it.id));
+        this.reader.want([{ keys, from, to }, { keys: this.fitsOpen(from, to) ? [OPEN] : [], from, to }], []);
+        await this.reader.settled();
+    }
+
+    /**
      * Returns the number of unassigned legs that depart on the days of a time range.
      * @param {number} from @param {number} to
      */
     countOpen(from, to) {
-        let count = 0;
-        for (const [day, legs] of this.openDays) if (day * DAY < to && (day + 1) * DAY > from) count += legs;
-        return count;
+        return sumIn(this.openDays, from, to);
     }
 
     /**
@@ -103,7 +154,15 @@ export class Reading {
      * @param {number} from @param {number} to
      */
     readsOpen(from, to) {
-        return !this.board.isFar && this.countOpen(weekStart(weekOf(from - LEG_LONGEST)), weekStart(weekOf(to) + 1)) <= OPEN_MAX;
+        return !this.board.isFar && this.fitsOpen(from, to);
+    }
+
+    /**
+     * Returns whether the weeks of a time range have few enough unassigned legs to load them.
+     * @param {number} from @param {number} to
+     */
+    fitsOpen(from, to) {
+        return sumIn(this.#poolDays, weekStart(weekOf(from - LEG_LONGEST)), weekStart(weekOf(to) + 1)) <= OPEN_MAX;
     }
 
     /** Updates everything that depends on the whole visible range, once scrolling has stopped. */
@@ -152,12 +211,21 @@ export class Reading {
         const half = board.filter.length ? (to - from) / 2 : 0;
         this.#filtered = [from - half, to + half];
         const [start, end] = this.#filtered.map(isoTime);
-        const question = needsSums(board.filter, board.sorting) ? { from: start, to: end, filter: board.filter } : {};
+        const { filter } = board;
+        const question = needsSums(filter, board.sorting) ? { from: start, to: end, filter } : {};
         const number = ++this.#lines.asked;
         const answer = await board.api('lines', question);
-        if (number > this.#lines.shown) [board.schedule, this.#lines.shown] = [readSchedule(answer), number];
+        const [before, wasRead] = [board.schedule.poolCondition, board.isRead];
+        if (number > this.#lines.shown) [board.schedule, this.#lines.shown, this.reader.filter] = [readSchedule(answer), number, filter];
         board.isRead = true;
         board.arrange(isSorted);
+        if (!wasRead || board.schedule.poolCondition === before) return;
+        // Read the counts first, because they determine whether the legs are loaded individually.
+        board.store.forget(OPEN);
+        this.reader.stop(new Set([OPEN]));
+        clearTimeout(this.#asking);
+        this.#asking = 0;
+        await this.findings();
     }
 
     /**
@@ -175,11 +243,24 @@ export class Reading {
         return state.read;
     }
 
+    /** Loads the daily counts of legs without a rotation. */
+    async #readPool() {
+        const { remote, schedule: { poolCondition } } = this.board;
+        const all = await remote.rows(poolDays(null));
+        const matching = poolCondition ? await remote.rows(poolDays(poolCondition)) : all;
+        /** @param {(string|null)[]} row */
+        const isSurface = row => SURFACE_SERVICES.includes(row[1] ?? '');
+        const days = [...byDay(all).keys()];
+        this.poolSeason = days.length ? [Math.min(...days) * DAY, (Math.max(...days) + 1) * DAY - 1] : null;
+        this.hasSurface = all.some(isSurface);
+        this.#poolDays = byDay(matching);
+        this.openDays = byDay(matching.filter(row => !isSurface(row)));
+    }
+
     async #readFindings() {
         const { board } = this;
         try {
-            const [rows] = await Promise.all([board.remote.rows(OPEN_DAYS), board.findings.read(board.remote)]);
-            this.openDays = new Map(rows.map(([day, count]) => [Date.parse(day ?? '') / 86400e3, Number(count)]));
+            await Promise.all([this.#readPool(), board.findings.read(board.remote)]);
         } catch (error) {
             return board.fail(/** @type {import('./fetch.js').ApiError} */ (error));
         }

@@ -10,6 +10,15 @@ import { allLines, fliesIn, sortLines } from './lines.js';
  * @typedef {{ sorting: import('./lines.js').Sorting, isGrouped: boolean, isFiltered: boolean }} Order
  */
 
+/** @param {Line} line */
+const groupOf = line => (line.registration ? line.type ?? 'No type' : 'No aircraft');
+
+/**
+ * Formats a number of aircraft, or of rows if some of them have no aircraft.
+ * @param {number} count @param {boolean} areAircraft
+ */
+export const counted = (count, areAircraft) => `${count.toLocaleString('en')} ${areAircraft ? 'aircraft' : count === 1 ? 'row' : 'rows'}`;
+
 export class Rows {
     /**
      * All lines that match the filter, in display order.
@@ -76,21 +85,29 @@ export class Rows {
         /** @type {string|null|undefined} */
         let type;
         for (const line of flying) {
-            const group = line.registration ? line.type ?? 'no type' : 'no aircraft';
+            const group = groupOf(line);
             if (isGrouped && group !== type) {
                 type = group;
-                const size = flying.filter(it => (it.registration ? it.type ?? 'no type' : 'no aircraft') === group).length;
-                this.rows.push({ line: null, title: group, note: `${size} ${size === 1 ? 'row' : 'rows'}`, isFold: false });
+                const size = flying.filter(it => groupOf(it) === group).length;
+                this.rows.push({ line: null, title: group, note: counted(size, line.registration !== null), isFold: false });
             }
             this.rows.push({ line, title: '', note: '', isFold: false });
         }
         if (count || this.isOpen) {
-            const title = this.isOpen ? 'Collapse' : `+ ${count.toLocaleString('en')} ${count === 1 ? 'row' : 'rows'}`;
+            const title = this.isOpen ? 'Collapse' : `+ ${counted(count, this.#all.every(it => it.registration !== null || fliesIn(it, from, to)))}`;
             this.rows.push({ line: null, title, note: 'without legs in view', isFold: true });
         }
         this.#rowOf = new Map(this.rows.flatMap((row, index) => (row.line ? [[row.line.id, index]] : [])));
         this.#lineOf = new Map(this.#all.flatMap(line => line.rotations.map(it => [it.id, line])));
         return true;
+    }
+
+    /**
+     * Returns the lines that match the filter and fly in a time range, whether or not they are collapsed.
+     * @param {number} from @param {number} to
+     */
+    flying(from, to) {
+        return this.#all.filter(line => fliesIn(line, from, to));
     }
 
     /**

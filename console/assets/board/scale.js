@@ -64,11 +64,14 @@ export class Scale {
 /** The levels of detail, by increasing zoom: daily totals, plain bars, flight numbers, airports, times. */
 export const LEVEL = { days: 0, colours: 1, numbers: 2, airports: 3, times: 4 };
 
-/** @param {number} hour its width in pixels */
+/**
+ * Returns the level of detail. At 1,280 pixels with the card open, Day must reach `times` and Week must reach `numbers`.
+ * @param {number} hour its width in pixels
+ */
 export function levelOf(hour) {
-    if (hour >= 60) return LEVEL.times;
+    if (hour >= 30) return LEVEL.times;
     if (hour >= 20) return LEVEL.airports;
-    if (hour >= 8) return LEVEL.numbers;
+    if (hour >= 3.5) return LEVEL.numbers;
     return hour >= 2 ? LEVEL.colours : LEVEL.days;
 }
 

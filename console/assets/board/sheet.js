@@ -6,7 +6,7 @@ import { font } from './bar.js';
 import { drawDays, drawGround, drawLegs } from './draw.js';
 import { drawHead } from './heads.js';
 import { make } from './page.js';
-import { LANES_MAX, drawCounts } from './pool.js';
+import { drawCounts } from './pool.js';
 import { LEVEL, levelOf } from './scale.js';
 import { Strips } from './strips.js';
 import { look } from './theme.js';
@@ -26,6 +26,9 @@ const RESTS_AFTER = 120;
 /** The delay after zooming before tiles are redrawn at the new scale, in milliseconds. */
 const SHARP_AFTER = 100;
 
+/** The share of the height that the pool may take if the lines need the rest. */
+const POOL_SHARE = 0.4;
+
 /** The canvas methods that paint pixels. */
 const DRAWING = /** @type {const} */ (['fill', 'stroke', 'fillRect', 'strokeRect', 'fillText', 'strokeText', 'drawImage']);
 
@@ -36,7 +39,8 @@ export class Sheet {
     height = 0;
     ratio = 1;
     top = 0;
-    lanes = 0;
+    /** The vertical scroll offset of the pool, in pixels. */
+    poolTop = 0;
     #isRequested = false;
     #isBaseOld = true;
     #hasDrawnOver = false;
@@ -58,7 +62,7 @@ export class Sheet {
         this.plan = new Strips(element, 1024, 8, (context, index, left, width, y, perPixel) => {
             this.#paint(context, index, { left, width, perPixel }, y, this.lineHeight, false);
         });
-        this.pool = new Strips(element, 1024, LANES_MAX, (context, index, left, width, y, perPixel) => {
+        this.pool = new Strips(element, 1024, 8, (context, index, left, width, y, perPixel) => {
             this.#paint(context, index, { left, width, perPixel }, y, this.laneHeight, true);
         });
         this.heads = new Strips(element, 1, 16, (context, index, _left, width, y) => {
@@ -118,11 +122,21 @@ export class Sheet {
     }
 
     // This and the following sizes scale with the browser's font size.
-    get axisHeight() { return Math.round(38 * look.em); }
-    get headWidth() { return Math.round(172 * look.em); }
-    get laneHeight() { return Math.round(21 * look.em); }
+    get axisHeight() { return Math.round(42 * look.em); }
+    get headWidth() { return Math.round(180 * look.em); }
+    get laneHeight() { return levelOf(look.hour) === LEVEL.times && !this.board.isDense ? this.lineHeight : Math.round(21 * look.em); }
     get lineHeight() { return Math.round((this.board.isDense ? 20 : 32) * look.em); }
-    get poolTitle() { return Math.round(19 * look.em); }
+    get poolTitle() { return Math.round(24 * look.em); }
+    /** The number of lanes in view. The pool grows into the space that the lines leave free. */
+    get lanes() {
+        const { layout, lines } = this.board;
+        const room = this.height - this.axisHeight - this.poolTitle - 2;
+        // Keep a spare row, or space for a notice if there are no lines.
+        const free = room - (layout.rows + (lines.length ? 1 : 2)) * this.lineHeight;
+        return Math.min(layout.pool.lanes.length, Math.max(1, Math.floor(Math.max(free, room * POOL_SHARE) / this.laneHeight)));
+    }
+    /** The index of the first lane in view. The pool scrolls by whole lanes. */
+    get firstLane() { return Math.round(this.poolTop / this.laneHeight); }
     get poolHeight() { return this.poolTitle + this.lanes * this.laneHeight + 2; }
     /** The y coordinate of the first lane of unassigned legs. */
     get lanesTop() { return this.height - this.poolHeight + this.poolTitle; }
@@ -130,6 +144,13 @@ export class Sheet {
     get planHeight() { return Math.max(0, this.height - this.axisHeight - this.poolHeight); }
     /** The width of the chart area, excluding the row headers. */
     get planWidth() { return Math.max(1, this.width - this.headWidth); }
+
+    /** Limits both scroll offsets to their content. */
+    clamp() {
+        const { layout } = this.board;
+        this.top = Math.round(Math.max(0, Math.min(this.top, layout.rows * this.lineHeight - this.planHeight)));
+        this.poolTop = Math.max(0, Math.min(this.poolTop, (layout.pool.lanes.length - this.lanes) * this.laneHeight));
+    }
 
     /** Resizes the canvases to match the element. */
     resize() {
@@ -153,7 +174,9 @@ export class Sheet {
 
     #sharpen() {
         const { perPixel } = this.board.scale;
+        const { firstLane } = this;
         look.hour = this.board.scale.hour;
+        this.poolTop = firstLane * this.laneHeight;
         this.plan.resize(perPixel, this.lineHeight, this.ratio);
         this.pool.resize(perPixel, this.laneHeight, this.ratio);
         this.heads.resize(1, this.lineHeight, this.ratio);
@@ -228,7 +251,7 @@ export class Sheet {
         this.heads.show({ x: 0, y: axisHeight, width: headWidth, height: planHeight },
             { left: 0, top: this.top, count, perPixel: 1 });
         this.pool.show({ x: headWidth, y: lanesTop, width: planWidth, height: this.lanes * this.laneHeight },
-            { left, top: 0, count: this.lanes, perPixel });
+            { left, top: this.firstLane * this.laneHeight, count: board.layout.pool.lanes.length, perPixel });
         this.#drawAxis({ left, width: planWidth, perPixel });
         this.#drawBand({ left, width: planWidth, perPixel });
     }
@@ -238,7 +261,7 @@ export class Sheet {
         const { axis, board, headWidth, axisHeight, ratio } = this;
         const { theme, em } = look;
         axis.setTransform(ratio, 0, 0, ratio, 0, 0);
-        axis.fillStyle = theme.ground;
+        axis.fillStyle = theme.weekend;
         axis.fillRect(0, 0, headWidth, axisHeight);
         drawAxis(axis, part, headWidth, 0, axisHeight, { ...look, hour: board.scale.hour });
         axis.fillStyle = theme.day;
@@ -247,7 +270,7 @@ export class Sheet {
         axis.textBaseline = 'middle';
         axis.textAlign = 'left';
         axis.fillStyle = theme.text;
-        axis.font = font(look, true, 12);
+        axis.font = font(look, true, 11);
         axis.fillText(board.layout.titles.lines, 18 * em, axisHeight - 11 * em);
         axis.textAlign = 'right';
         axis.font = font(look, false, 10.5);
@@ -268,15 +291,20 @@ export class Sheet {
         band.fillRect(0, 0, width, poolTitle);
         band.fillStyle = theme.day;
         band.fillRect(0, 0, width, 1);
+        band.fillRect(0, poolTitle - 1, width, 1);
         band.fillRect(headWidth - 1, 0, 1, poolTitle);
         // Leave space on the right for a button.
-        const free = { ...part, width: part.width - (this.lanes ? 120 * em : 0) };
+        const free = { ...part, width: part.width - (this.lanes ? 130 * em : 0) };
         drawCounts(band, free, board.reading.openDays, headWidth, poolTitle / 2 + 0.5, look);
         band.textBaseline = 'middle';
         band.textAlign = 'left';
         band.fillStyle = theme.text;
         band.font = font(look, true, 12);
         band.fillText(board.layout.titles.pool, 18 * em, poolTitle / 2 + 0.5);
+        if (!this.lanes && !board.layout.isPoolFolded) return;
+        // A click on the title collapses or expands the pool.
+        band.font = font(look, false, 11);
+        band.fillText(board.layout.isPoolFolded ? '▸' : '▾', 6 * em, poolTitle / 2 + 0.5);
     }
 
     #drawOver() {

@@ -278,6 +278,14 @@ export class Store {
         }
     }
 
+    /**
+     * Discards the legs of a rotation, or the unassigned legs.
+     * @param {string} key
+     */
+    forget(key) {
+        this.#pieces.delete(key);
+    }
+
     clear() {
         this.#pieces.clear();
         this.#blocks.clear();

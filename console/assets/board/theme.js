@@ -5,7 +5,7 @@ import { UTC } from './time.js';
 
 /**
  * @typedef {{ fill: string, edge: string, isDashed?: boolean }} Colours
- * @typedef {{ passenger: Colours, cargo: Colours, positioning: Colours, other: Colours,
+ * @typedef {{ passenger: Colours, cargo: Colours, positioning: Colours, other: Colours, surface: Colours, warning: Colours,
  *    picked: { fill: string, text: string }, marks: Record<string, string>, ground: string, text: string, quiet: string,
  *    cell: string, row: string, hour: string, day: string, weekend: string, night: string, now: string, focus: string }} Theme
  * @typedef {{ theme: Theme, hour: number, em: number, zone: import('./time.js').Zone,
@@ -21,8 +21,10 @@ export const LIGHT = {
     cargo: { fill: '#F6DC9E', edge: '#8A5A00' },
     positioning: { fill: '#FFFFFF', edge: '#6B7580', isDashed: true },
     other: { fill: '#B8BEC6', edge: '#2E353D' },
+    surface: { fill: '#E3F1E7', edge: '#4F7A5C', isDashed: true },
+    warning: { fill: '#FFC21A', edge: '#5C3D00' },
     picked: { fill: '#0B3A63', text: '#FFFFFF' },
-    marks: { ground_time: '#B83A00', continuity: '#14202B', airplane: '#14202B', designator: '#7A3E9D' },
+    marks: { ground_time: '#B83A00', continuity: '#850028', airplane: '#850028', designator: '#7A3E9D' },
     ground: '#FFFFFF', cell: '#C5DDF7', text: '#14202B', quiet: '#55616D', row: '#E6EAEE', hour: '#EEF1F4', day: '#B9C2CB',
     weekend: '#F4F6F9', night: 'rgba(20, 50, 90, 0.045)', now: '#C0182B', focus: '#0B5CAD',
 };
@@ -33,8 +35,10 @@ export const DARK = {
     cargo: { fill: '#604708', edge: '#E3B24C' },
     positioning: { fill: '#12181E', edge: '#8B97A3', isDashed: true },
     other: { fill: '#4A545E', edge: '#DDE3E9' },
+    surface: { fill: '#1B2E22', edge: '#7FAE8D', isDashed: true },
+    warning: { fill: '#FFC21A', edge: '#12181E' },
     picked: { fill: '#CFE6FF', text: '#0B1B2B' },
-    marks: { ground_time: '#FF8A4C', continuity: '#F2F6FA', airplane: '#F2F6FA', designator: '#C99AE8' },
+    marks: { ground_time: '#FF8A4C', continuity: '#FF3D71', airplane: '#FF3D71', designator: '#C99AE8' },
     ground: '#12181E', cell: '#1B4A75', text: '#F2F6FA', quiet: '#A3AFBB', row: '#232C35', hour: '#1C242C', day: '#46525E',
     weekend: '#192129', night: 'rgba(0, 0, 0, 0.22)', now: '#FF6B7A', focus: '#7DB7EA',
 };
@@ -48,6 +52,8 @@ const FORCED = {
     cargo: { fill: 'Canvas', edge: 'LinkText' },
     positioning: { fill: 'Canvas', edge: 'GrayText', isDashed: true },
     other: { fill: 'Canvas', edge: 'ButtonText' },
+    surface: { fill: 'Canvas', edge: 'LinkText', isDashed: true },
+    warning: { fill: 'CanvasText', edge: 'Canvas' },
     picked: { fill: 'Highlight', text: 'HighlightText' },
     marks: { ground_time: 'CanvasText', continuity: 'CanvasText', airplane: 'CanvasText', designator: 'CanvasText' },
     ground: 'Canvas', cell: 'GrayText', text: 'CanvasText', quiet: 'CanvasText', row: 'GrayText', hour: 'Canvas', day: 'CanvasText',
@@ -80,7 +86,7 @@ function byService({ service }) {
 }
 
 /** @type {Entry[]} */
-const SERVICE_NAMES = [['passenger', 'passenger'], ['cargo', 'cargo and mail'], ['positioning', 'positioning'], ['other', 'charter and others']];
+const SERVICE_NAMES = [['passenger', 'Passenger'], ['cargo', 'Cargo'], ['positioning', 'Positioning'], ['other', 'Charter, other']];
 
 /**
  * The current rendering settings.
@@ -113,7 +119,7 @@ export function colourBy(what, { schedule }) {
     const colours = /** @type {const} */ (['passenger', 'cargo', 'other']);
     /** @type {Map<string, Entry[0]>} */
     const known = what === 'type' ? new Map(most.slice(0, 3).map((type, at) => [type, colours[at] ?? 'passenger'])) : carriers;
-    look.legend = () => [...[...known].map(([value, key]) => /** @type {Entry} */ ([key, value || 'no type'])), ['positioning', 'others']];
+    look.legend = () => [...[...known].map(([value, key]) => /** @type {Entry} */ ([key, value || 'No type'])), ['positioning', 'Others']];
     look.colour = leg => {
         const value = what === 'type' ? leg.type : leg.carrier;
         if (what === 'carrier' && !known.has(value) && known.size < 3) known.set(value, colours[known.size] ?? 'passenger');

@@ -59,6 +59,15 @@ export function dayName(day, hasYear = false) {
 }
 
 /**
+ * Formats the time of a user's action in the browser's time zone: `Tue 3 Nov 2026 14:05`.
+ * @param {Date} date
+ */
+export function timestampName(date) {
+    const [time, offset] = [date.getTime() * 1000, -date.getTimezoneOffset()];
+    return `${dayName(dayOf(time, offset), true)} ${clock(time, offset)}`;
+}
+
+/**
  * Formats the month of a day: `November 2026`.
  * @param {number} day
  */

@@ -2,7 +2,7 @@
 
 import { attachFilters } from './filters.js';
 import { attachFind } from './find.js';
-import { goToDay, goToNow, localDay, showDays, showMonth, showSeason, zoom } from './go.js';
+import { PRESETS, activePreset, goToDay, goToNow, localDay, zoom } from './go.js';
 import { menu } from './menu.js';
 import { button, make } from './page.js';
 import { look } from './theme.js';
@@ -10,6 +10,9 @@ import { DAY, HOUR, Zone, dayName, dayOf, isoDay } from './time.js';
 import { attachViews } from './views.js';
 
 /** @typedef {import('./board.js').Board} Board */
+
+/** The width of the card in pixels, as board.css sets it. */
+const CARD_WIDTH = 288;
 
 /**
  * Formats the visible date range.
@@ -28,21 +31,47 @@ export function daysInView(board) {
 
 /** @param {Board} board */
 export function attachTools(board) {
-    const days = attachDays(board);
-    const steps = make('span', { class: 'steps' },
-        button('−', () => zoom(board, 1 / 1.4), 'Zoom out (−)'),
-        button('Day', () => showDays(board, 1), '1'), button('3 days', () => showDays(board, 3), '2'),
-        button('Week', () => showDays(board, 7), '3'), button('Month', () => showMonth(board), '4'),
-        button('Season', () => showSeason(board), '5'), button('+', () => zoom(board, 1.4), 'Zoom in (+)'));
-    board.parts.tools.append(...days, steps, attachZone(board), board.past.menu(), ...attachFilters(board),
-        make('span', { class: 'space' }), attachFind(board), attachViews(board));
+    board.parts.tools.append(button('Today', () => goToNow(board), 'Go to today (Home)'), attachDays(board), attachZoom(board),
+        ...attachFilters(board), board.past.menu(), attachViews(board), make('span', { class: 'space' }), attachFind(board));
     board.parts.tools.after(board.past.place);
+    // The selector sits in the corner of the axis that it controls.
+    board.parts.sheet.before(attachZone(board));
+}
+
+/**
+ * Creates a button that shows a symbol and has a name for screen readers.
+ * @param {string} symbol @param {string} name @param {() => void} run
+ */
+function symbolButton(symbol, name, run) {
+    const element = button(symbol, run, name);
+    element.setAttribute('aria-label', name);
+    return element;
+}
+
+/**
+ * Builds the zoom buttons. The preset that matches the zoom is shown as pressed.
+ * @param {Board} board
+ */
+function attachZoom(board) {
+    const buttons = PRESETS.map((preset, at) => button(preset.name, () => preset.show(board), `${preset.name} (${at + 1})`));
+    const mark = () => {
+        // The card narrows the view without changing the zoom.
+        const { planWidth } = board.sheet;
+        const active = activePreset(board, [planWidth, planWidth + CARD_WIDTH * look.em * (board.panel.hidden ? -1 : 1)]);
+        for (const [at, element] of buttons.entries()) {
+            const isPressed = String(PRESETS[at] === active);
+            if (element.getAttribute('aria-pressed') !== isPressed) element.setAttribute('aria-pressed', isPressed);
+        }
+    };
+    for (const name of ['view', 'findings']) board.addEventListener(name, mark);
+    return make('span', { class: 'steps', role: 'group', 'aria-label': 'Zoom' }, symbolButton('−', 'Zoom out', () => zoom(board, 1 / 1.4)),
+        ...buttons, symbolButton('+', 'Zoom in', () => zoom(board, 1.4)));
 }
 
 /** @param {Board} board */
 function attachDays(board) {
-    const back = button('‹', () => step(-1), 'Earlier');
-    const next = button('›', () => step(1), 'Later');
+    const back = symbolButton('‹', 'Earlier', () => step(-1));
+    const next = symbolButton('›', 'Later', () => step(1));
     /** @param {1|-1} by */
     const step = by => {
         const [from, to] = board.span;
@@ -65,7 +94,6 @@ function attachDays(board) {
         const [first, last] = board.season;
         return [
             input,
-            button('Today', () => (goToNow(board), close()), 'Home'),
             button('First day', () => (goToDay(board, dayOf(first)), close())),
             button('Last day', () => (goToDay(board, dayOf(last)), close())),
         ];
@@ -76,7 +104,7 @@ function attachDays(board) {
         if (chooser.opener.textContent !== text) chooser.opener.textContent = text;
     });
     board.key('G', 'go to a day', chooser.open);
-    return [back, chooser.place, next];
+    return make('span', { class: 'steps' }, back, chooser.place, next);
 }
 
 /**
@@ -84,7 +112,7 @@ function attachDays(board) {
  * @param {Board} board
  */
 function attachZone(board) {
-    const select = make('select', { 'aria-label': 'Time zone', title: 'Time zone (Z)' });
+    const select = make('select', { class: 'zone', 'aria-label': 'Time zone', title: 'Time zone (Z)' });
     const fill = () => {
         /** @type {Map<string, string[]>} */
         const zones = new Map([['UTC', []]]);

@@ -1,10 +1,8 @@
-// The View menu: order, height and colours of lines, and saved views.
+// The View menu: order, height and colours of rows, and saved views.
 
 import { currentView, openView } from './address.js';
-import { KINDS } from './marks.js';
 import { choice, menu, toggle } from './menu.js';
 import { button, make } from './page.js';
-import { colourBy, look } from './theme.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./lines.js').Sorting} Sorting */
@@ -13,7 +11,7 @@ import { colourBy, look } from './theme.js';
 const KEPT = 'rotabase.views';
 
 /** @type {[Sorting, string][]} */
-const SORTINGS = [['name', 'name'], ['type', 'type'], ['departure', 'first departure in view'], ['violations', 'violations of the season'], ['hours', 'block hours in view']];
+const SORTINGS = [['name', 'Registration'], ['type', 'Aircraft type'], ['departure', 'First departure in view'], ['violations', 'Violations in the season'], ['hours', 'Block hours in view']];
 
 /** @returns {Record<string, string>} */
 function kept() {
@@ -26,13 +24,12 @@ function kept() {
 
 /** @param {Board} board */
 export function attachViews(board) {
-    const colours = make('ul', { class: 'legend' });
     const { place } = menu('View', 'Sorting, colours, saved views and printing', close => [
         choice('Sort by', SORTINGS, board.sorting, value => {
             board.sorting = /** @type {Sorting} */ (value);
             void board.readLines();
         }),
-        toggle('Group by type', board.isGrouped, isOn => {
+        toggle('Group by aircraft type', board.isGrouped, isOn => {
             board.isGrouped = isOn;
             board.arrange();
         }),
@@ -41,13 +38,11 @@ export function attachViews(board) {
             board.sheet.clear();
             board.moved();
         }),
-        choice('Colours', [['service', 'service'], ['type', 'aircraft type'], ['carrier', 'carrier']], board.colours, value => {
+        choice('Colour by', [['service', 'Service type'], ['type', 'Aircraft type'], ['carrier', 'Carrier']], board.colours, value => {
             board.colours = value;
-            colourBy(value, board);
             board.sheet.clear();
-            explain(colours);
+            board.arrange(false);
         }),
-        explain(colours),
         make('hr'),
         ...named(board, close),
         make('hr'),
@@ -57,20 +52,6 @@ export function attachViews(board) {
         }, title)),
     ]);
     return place;
-}
-
-/**
- * Fills the legend of bar colours and violation markers.
- * @param {HTMLElement} list
- */
-function explain(list) {
-    list.replaceChildren(...look.legend().map(([colour, name]) => {
-        const { fill, edge, isDashed } = look.theme[colour];
-        const bar = make('i');
-        Object.assign(bar.style, { background: fill, borderColor: edge, borderStyle: isDashed ? 'dashed' : 'solid' });
-        return make('li', {}, bar, name);
-    }), ...Object.entries(KINDS).map(([kind, { sign, title }]) => make('li', { class: 'whole' }, make('b', { class: `sign ${kind}` }, sign), title)));
-    return list;
 }
 
 /** @param {Record<string, string>} views */

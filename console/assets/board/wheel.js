@@ -1,5 +1,7 @@
 // Scrolling and zooming with the mouse wheel, touchpad and touch gestures.
 
+import { make } from './page.js';
+
 /** @typedef {import('./board.js').Board} Board */
 
 /** Wheel deltas of at least this size are animated over several frames. Touchpads send smaller ones. */
@@ -12,11 +14,11 @@ const isCalm = matchMedia('(prefers-reduced-motion: reduce)');
 
 /** @param {Board} board */
 export function attachWheel(board) {
-    const rest = { x: 0, y: 0 };
+    const rest = { x: 0, y: 0, isPool: false };
     /** @param {number} x @param {number} y */
     const scroll = (x, y) => {
         board.scale.scroll(x);
-        board.sheet.top += y;
+        board.sheet[rest.isPool ? 'poolTop' : 'top'] += y;
         board.moved();
     };
     board.sheet.motion = () => {
@@ -41,6 +43,7 @@ export function attachWheel(board) {
             board.moved();
             return;
         }
+        rest.isPool = board.hit(event).inPool && board.layout.pool.lanes.length > board.sheet.lanes;
         const [x, y] = event.shiftKey && !event.deltaX ? [event.deltaY, 0] : [event.deltaX, event.deltaY];
         if (isCalm.matches || Math.max(Math.abs(x), Math.abs(y)) * unit < STEP_MIN) return scroll(x * unit, y * unit);
         rest.x += Math.round(x * unit);
@@ -66,32 +69,53 @@ export function pinch(board, [a, b], [c, d]) {
 }
 
 /**
- * Adds the vertical scrollbar.
+ * Adds the vertical scrollbars of the lines and of the pool, and the captions beside the pool's lanes.
  * @param {Board} board
  */
-export function attachScrollbar(board) {
-    const bar = document.createElement('div');
-    const thumb = document.createElement('div');
-    bar.className = 'scrollbar';
-    bar.setAttribute('aria-hidden', 'true');
-    bar.append(thumb);
+export function attachScrollbars(board) {
+    const { sheet, layout } = board;
+    attachScrollbar(board, 'top', () => ({ y: sheet.axisHeight, height: sheet.planHeight, all: layout.rows * sheet.lineHeight }));
+    attachScrollbar(board, 'poolTop', () => ({ y: sheet.lanesTop, height: sheet.lanes * sheet.laneHeight, all: layout.pool.lanes.length * sheet.laneHeight }));
+    const [range, surface] = [make('div', { class: 'lanes' }), make('div', { class: 'lanes' }, 'Surface transport')];
+    board.surface.append(range, surface);
+    const place = () => {
+        const { firstLane, lanes, lanesTop, laneHeight } = sheet;
+        const total = layout.pool.lanes.length;
+        const flights = Math.max(0, Math.min(lanes, layout.pool.firstSurface - firstLane));
+        const [first, last, count] = [firstLane + 1, firstLane + lanes, total].map(it => it.toLocaleString('en'));
+        const text = total > lanes ? `Rows ${first}–${last} of ${count}` : '';
+        if (range.textContent !== text) range.textContent = text;
+        for (const [element, start, size] of /** @type {const} */ ([[range, 0, flights], [surface, flights, lanes - flights]])) {
+            element.hidden = size === 0;
+            Object.assign(element.style, { top: `${lanesTop + start * laneHeight}px`, height: `${size * laneHeight}px`, width: `${sheet.headWidth}px` });
+        }
+    };
+    for (const name of ['view', 'pool']) board.addEventListener(name, place);
+}
+
+/**
+ * @param {Board} board @param {'top'|'poolTop'} offset the sheet's scroll offset
+ * @param {() => { y: number, height: number, all: number }} area the visible area and the height of its content
+ */
+function attachScrollbar(board, offset, area) {
+    const thumb = make('div');
+    const bar = make('div', { class: 'scrollbar', 'aria-hidden': 'true', hidden: '' }, thumb);
     board.surface.append(bar);
     const sizes = () => {
-        const { planHeight } = board.sheet;
-        const all = board.layout.rows * board.lineHeight;
-        const size = Math.max(28, planHeight * planHeight / Math.max(1, all));
-        return { planHeight, all, size, room: planHeight - size };
+        const { y, height, all } = area();
+        const size = Math.min(height, Math.max(28, height * height / Math.max(1, all)));
+        return { y, height, size, hidden: all - height, room: height - size };
     };
     const place = () => {
-        const { planHeight, all, size, room } = sizes();
-        bar.hidden = all <= planHeight;
+        const { y, height, size, hidden, room } = sizes();
+        bar.hidden = hidden <= 0;
         if (bar.hidden) return;
-        bar.style.top = `${board.sheet.axisHeight}px`;
-        bar.style.height = `${planHeight}px`;
+        bar.style.top = `${y}px`;
+        bar.style.height = `${height}px`;
         thumb.style.height = `${size}px`;
-        thumb.style.transform = `translateY(${board.sheet.top / (all - planHeight) * room}px)`;
+        thumb.style.transform = `translateY(${board.sheet[offset] / hidden * room}px)`;
     };
-    board.addEventListener('view', place);
+    for (const name of ['view', 'pool']) board.addEventListener(name, place);
     let grip = 0;
     bar.addEventListener('pointerdown', event => {
         event.stopPropagation();
@@ -106,8 +130,8 @@ export function attachScrollbar(board) {
     const move = event => {
         if (!bar.hasPointerCapture(event.pointerId)) return;
         event.stopPropagation();
-        const { planHeight, all, room } = sizes();
-        board.sheet.top = (event.clientY - grip - bar.getBoundingClientRect().top) / Math.max(1, room) * (all - planHeight);
+        const { hidden, room } = sizes();
+        board.sheet[offset] = (event.clientY - grip - bar.getBoundingClientRect().top) / Math.max(1, room) * hidden;
         board.moved();
     };
     bar.addEventListener('pointermove', move);

@@ -1,7 +1,8 @@
 // Text descriptions of legs for the details panel, tables and screen readers.
 
 import { flightOf } from './bar.js';
-import { followers } from './lines.js';
+import { followers, rotationsBeside } from './lines.js';
+import { KINDS, MISMATCH, isMismatch, isSurface } from './marks.js';
 import { DAY, MINUTE, clock, dayName, dayOf, duration } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -13,14 +14,15 @@ import { DAY, MINUTE, clock, dayName, dayOf, duration } from './time.js';
  * @type {Record<string, string>}
  */
 const SERVICES = {
-    J: 'passenger', S: 'passenger, shuttle', U: 'passenger, air taxi', Q: 'passenger and cargo', G: 'additional passenger',
-    B: 'additional shuttle', R: 'additional passenger and cargo', F: 'cargo', V: 'by road', M: 'mail', A: 'additional cargo',
+    J: 'passenger', S: 'passenger, shuttle', U: 'surface, passenger', Q: 'passenger and cargo', G: 'additional passenger',
+    B: 'additional shuttle', R: 'additional passenger and cargo', F: 'cargo', V: 'surface, cargo', M: 'mail', A: 'additional cargo',
     H: 'cargo charter', C: 'passenger charter', O: 'special charter', L: 'cargo and passenger charter', P: 'positioning',
     T: 'technical test', K: 'training', X: 'technical stop', W: 'military', D: 'general aviation',
+    N: 'business aviation', E: 'government', I: 'diplomatic',
 };
 
 /** @param {Leg} leg */
-export const serviceOf = leg => (SERVICES[leg.service] ? `${SERVICES[leg.service]} (${leg.service})` : `service ${leg.service}`);
+export const serviceOf = leg => (SERVICES[leg.service] ? `${leg.service} (${SERVICES[leg.service]})` : leg.service);
 
 /**
  * Formats a leg's title: `RB145 DEL–BKK`.
@@ -71,6 +73,38 @@ export function staysOf(board, leg) {
 }
 
 /**
+ * Describes a leg's violations and warnings.
+ * @param {Board} board @param {Leg} leg
+ * @returns {{ kind: string, sign: string, text: string }[]}
+ */
+export function problemsOf(board, leg) {
+    const line = board.lineOf(leg);
+    const { before, after } = staysOf(board, leg);
+    /** @type {[import('./marks.js').Kind, string][]} */
+    const found = [];
+    for (const stay of [before, after]) {
+        if (!stay) continue;
+        const mismatch = stay === before ? `previous leg arrives ${stay.leg.to}, departs ${leg.from}` : `arrives ${leg.to}, next leg departs ${stay.leg.from}`;
+        if (stay.airport !== (stay === before ? leg : stay.leg).from) found.push(['continuity', `Station mismatch: ${mismatch}`]);
+        if (stay.minutes < stay.needed) found.push(['ground_time', `Ground time at ${stay.airport} ${duration(stay.minutes)}, minimum ${duration(stay.needed)}`]);
+    }
+    for (const { name } of line?.registration ? rotationsBeside(line, leg) : []) {
+        found.push(['airplane', `Overlapping rotations: ${line?.registration} also flies ${name ?? 'another rotation'}`]);
+    }
+    if (board.store.after(leg).some(it => it.kind === 'airplane' && it.other === null)) found.push(['airplane', 'Overlap: this rotation has several aircraft']);
+    if (leg.isShared) found.push(['designator', `Duplicate flight number: ${flightOf(leg)} ex ${leg.from}`]);
+    const violations = found.map(([kind, text]) => ({ kind, sign: KINDS[kind].sign, text }));
+    if (!isMismatch(leg, line?.type)) return violations;
+    return [...violations, { kind: 'type', sign: MISMATCH.sign, text: `${MISMATCH.title}: planned ${leg.type}, ${line?.registration} is ${line?.type}` }];
+}
+
+/**
+ * Describes a leg without a rotation.
+ * @param {Leg} leg
+ */
+export const poolStatusOf = leg => (isSurface(leg) ? 'Surface transport, no aircraft needed' : 'Unassigned');
+
+/**
  * Describes a leg in one sentence, for screen readers.
  * @param {Board} board @param {Leg} leg
  */
@@ -79,10 +113,9 @@ export function sentenceOf(board, leg) {
     const [number, from, to] = [flightOf(leg), leg.from, leg.to];
     const day = dayName(dayOf(leg.departure), true);
     const parts = [`${number}, ${from} to ${to}, ${day}, ${clock(leg.departure)} to ${clock(leg.arrival)} UTC`];
-    if (before) parts.push(`ground time ${before.minutes} minutes`);
-    if (before && before.minutes < before.needed) parts.push(`minimum ${before.needed}`);
-    if (leg.rotation === null) parts.push('unassigned leg');
-    if (leg.isShared) parts.push('duplicate flight number');
+    parts.push(leg.rotation === null ? poolStatusOf(leg) : board.lineOf(leg)?.registration ?? 'no aircraft');
+    if (before) parts.push(`ground time ${duration(before.minutes)}`);
+    parts.push(...problemsOf(board, leg).map(it => it.text));
     if (board.picked.has(leg.id)) parts.push('selected');
     return parts.join(', ');
 }

@@ -73,6 +73,7 @@ fn more_open_legs_than_a_browser_holds_are_counted() {
     browser.open(&format!("http://127.0.0.1:{}/?from=2026-11-02T00:00&hour=2.1", server.http));
     browser.wait(&format!("{BOARD}.layout.titles.pool === '201,600 unassigned'"));
     browser.keys("1");
-    browser.wait(&format!("{BOARD}.drawn().legs.length === 10"));
+    browser
+        .wait(&format!("{BOARD}.layout.pool.lanes.length === 9600 && {BOARD}.drawn().legs.length"));
     assert_eq!(browser.run(&format!("return {BOARD}.parts.said.textContent")), "");
 }
