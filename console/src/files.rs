@@ -2,13 +2,14 @@
 //! checksum of all assets, so browsers can cache them until any of them changes.
 
 use std::path::{Component, Path as FilePath, PathBuf};
+use std::sync::OnceLock;
 
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-use crate::Console;
+use crate::{Console, preload};
 
 macro_rules! files {
     ($($path:literal)*) => {
@@ -101,6 +102,9 @@ const FILES: &[(&str, &[u8])] = files! {
     "style.css"
 };
 
+/// The modules that the board page loads with script elements.
+const BOARD_ENTRIES: [&str; 3] = ["board/early.js", "board/main.js", "pages/frame.js"];
+
 /// Replaces the checksum in URLs when assets are served from a directory, which disables caching.
 const UNSTABLE: &str = "now";
 
@@ -108,6 +112,7 @@ const UNSTABLE: &str = "now";
 pub(crate) struct Files {
     directory: Option<PathBuf>,
     version: String,
+    board_modules: OnceLock<Vec<String>>,
 }
 
 impl Files {
@@ -117,7 +122,7 @@ impl Files {
             Some(_) => UNSTABLE.to_owned(),
             None => format!("{:08x}", FILES.iter().fold(0, checksum)),
         };
-        Self { directory, version }
+        Self { directory, version, board_modules: OnceLock::new() }
     }
 
     /// Returns the versioned URL of an asset.
@@ -125,12 +130,12 @@ impl Files {
         format!("/assets/{}/{path}", self.version)
     }
 
-    /// Returns the URLs of all JavaScript modules, so that the board can preload them in parallel.
-    pub(crate) fn modules(&self) -> impl Iterator<Item = String> {
-        let modules = FILES
-            .iter()
-            .filter(|(path, _)| FilePath::new(path).extension().is_some_and(|it| it == "js"));
-        modules.map(|(path, _)| self.address(path))
+    /// Returns the URLs of the modules that the board needs at startup, so that it can preload them in parallel.
+    pub(crate) fn board_modules(&self) -> &[String] {
+        self.board_modules.get_or_init(|| {
+            let paths = preload::static_imports(&BOARD_ENTRIES, |path| self.read(path));
+            paths.iter().map(|path| self.address(path)).collect()
+        })
     }
 
     fn read(&self, path: &str) -> Option<Bytes> {

@@ -25,6 +25,7 @@ mod logins;
 mod network;
 mod pages;
 mod parameter;
+mod preload;
 mod proxy;
 mod sessions;
 mod sql;

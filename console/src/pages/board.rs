@@ -8,11 +8,10 @@ use super::{Reader, is_empty, layout, no_legs};
 
 pub(super) async fn page(Reader(visit): Reader) -> Response {
     let files = &visit.console.shared.files;
-    let modules = files.modules().filter(|module| !module.contains("/pages/"));
     let more = html! {
         script type="module" async src=(files.address("board/early.js")) {}
         @for style in ["board.css", "plan.css"] { link rel="stylesheet" href=(files.address(style)); }
-        @for module in modules { link rel="modulepreload" href=(module); }
+        @for module in files.board_modules() { link rel="modulepreload" href=(module); }
         script type="module" src=(files.address("board/main.js")) {}
     };
     let is_empty = match is_empty(&visit).await {
