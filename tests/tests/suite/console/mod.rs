@@ -1,6 +1,7 @@
 //! Tests of the console in a real browser, with mouse and keyboard input. psql then checks what was stored.
 
 mod authentication;
+mod board;
 mod cluster;
 mod concurrent_users;
 mod live;
