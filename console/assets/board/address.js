@@ -95,6 +95,8 @@ export function attachAddress(board) {
     const follow = () => {
         clearTimeout(timer);
         timer = setTimeout(() => {
+            // The view of an empty database would hide a schedule that is imported for other days.
+            if (!board.hasLegs && !board.remote.asOf) return localStorage.removeItem(LAST);
             const view = currentView(board);
             if (location.search === `?${view}`) return;
             history.replaceState(null, '', `?${view}`);

@@ -34,10 +34,12 @@ function whatIsMissing(board) {
     const { rows, schedule, reading, layout } = board;
     if (!board.isRead || !board.findings.isRead || rows.lines.length) return '';
     if (!board.hasLegs) return board.remote.asOf ? 'past' : 'legs';
-    const [from, to] = board.span;
-    const hasUnassigned = reading.countOpen(from, to - 2 * board.scale.perPixel) > 0 || layout.pool.firstSurface > 0;
+    // The edges are rounded to pixels and may reach into the adjacent days.
+    const edge = 2 * board.scale.perPixel;
+    const [from, to] = [board.span[0] + edge, board.span[1] - edge];
+    const hasUnassigned = reading.countOpen(from, to) > 0 || layout.pool.firstSurface > 0;
     if (hasUnassigned) return schedule.season || board.remote.asOf ? '' : 'rotations';
-    if (layout.pool.lanes.length) return '';
+    if (layout.pool.lanes.length || reading.countPool(from, to)) return '';
     return board.filter.length ? 'filtered' : board.season.join(' ');
 }
 

@@ -150,6 +150,14 @@ export class Reading {
     }
 
     /**
+     * Returns the same count including surface transport.
+     * @param {number} from @param {number} to
+     */
+    countPool(from, to) {
+        return sumIn(this.#poolDays, from, to);
+    }
+
+    /**
      * Returns whether the unassigned legs of a time range are loaded individually rather than only counted.
      * @param {number} from @param {number} to
      */
@@ -162,7 +170,7 @@ export class Reading {
      * @param {number} from @param {number} to
      */
     fitsOpen(from, to) {
-        return sumIn(this.#poolDays, weekStart(weekOf(from - LEG_LONGEST)), weekStart(weekOf(to) + 1)) <= OPEN_MAX;
+        return this.countPool(weekStart(weekOf(from - LEG_LONGEST)), weekStart(weekOf(to) + 1)) <= OPEN_MAX;
     }
 
     /** Updates everything that depends on the whole visible range, once scrolling has stopped. */

@@ -130,14 +130,14 @@ export class Sheet {
     /** The number of lanes in view. The pool grows into the space that the lines leave free. */
     get lanes() {
         const { layout, lines } = this.board;
-        const room = this.height - this.axisHeight - this.poolTitle - 2;
+        const room = this.height - this.axisHeight - this.poolTitle;
         // Keep a spare row, or space for a notice if there are no lines.
         const free = room - (layout.rows + (lines.length ? 1 : 2)) * this.lineHeight;
         return Math.min(layout.pool.lanes.length, Math.max(1, Math.floor(Math.max(free, room * POOL_SHARE) / this.laneHeight)));
     }
     /** The index of the first lane in view. The pool scrolls by whole lanes. */
     get firstLane() { return Math.round(this.poolTop / this.laneHeight); }
-    get poolHeight() { return this.poolTitle + this.lanes * this.laneHeight + 2; }
+    get poolHeight() { return this.poolTitle + this.lanes * this.laneHeight; }
     /** The y coordinate of the first lane of unassigned legs. */
     get lanesTop() { return this.height - this.poolHeight + this.poolTitle; }
     /** The height of the area that shows lines. */

@@ -1,4 +1,4 @@
-//! Tests of what the board shows: unassigned legs, violations, labels, warnings, the toolbar and printed pages.
+//! Tests of the board's display: unassigned legs, violations, labels, warnings, the toolbar and printed pages.
 
 use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::server::Server;
@@ -258,7 +258,7 @@ fn preload_list_equals_the_modules_that_the_browser_imports() {
         "const all = (selector, name) => [...document.querySelectorAll(selector)].map(it => it[name]).sort();
          return [all('script[type=module]', 'src'), all('link[rel=modulepreload]', 'href')]",
     );
-    // A document without preload links requests only what the entry modules import.
+    // A document without preload links requests only the entry modules and their imports.
     browser.open(&format!("http://127.0.0.1:{}/healthz", server.http));
     let imported = browser.run_with(
         "performance.setResourceTimingBufferSize(1000);
