@@ -35,7 +35,7 @@ pub struct FlightSeries {
 }
 
 /// Groups the legs of one flight, each with its filed attributes, into series. The series are ordered by their first
-/// day of origin, and the consecutive legs of an itinerary are adjacent.
+/// day of origin, itinerary variation and departure.
 pub fn flight_series(legs: Vec<(Leg, Option<SsimAttributes>)>) -> Vec<FlightSeries> {
     let mut ungrouped = Ungrouped::new(legs.iter().map(|(leg, _)| *leg));
     let mut all = Vec::new();
@@ -50,7 +50,10 @@ pub fn flight_series(legs: Vec<(Leg, Option<SsimAttributes>)>) -> Vec<FlightSeri
         }
     }
     ungrouped.group_remainder(&mut all);
-    all.sort_by_key(|series| (series.legs.first().map(day), series.itinerary_variation));
+    all.sort_by_key(|series| {
+        let first = series.legs.first();
+        first.map(|leg| (day(leg), series.itinerary_variation, leg.block.departure()))
+    });
     all
 }
 
