@@ -157,6 +157,6 @@ impl Leg {
 pub struct OnwardFlight {
     /// The onward flight.
     pub flight: FlightId,
-    /// The number of days between the leg's arrival and the onward departure, in local time.
+    /// The number of whole 24-hour periods between the leg's arrival and the onward departure.
     pub layover: i32,
 }

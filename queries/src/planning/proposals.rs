@@ -1,7 +1,9 @@
 //! Finds the links that the schedule calls for: between the legs of one flight, and to filed onward flights.
 
+use std::collections::BTreeMap;
+
 use rotabase_engine::schedule::{AirportCode, FlightId, Leg, OnwardFlight};
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 
 use crate::types::datetime::DAY;
 
@@ -99,8 +101,7 @@ pub(super) fn onward_proposals(input: &ChainInput<'_>, through: &[Proposal]) -> 
     }
     let continued: FxHashSet<_> = through.iter().map(|it| (it.leg, it.flight)).collect();
     filed.retain(|(at, onward)| !continued.contains(&(*at, onward.flight)));
-    let mut departures: FxHashMap<(FlightId, AirportCode), Vec<(i64, usize)>> =
-        FxHashMap::default();
+    let mut departures: BTreeMap<(FlightId, AirportCode), Vec<(i64, usize)>> = BTreeMap::new();
     for (at, leg) in input.legs.iter().enumerate() {
         let key = (leg.designator.flight, leg.designator.departure_airport);
         departures.entry(key).or_default().push((leg.block.departure().0, at));

@@ -42,7 +42,7 @@ impl<'a> TestLeg<'a> {
 async fn insert(client: &TestClient, legs: &[TestLeg<'_>]) {
     let names: BTreeSet<&str> = legs.iter().filter_map(|leg| leg.rotation).collect();
     if !names.is_empty() {
-        let names = Vec::from_iter(names).join("'), ('");
+        let names = names.into_iter().collect::<Vec<_>>().join("'), ('");
         client.run(&format!("INSERT INTO rotations (name) VALUES ('{names}')")).await;
     }
     let rows = legs.iter().map(|leg| {
