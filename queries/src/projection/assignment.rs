@@ -86,7 +86,7 @@ impl AssignedRotation {
     }
 
     /// Returns the sort key: first departure, then id. Rotations without legs sort last.
-    fn order(&self) -> (bool, Option<UtcTime>, RotationId) {
+    pub(super) fn order(&self) -> (bool, Option<UtcTime>, RotationId) {
         (self.ends.is_none(), self.ends.map(|ends| ends.first.departure), self.rotation)
     }
 }

@@ -44,6 +44,7 @@ mod local_time;
 mod lock_conflicts;
 mod locking_queries;
 mod logging;
+mod long_assignments;
 mod lost_disk;
 mod main_workflow;
 mod manual;

@@ -17,6 +17,7 @@
 mod airplanes;
 mod bulk;
 pub(crate) mod designators;
+mod flown;
 mod legs;
 mod order;
 mod pairs;
@@ -37,6 +38,7 @@ use super::count::{COUNTS, Count};
 use super::key::Key;
 use super::row::{AirportRow, LegOwner, RotationRow, corrupted};
 use super::rows::{Result, WriteRows};
+use flown::AssignmentCache;
 use order::LegOrderCache;
 use steps::PendingRecomputation;
 
@@ -72,6 +74,7 @@ pub(crate) struct Fold<R> {
     airplanes: AirplaneCache,
     rotations: FxHashMap<RotationId, RotationRow>,
     orders: LegOrderCache,
+    flown: AssignmentCache,
     remembers_orders: bool,
     // The number of neighbour lookups in each rotation whose legs are not cached.
     lookups: FxHashMap<RotationId, usize>,
@@ -90,6 +93,7 @@ impl<R: WriteRows> Fold<R> {
             airplanes: AirplaneCache::default(),
             rotations: FxHashMap::default(),
             orders: LegOrderCache::default(),
+            flown: AssignmentCache::default(),
             remembers_orders: false,
             lookups: FxHashMap::default(),
             due: PendingRecomputation::default(),

@@ -94,6 +94,7 @@ impl<R: WriteRows> Fold<R> {
                 let is_taken = place > 0;
                 let flown = AssignedRotation { registration, rotation, ends, is_taken };
                 self.rows.put(flown.key(), &flown.encode());
+                self.flown.update(registration, rotation, Some(flown));
                 airplanes.insert(registration);
             }
         }
@@ -116,7 +117,15 @@ impl<R: WriteRows> Fold<R> {
 
     /// Recomputes the violations between an airplane's rotations, and replaces the stored ones.
     fn settle_airplane(&mut self, registration: Registration) -> Result<()> {
-        let flown = assignments_of(&self.rows, registration)?;
+        let mut flown = match self.flown.take(registration) {
+            Some(flown) => flown,
+            None => assignments_of(&self.rows, registration)?,
+        };
+        if self.remembers_orders {
+            // Sorting here leaves the next sort, and that of `check_rotations`, almost nothing to move.
+            flown.sort_by_key(AssignedRotation::order);
+            self.flown.remember(registration, &flown);
+        }
         let row = self.airplane(registration)?;
         let minimum = row.map(|row| row.minimum_ground_time).unwrap_or_default();
         let found =
