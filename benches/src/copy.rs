@@ -74,9 +74,14 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
 /// Generates the files of a season. Each airplane has one rotation, because PostgreSQL's views compare only the legs
 /// within a rotation.
 pub(crate) fn generate(options: &Options, schedule: &Path) {
+    generate_with(options, schedule, &["--rotation-days", "366", "--violations", "50"]);
+}
+
+/// Generates the files of a season, with further arguments for the generator.
+pub(crate) fn generate_with(options: &Options, schedule: &Path, arguments: &[&str]) {
     let mut generator = Command::new(binary());
     generator.args(["workload", "generate", "--legs", &options.legs.to_string()]);
-    generator.args(["--rotation-days", "366", "--violations", "50", "--seed", "7"]);
+    generator.args(arguments).args(["--seed", "7"]);
     tool::run(generator.arg(schedule), "").expect_success();
 }
 

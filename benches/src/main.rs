@@ -29,6 +29,7 @@ mod footprint;
 mod growth;
 mod load;
 mod pgbench;
+mod planning;
 mod pool;
 mod process;
 mod report;
@@ -46,7 +47,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 17] = [
+const PARTS: [&str; 18] = [
     "footprint",
     "commands",
     "lookup",
@@ -62,6 +63,7 @@ const PARTS: [&str; 17] = [
     "console",
     "restart",
     "replay",
+    "planning",
     "cluster",
     "failover",
 ];
@@ -178,6 +180,9 @@ fn run_parts(options: Options) {
         .wants_any(&["copy", "growth", "verdict", "pool", "scans", "console", "restart", "replay"])
     {
         copy::run(&options, &mut report);
+    }
+    if options.wants("planning") {
+        planning::run(&options, &mut report);
     }
     if options.wants_any(&["cluster", "failover"]) {
         cluster::run(&options, &mut report);

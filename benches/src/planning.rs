@@ -1,0 +1,73 @@
+//! Compares the planning procedures with loading the same season's rotations from a file.
+
+use std::path::Path;
+use std::time::Instant;
+
+use rotabase_tests::server::Server;
+
+use crate::report::Report;
+use crate::{Options, copy};
+
+/// Counts the legs that have no airplane, and the violations.
+const PROBLEMS: &str = "SELECT (SELECT count(*) FROM open_legs) + (SELECT count(*) FROM schedule_violations)
+    + (SELECT count(*) FROM rotations WHERE id NOT IN (SELECT rotation_id FROM airplane_rotations))";
+
+/// Plans a season from files and with the procedures, each time on a new server.
+pub(crate) fn run(options: &Options, report: &mut Report) {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let season = directory.path().join("season");
+    copy::generate_with(options, &season, &[]);
+    report.note("legs of the season to plan", &options.legs.to_string());
+    let mut runs: [Vec<f64>; 5] = Default::default();
+    for _ in 0..options.rounds {
+        let server = with_open_legs(&season);
+        runs[0].push(timed(&server, &copy_from(&season, "leg_rotations")));
+        runs[1].push(timed(&server, "CALL assign_open_rotations();"));
+        assert_planned(&server);
+        timed(&server, "DELETE FROM airplane_rotations;");
+        runs[2].push(timed(&server, &copy_from(&season, "airplane_rotations")));
+        drop(server);
+        let server = with_open_legs(&season);
+        runs[3].push(timed(&server, "CALL chain_open_legs();"));
+        runs[4].push(timed(&server, "CALL assign_open_rotations();"));
+        assert_planned(&server);
+    }
+    let labels = [
+        "COPY leg_rotations, weekly rotations",
+        "assign_open_rotations, those rotations",
+        "COPY airplane_rotations, the same",
+        "chain_open_legs",
+        "assign_open_rotations, chained rotations",
+    ];
+    for (label, seconds) in labels.into_iter().zip(runs) {
+        report.cost(label, "s", seconds, None);
+    }
+}
+
+/// Starts a server with the season's airports, airplanes and legs.
+fn with_open_legs(season: &Path) -> Server {
+    let server = Server::start();
+    let tables = ["airports", "airplanes"].map(|table| copy_from(season, table)).join("\n");
+    timed(
+        &server,
+        &format!("{tables}\n\\copy ssim from '{}'", season.join("schedule.ssim").display()),
+    );
+    server
+}
+
+fn copy_from(season: &Path, table: &str) -> String {
+    let file = season.join(format!("{table}.csv"));
+    format!("\\copy {table} from '{}' with (format csv, header)", file.display())
+}
+
+/// Returns the seconds from the start of a script until its changes are readable.
+fn timed(server: &Server, script: &str) -> f64 {
+    let start = Instant::now();
+    server.psql(&format!("{script}\nSELECT count(*) FROM airplanes;")).expect_success();
+    start.elapsed().as_secs_f64()
+}
+
+fn assert_planned(server: &Server) {
+    let problems = server.psql(PROBLEMS).expect_success();
+    assert_eq!(problems.trim(), "0", "every leg has an airplane, and there is no violation");
+}
