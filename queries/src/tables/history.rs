@@ -397,7 +397,7 @@ fn jsonb(state: Option<&SubjectState>) -> rows::Result<Datum> {
 impl SubjectState {
     /// Returns the JSON fields of the state: the payload of the event that would create it, plus its rotations or time
     /// zone.
-    fn fields(&self) -> rows::Result<Vec<(String, Jsonb)>> {
+    pub(super) fn fields(&self) -> rows::Result<Vec<(String, Jsonb)>> {
         let rotation_of = |rotation: &Option<RotationId>| {
             ("rotation_id", rotation.map_or(Jsonb::Null, |id| Jsonb::String(id.to_string())))
         };

@@ -7,6 +7,7 @@
 pub mod airplane_rotations;
 mod airplanes;
 mod airports;
+mod change_sample;
 mod changes;
 mod column;
 pub mod command;
@@ -36,6 +37,7 @@ use std::sync::Arc;
 use crate::projection::Projections;
 use crate::relation::Relation;
 
+pub use change_sample::{ChangedRow, sample_change};
 pub use column::interval;
 pub use command::{CommandRequest, RowChange, Target, delete, insert, update};
 pub use flight_cursor::FlightCursor;
