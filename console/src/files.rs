@@ -75,6 +75,7 @@ const FILES: &[(&str, &[u8])] = files! {
     "pages/load.js"
     "pages/news.js"
     "pages/parts.js"
+    "pages/sort.js"
     "pages/sql.js"
     "pages/times.js"
     "plan.css"

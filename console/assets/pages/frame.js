@@ -65,8 +65,10 @@ document.addEventListener('click', event => {
     }
 });
 
-// The board has its own shortcuts.
+// The board has its own tables and shortcuts.
 if (!document.getElementById('board')) {
+    import('./sort.js').then(({ makeSortable }) => makeSortable());
+    document.getElementById('preview')?.scrollIntoView({ block: 'nearest' });
     document.addEventListener('keydown', event => {
         if (isWriting(event.target) || event.ctrlKey || event.metaKey || event.altKey) return;
         const find = document.querySelector('input[type=search]');

@@ -4,8 +4,8 @@ const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;
 
 const clock = new Intl.DateTimeFormat(undefined, { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' });
-const thisYear = new Intl.DateTimeFormat('en-GB', { weekday: 'short', day: 'numeric', month: 'short' });
-const otherYear = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', year: 'numeric' });
+const WEEKDAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
+const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
 /**
  * Formats a time relative to now, such as `5 min ago` or `yesterday 14:30`.
@@ -20,8 +20,8 @@ export function said(at, now = new Date()) {
     const time = clock.format(at);
     if (at.getTime() >= midnight && at.getTime() < midnight + DAY) return `today ${time}`;
     if (at.getTime() < midnight && at.getTime() >= midnight - DAY) return `yesterday ${time}`;
-    const day = at.getFullYear() === now.getFullYear() ? thisYear : otherYear;
-    return `${day.format(at)} ${time}`;
+    const year = at.getFullYear() === now.getFullYear() ? '' : ` ${at.getFullYear()}`;
+    return `${WEEKDAYS[at.getDay()]} ${at.getDate()} ${MONTHS[at.getMonth()]}${year} ${time}`;
 }
 
 /**

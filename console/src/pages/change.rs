@@ -11,15 +11,13 @@ use rotabase_queries::error::SqlState;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::action::{self, Action, Decision, Outcome};
 use super::changes::{ChangeRow, columns, undo_links};
-use super::effects::{self, Effects};
-use super::{Reader, counted, layout, read, read_with, settings, time, values};
+use super::summary::{self, Difference, LEGS_MAX, flight, text};
+use super::{Reader, counted, grouped, layout, listing, read, settings, time, values};
 use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::texts;
-
-/// The maximum number of legs shown.
-const LEGS_MAX: usize = 500;
 
 pub(super) async fn page(Reader(visit): Reader, Path(id): Path<String>) -> Response {
     let body = body(&visit, &id).await;
@@ -45,28 +43,43 @@ async fn body(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
     let change = find(visit, id).await?;
     let [rights] = read(visit, [(RIGHTS, Vec::new())]).await?;
     let [may_undo] = values(rights.into_iter().next().unwrap_or_default());
+    let undo = html! {
+        @if change.undone_by.is_empty() && may_undo == "t" {
+            a.button href={ "/changes/" (change.id) "/undo" } { "Undo this change…" }
+        }
+    };
     Ok(html! {
         main.page {
-            (facts(&change))
-            @if change.undone_by.is_empty() && may_undo == "t" {
-                p.actions { a.button href={ "/changes/" (change.id) "/undo" } { "Undo this change…" } }
-            }
-            section { h2 { "New and resolved violations" } p { (change.more("violations", "Show violations")) } }
-            @if change.legs > 0 {
-                section { h2 { "Legs" } p { (change.more("legs", "Show changed legs")) } }
+            (facts(visit, &change, &undo).await)
+            section.box { h2 { "New and resolved violations" } p { (change.violations_link("Show violations")) } }
+            @if change.extent.legs > 0 {
+                section { h2 { "Legs" } div { a href={ "/changes/" (change.id) "/legs" } data-part="view" { "Show changed legs" } } }
             }
         }
     })
 }
 
-fn facts(change: &ChangeRow) -> Markup {
+/// Renders the description of a change as the page's title, with its author, time and reason.
+async fn facts(visit: &AuthenticatedRequest, change: &ChangeRow, buttons: &Markup) -> Markup {
     html! {
-        h1 { (change.extent()) }
+        (layout::title(&change.description(visit).await, "", buttons))
         p.facts {
-            b { (change.by) } ", " (time::done(&change.at))
+            (change.extent.to_string()) " · " b { (change.by) } ", " (time::done(&change.at))
             @if !change.application.is_empty() { " via " (change.application) }
             @if !change.note.is_empty() { ": " q { (change.note) } }
             " " (undo_links(change))
+        }
+    }
+}
+
+/// Renders the success message for the change `id`, which the user has just saved. Renders nothing for an unknown id.
+pub(super) async fn saved(visit: &AuthenticatedRequest, id: &str) -> Markup {
+    let change = find(visit, id).await.ok().filter(|change| change.undone_by.is_empty());
+    html! {
+        @if let Some(change) = change {
+            p.success role="status" {
+                b { "Saved: " } (change.description(visit).await) ". " a href={ "/changes/" (change.id) "/undo" } { "Undo…" }
+            }
         }
     }
 }
@@ -82,66 +95,55 @@ pub(super) async fn legs(
 }
 
 async fn read_legs(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
-    // Read as of the change's timestamp, the preceding microsecond contains only this change.
-    const LEGS: &str = "SELECT leg_id, effect, before, after FROM changes_since($1::timestamptz - interval '1 microsecond')
-        ORDER BY coalesce(before, after) ->> 'departure_time', leg_id LIMIT $2";
     const ROTATIONS: &str = "SELECT id, name FROM rotations WHERE id = ANY ($1::uuid[])";
     let change = find(visit, id).await?;
-    let mut then = settings();
-    then.insert("rotabase.as_of".to_owned(), change.at.clone());
-    let parameters = vec![Some(change.at.clone()), Some((LEGS_MAX + 1).to_string())];
-    let [rows] = read_with(visit, then, [(LEGS, parameters)]).await?;
-    let parsed = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
-    let rows: Vec<(String, String, Value, Value)> = rows
+    let samples =
+        summary::sample(visit, vec![(change.id.clone(), LEGS_MAX)], |_, rows| rows).await?;
+    let (mut legs, others): (Vec<Difference>, Vec<Difference>) = samples
         .into_iter()
-        .map(values)
-        .map(|[id, effect, before, after]: [String; 4]| {
-            (id, effect, parsed(&before), parsed(&after))
-        })
-        .collect();
-    let rotations = rows.iter().flat_map(|(_, _, before, after)| [before, after]);
+        .flatten()
+        .filter(|it| it.before != it.after)
+        .partition(|it| it.table == "legs");
+    legs.sort_by_cached_key(|leg| text(leg.latest(), "departure_time").to_owned());
+    let rotations = legs.iter().flat_map(|leg| [&leg.before, &leg.after]);
     let rotations = super::array(rotations.filter_map(|leg| leg["rotation_id"].as_str()));
     let [names] = read(visit, [(ROTATIONS, vec![rotations])]).await?;
+    // The sample supplies the names of the rotations that the change deleted.
+    let deleted = others.iter().map(|it| [it.key.clone(), text(it.latest(), "name").to_owned()]);
     let names: BTreeMap<String, String> =
-        names.into_iter().map(values).map(|[id, name]| (id, name)).collect();
+        deleted.chain(names.into_iter().map(values)).map(|[id, name]| (id, name)).collect();
+    let table = html! {
+        table.rows.sortable {
+            thead { tr { th { "Leg" } th { "Day of origin" } th { "Route" } th { "Change (times in UTC)" } } }
+            tbody { @for leg in &legs { (row(leg, &names)) } }
+        }
+    };
     Ok(html! {
         div data-part {
-            table.rows {
-                thead { tr { th { "Leg" } th { "Day" } th { "From–to" } th { "Changes (times in UTC)" } } }
-                tbody {
-                    @for (id, effect, before, after) in rows.iter().take(LEGS_MAX) { (row(id, effect, before, after, &names)) }
-                }
-            }
-            @if rows.len() > LEGS_MAX {
-                p.pages { "The first " (LEGS_MAX) " of " (counted(change.legs, "leg")) }
+            (listing::frame("Changed legs", &table))
+            @if change.extent.legs > LEGS_MAX {
+                p.pages { "A sample of " (grouped(u64::try_from(legs.len()).unwrap_or(0))) " out of " (counted(change.extent.legs, "leg")) }
             }
         }
     })
 }
 
-fn row(
-    id: &str,
-    effect: &str,
-    before: &Value,
-    after: &Value,
-    names: &BTreeMap<String, String>,
-) -> Markup {
-    let leg = if after.is_null() { before } else { after };
-    let text = |field: &str| leg[field].as_str().unwrap_or_default().to_owned();
-    let number = leg["flight_number"].to_string();
+fn row(changed: &Difference, names: &BTreeMap<String, String>) -> Markup {
+    let (Difference { key, before, after, .. }, leg) = (changed, changed.latest());
+    let day = text(leg, "day_of_origin");
     html! {
         tr {
-            td { a.whole href={ "/?leg=" (id) } { b { (text("carrier")) (number) (text("suffix")) } } }
-            td { (time::day(&text("day_of_origin"))) }
-            td { (text("departure_airport")) "–" (text("arrival_airport")) }
+            td { a.whole href={ "/?leg=" (key) } { b { (flight(leg)) "/" (time::airline_day(day)) } } }
+            td.tight data-sort=(day) { (time::day(day)) }
+            td.tight { (text(leg, "departure_airport")) "–" (text(leg, "arrival_airport")) }
             td {
-                @match effect {
-                    "added" => { "new" @if leg["rotation_id"].is_string() { " in " (shown("rotation_id", &leg["rotation_id"], names)) } }
-                    "removed" => "deleted",
+                @match (before.is_null(), after.is_null()) {
+                    (true, _) => { "added" @if leg["rotation_id"].is_string() { " to " (shown("rotation_id", &leg["rotation_id"], names)) } }
+                    (_, true) => "cancelled",
                     _ => {
                         @for (field, name) in FIELDS.into_iter().filter(|(field, _)| before[field] != after[field]) {
                             @let [was, is] = difference(field, [&before[field], &after[field]], names);
-                            span.difference { (name) " " (was) " → " b { (is) } }
+                            span.difference { (name) " " (was) " → " b { (is) } } " "
                         }
                     }
                 }
@@ -199,77 +201,72 @@ fn shown(field: &str, value: &Value, names: &BTreeMap<String, String>) -> String
 
 /// Previews an undo by running it in a transaction that is rolled back.
 pub(super) async fn ask_undo(Reader(visit): Reader, Path(id): Path<String>) -> Response {
-    let body = preview(&visit, &id).await;
-    layout::answer(&visit, "/changes", "Undo", html! {}, body).await
-}
-
-async fn preview(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
-    let change = find(visit, id).await?;
-    let wanted = change.id.clone();
-    let told = visit
-        .work(settings(), move |session| {
-            Box::pin(async move {
-                let before = effects::violations(session).await?;
-                session.run_text("BEGIN", &[], 0).await?;
-                session.run_text("CALL undo($1::uuid)", &[Some(wanted)], 0).await?;
-                let after = effects::violations(session).await?;
-                session.run_text("ROLLBACK", &[], 0).await?;
-                Ok(Effects::between(&before, &after))
-            })
-        })
-        .await;
-    let effects = match told {
-        Ok(told) => told.value,
-        Err(refusal) => {
-            return Ok(
-                html! { main.page { (facts(&change)) h2 { "This change cannot be undone now" } (layout::error(&refusal.error)) } },
-            );
-        }
-    };
-    Ok(html! {
-        main.page {
-            (facts(&change))
-            section {
-                h2 { "The undo reverts " (change.extent()) }
-                p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
-                (effects.render())
-            }
-            form.actions method="post" {
-                label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
-                " " button.main type="submit" { "Undo this change" }
-                " " a.button href={ "/changes/" (change.id) } { "Cancel" }
-            }
-        }
-    })
+    respond(&visit, &id, Decision::Preview).await
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Reason {
+pub(super) struct UndoForm {
     #[serde(default)]
     note: String,
+    /// The checksum of the preview. Without one, the change is undone unconditionally.
+    seen: Option<String>,
 }
 
 /// Undoes a change and redirects to the page of the new change.
 pub(super) async fn undo(
     Reader(visit): Reader,
     Path(id): Path<String>,
-    Form(reason): Form<Reason>,
+    Form(UndoForm { note, seen }): Form<UndoForm>,
 ) -> Response {
-    match run_undo(&visit, &id, reason.note).await {
-        Ok(undo) => Redirect::to(&format!("/changes/{undo}")).into_response(),
-        Err(refusal) => {
-            let back = html! {
-                main.page {
-                    h1 { "The change was not undone" }
-                    (layout::error(&refusal.error))
-                    p.actions { a.button href={ "/changes/" (id) } { "View change" } }
-                }
-            };
-            let mut response = layout::page(&visit, "/changes", "Undo", html! {}, back).await;
-            *response.status_mut() = refusal.status;
-            response
-        }
+    if let Some(seen) = seen {
+        return respond(&visit, &id, Decision::Save { seen, note }).await;
     }
+    match run_undo(&visit, &id, note).await {
+        Ok(undo) => Redirect::to(&format!("/changes/{undo}")).into_response(),
+        Err(refusal) => not_undone(&visit, &id, &refusal).await,
+    }
+}
+
+async fn respond(visit: &AuthenticatedRequest, id: &str, decision: Decision) -> Response {
+    let change = match find(visit, id).await {
+        Ok(change) => change,
+        Err(refusal) => {
+            return layout::answer(visit, "/changes", "Undo", html! {}, Err(refusal)).await;
+        }
+    };
+    let note = decision.note();
+    let statement = ("CALL undo($1::uuid)".to_owned(), vec![Some(change.id.clone())]);
+    let action = Action { statements: vec![statement], probes: Vec::new() };
+    let content = match action.run(visit, decision).await {
+        Ok(Outcome::Saved(undo)) => {
+            let shown = if undo.is_empty() { &change.id } else { &undo };
+            return Redirect::to(&format!("/changes/{shown}")).into_response();
+        }
+        Ok(Outcome::Previewed(preview)) => html! {
+            @if note.is_some() { (action::outdated()) }
+            h2 { "The undo reverts " (change.extent.to_string()) }
+            p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
+            (preview.effects.render())
+            (preview.controls("Undo this change", false, note.as_deref(), &format!("/changes/{}", change.id)))
+        },
+        Err(refusal) if note.is_some() => return not_undone(visit, id, &refusal).await,
+        Err(refusal) => {
+            html! { h2 { "This change cannot be undone now" } (layout::error(&refusal.error)) }
+        }
+    };
+    let body = html! { main.page { (facts(visit, &change, &html! {}).await) form.box.preview method="post" { (content) } } };
+    layout::page(visit, "/changes", "Undo", html! {}, body).await
+}
+
+async fn not_undone(visit: &AuthenticatedRequest, id: &str, refusal: &HttpError) -> Response {
+    let body = html! {
+        main.page {
+            (layout::title("The change was not undone", "", &html! {}))
+            (layout::error(&refusal.error))
+            p.actions { a.button href={ "/changes/" (id) } { "View change" } }
+        }
+    };
+    layout::rejection(visit, "/changes", "Undo", refusal, Ok(body)).await
 }
 
 async fn run_undo(visit: &AuthenticatedRequest, id: &str, note: String) -> Result<String> {

@@ -7,8 +7,9 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::address::Address;
-use super::findings::KINDS;
-use super::{Reader, counted, layout, read, time, values};
+use super::labels::{KINDS, sign};
+use super::summary::{self, Extent};
+use super::{Reader, grouped, layout, listing, read, time, values};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
 
@@ -65,9 +66,7 @@ pub(super) struct ChangeRow {
     pub(super) by: String,
     pub(super) application: String,
     pub(super) note: String,
-    pub(super) legs: u64,
-    /// The numbers of changed rotations, airplanes and airports.
-    pub(super) others: [u64; 3],
+    pub(super) extent: Extent,
     /// The ids of the changes that this one undoes.
     pub(super) undoes: Vec<String>,
     pub(super) undone_by: String,
@@ -94,41 +93,27 @@ impl ChangeRow {
             by,
             application,
             note,
-            legs: number(legs),
-            others: others.map(number),
+            extent: Extent { legs: number(legs), others: others.map(number) },
             undoes,
             undone_by,
         }
     }
 
-    /// Renders a link to details of the change, which a script loads automatically or on a click. Renders plain text if
-    /// the change is too large to analyse.
-    pub(super) fn more(&self, what: &str, text: &str) -> Markup {
-        let [_, airplanes, airports] = self.others;
-        let fits = |at: usize| {
-            self.legs <= LEGS_TOLD_MAX[at] && airplanes + airports <= OTHERS_TOLD_MAX[at]
-        };
+    /// Renders a link to the change's violations, which a script loads automatically or on a click. Renders plain text
+    /// if the change is too large to analyse.
+    pub(super) fn violations_link(&self, text: &str) -> Markup {
+        let Extent { legs, others: [_, airplanes, airports] } = self.extent;
+        let fits =
+            |at: usize| legs <= LEGS_TOLD_MAX[at] && airplanes + airports <= OTHERS_TOLD_MAX[at];
         html! {
-            @if fits(1) { a href={ "/changes/" (self.id) "/" (what) } data-part=(if fits(0) { "view" } else { "click" }) { (text) } }
+            @if fits(1) { a href={ "/changes/" (self.id) "/violations" } data-part=(if fits(0) { "view" } else { "click" }) { (text) } }
             @else { span.quiet title="The Violations page lists all current violations." { "too many to list" } }
         }
     }
 
-    /// Summarises the changed rows, as in `24 legs, 2 rotations`.
-    pub(super) fn extent(&self) -> String {
-        let [rotations, airplanes, airports] = self.others;
-        let all = [
-            (self.legs, "leg"),
-            (rotations, "rotation"),
-            (airplanes, "aircraft"),
-            (airports, "airport"),
-        ];
-        let some: Vec<String> = all
-            .into_iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, one)| counted(count, one))
-            .collect();
-        if some.is_empty() { "no details available".to_owned() } else { some.join(", ") }
+    /// Describes the change in one line.
+    pub(super) async fn description(&self, visit: &AuthenticatedRequest) -> String {
+        summary::describe(visit, vec![(self.id.clone(), self.extent)]).await.concat()
     }
 }
 
@@ -159,22 +144,28 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     let [rows] = read(visit, [(CHANGES, parameters)]).await?;
     let has_more = rows.len() > ROWS;
     let changes: Vec<ChangeRow> = rows.into_iter().take(ROWS).map(ChangeRow::new).collect();
-    let role = &visit.login.role;
+    let extents = changes.iter().map(|change| (change.id.clone(), change.extent)).collect();
+    let descriptions = summary::describe(visit, extents).await;
+    let table = html! {
+        table.rows.sortable.changes {
+            thead { tr { th { "When" } th { "User" } th { "Change" } th.number { "Legs" } th { "Reason" } th { "Violations" } } }
+            tbody {
+                @for (change, description) in changes.iter().zip(&descriptions) { (row(change, description, filter, &visit.login.role)) }
+            }
+        }
+    };
     Ok(html! {
         main.page {
-            h1.unseen { "Changes" }
+            (layout::title("Changes", "Every saved change, newest first", &html! {}))
             (bar(filter))
             p.note #news hidden { span {} " " a href=(Address::new("/changes", [("who", "others")])) { "Show only these" } }
             @if changes.is_empty() {
-                p.empty { @if filter.is_any() { "No changes yet." } @else { "No changes match the filter." } }
+                p.empty.box { @if filter.is_any() { "No changes yet." } @else { "No changes match the filter." } }
             } @else {
-                table.rows {
-                    thead { tr { th { "When" } th { "User" } th { "Change" } th { "Reason" } th { "Violations" } th {} } }
-                    tbody { @for change in &changes { (row(change, filter, role)) } }
-                }
+                (listing::frame("Changes", &table))
             }
             @if let Some(last) = changes.last().filter(|_| has_more) {
-                nav.pages { a rel="next" href=(filter.address().with("before", &last.at)) { "Older ›" } }
+                nav.pages aria-label="Rows" { a rel="next" href=(filter.address().with("before", &last.at)) { "Older ›" } }
             }
         }
     })
@@ -188,32 +179,32 @@ fn bar(filter: &Filter) -> Markup {
                     a href=(filter.address().with("who", who)) aria-current=[(filter.who == who).then_some("true")] { (name) }
                 }
             }
-            @for (name, value) in [("by", &filter.by), ("find", &filter.find)] {
-                @if !value.is_empty() { a.chip href=(filter.address().with(name, "")) { (name) " " b { (value) } " ×" } }
+            @for (name, title, value) in [("by", "User", &filter.by), ("find", "Reason", &filter.find)] {
+                @if !value.is_empty() { a.chip href=(filter.address().with(name, "")) { (title) " " b { (value) } " ×" } }
             }
             @if !filter.since.is_empty() {
-                a.chip href=(filter.address().with("since", "")) { "since " time.done datetime=(filter.since) { (filter.since) } " ×" }
+                a.chip href=(filter.address().with("since", "")) { "Since " time.done datetime=(filter.since) { (filter.since) } " ×" }
             }
             form.find method="get" action="/changes" {
                 @for (name, value) in [("who", &filter.who), ("by", &filter.by), ("since", &filter.since)] {
                     @if !value.is_empty() { input type="hidden" name=(name) value=(value); }
                 }
-                input type="search" name="find" value=(filter.find) placeholder="reason" aria-label="Search reasons";
+                input type="search" name="find" value=(filter.find) placeholder="Search reasons" aria-label="Search reasons";
             }
         }
     }
 }
 
-fn row(change: &ChangeRow, filter: &Filter, role: &str) -> Markup {
+fn row(change: &ChangeRow, description: &str, filter: &Filter, role: &str) -> Markup {
     let is_undone = !change.undone_by.is_empty();
     html! {
         tr.ended[is_undone] data-other[change.by != role] {
-            td { (time::done(&change.at)) }
-            td { a href=(filter.address().with("by", &change.by)) { (change.by) } " " span.quiet { (change.application) } }
-            td { a.whole href={ "/changes/" (change.id) } { (change.extent()) } }
+            td data-sort=(change.at) { (time::done(&change.at)) }
+            td { a href=(filter.address().with("by", &change.by)) { (change.by) } div.quiet { (change.application) } }
+            td { a.whole href={ "/changes/" (change.id) } { (description) } " " (undo_links(change)) }
+            td.number { @if change.extent.legs > 0 { (grouped(change.extent.legs)) } }
             td { (change.note) }
-            td.quiet { (change.more("violations", "Show")) }
-            td { (undo_links(change)) }
+            td.quiet { (change.violations_link("Show")) }
         }
     }
 }
@@ -221,8 +212,8 @@ fn row(change: &ChangeRow, filter: &Filter, role: &str) -> Markup {
 /// Renders links to the change that undid this one, and to the changes that it undoes.
 pub(super) fn undo_links(change: &ChangeRow) -> Markup {
     html! {
-        @if !change.undone_by.is_empty() { a href={ "/changes/" (change.undone_by) } { "undone" } " " }
-        @for other in &change.undoes { a href={ "/changes/" (other) } { "undo of an earlier change" } " " }
+        @if !change.undone_by.is_empty() { a.badge href={ "/changes/" (change.undone_by) } { "undone" } " " }
+        @for other in &change.undoes { a.badge href={ "/changes/" (other) } { "undo of an earlier change" } " " }
     }
 }
 
@@ -245,11 +236,13 @@ async fn effects(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
         span.effects data-part {
             @if rows.is_empty() { span.quiet { "none" } }
             @for [kind, appeared, ended] in &rows {
-                @let sign = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.1);
-                span.sign.{ (kind) } title=(kind.replace('_', " ")) { (sign) }
-                @if appeared != "0" { " " b.bad { "+" (appeared) } }
-                @if ended != "0" { " " b.good { "−" (ended) } }
-                " "
+                @let name = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.2);
+                @let number = |count: &str| grouped(count.parse().unwrap_or(0));
+                span.effect {
+                    (sign(kind)) " " (name) " "
+                    @if appeared != "0" { span.badge.bad { (number(appeared)) " new" } " " }
+                    @if ended != "0" { span.badge.good { (number(ended)) " resolved" } }
+                }
             }
         }
     })

@@ -10,15 +10,20 @@ use maud::{Markup, html};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
-use super::address::Address;
-use super::tables::{Column, Kind, TABLES, Table, given, minutes};
-use super::{Reader, counted, layout, read, time, values};
+use super::action::{affected_rows, saved_change, stale_row};
+use super::address::{Address, encoded};
+use super::listing::{self, ROWS, SortColumn};
+use super::tables::{Column, Kind, TABLES, Table, given};
+use super::{Reader, change, counted, layout, query, read, time, values};
 use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::TextRow;
+use crate::sessions::{TextRow, ask};
 
-/// The number of rows per page.
-const ROWS: usize = 100;
+/// The maximum number of unregistered airports that are named. The button registers all of them.
+const UNREGISTERED_MAX: usize = 40;
+
+/// The maximum number of suggestions for a field.
+const SUGGESTIONS_MAX: usize = 2000;
 
 /// The submitted form fields, by name.
 type Fields = BTreeMap<String, String>;
@@ -29,15 +34,24 @@ type Fields = BTreeMap<String, String>;
 pub(super) struct PageParams {
     /// A substring to search for.
     find: String,
+    sort: String,
     page: usize,
     /// The key of the row being edited.
     edit: String,
+    /// The key with which the row for an insert is filled in.
+    add: String,
+    /// The id of the change that the user has just saved.
+    saved: String,
 }
 
 impl PageParams {
     fn address(&self, table: &Table) -> Address {
         let page = if self.page > 0 { self.page.to_string() } else { String::new() };
-        Address::new("/data/", [("find", self.find.as_str()), ("page", &page)]).below(table.name)
+        Address::new(
+            "/data/",
+            [("find", self.find.as_str()), ("sort", &self.sort), ("page", &page)],
+        )
+        .below(table.name)
     }
 }
 
@@ -48,21 +62,64 @@ struct Rights {
     delete: bool,
 }
 
+impl Rights {
+    async fn read(visit: &AuthenticatedRequest, table: &str) -> Result<Self> {
+        const RIGHTS: &str =
+            "SELECT has_table_privilege($1, 'INSERT'), has_table_privilege($1, 'UPDATE'),
+            has_table_privilege($1, 'DELETE'), pg_is_in_recovery()";
+        let [rights] = read(visit, [(RIGHTS, vec![Some(table.to_owned())])]).await?;
+        let [insert, update, delete, is_replica] =
+            values(rights.into_iter().next().unwrap_or_default());
+        let may = |right: &str| right == "t" && is_replica != "t";
+        Ok(Self { insert: may(&insert), update: may(&update), delete: may(&delete) })
+    }
+}
+
+/// The state that rendering a row needs.
+struct View<'v> {
+    table: &'static Table,
+    asked: &'v PageParams,
+    rights: Rights,
+    /// Whether the rows are rotations that the role may assign.
+    may_assign: bool,
+    /// The fields of a rejected form, which are shown again.
+    rejected: Option<&'v Fields>,
+}
+
 pub(super) async fn page(
     Reader(visit): Reader,
     Path(name): Path<String>,
     Query(asked): Query<PageParams>,
 ) -> Response {
-    let body = match Table::find(&name) {
-        Some(table) => body(&visit, table, &asked, None).await,
-        None => Err(no_table(&name)),
+    let Some(table) = Table::find(&name) else {
+        return layout::answer(&visit, "/data", "Data", html! {}, Err(no_table(&name))).await;
     };
-    layout::answer(&visit, "/data", "Data", html! {}, body).await
+    let body = body(&visit, table, &asked, None).await;
+    layout::answer(&visit, "/data", table.title, html! {}, body).await
 }
 
-fn no_table(name: &str) -> HttpError {
+pub(super) fn no_table(name: &str) -> HttpError {
     let message = format!("table \"{name}\" is not available on this page");
     HttpError::new(StatusCode::NOT_FOUND, SqlState::UNDEFINED_TABLE, message)
+}
+
+/// Reads the row with `key` as [`Table::select`] returns it.
+pub(super) async fn find_row(
+    visit: &AuthenticatedRequest,
+    table: &Table,
+    key: &str,
+) -> Result<TextRow> {
+    let parameters = vec![Some(String::new()), Some(key.to_owned())];
+    let rows = if key.is_empty() {
+        Vec::new()
+    } else {
+        query(visit, table.select.to_owned(), parameters).await?
+    };
+    rows.into_iter().next().ok_or_else(|| {
+        let message = format!("row \"{key}\" does not exist in {}", table.title);
+        HttpError::new(StatusCode::NOT_FOUND, SqlState::NO_DATA_FOUND, message)
+            .with_hint("Another user may have deleted it.")
+    })
 }
 
 /// Renders the tabs of the Data page.
@@ -83,130 +140,182 @@ async fn body(
     asked: &PageParams,
     refused: Option<(&SqlError, &Fields)>,
 ) -> Result<Markup> {
-    const RIGHTS: &str =
-        "SELECT has_table_privilege($1, 'INSERT'), has_table_privilege($1, 'UPDATE'),
-        has_table_privilege($1, 'DELETE'), pg_is_in_recovery()";
-    let some = |text: &str| Some(text.to_owned());
-    let rows = vec![
-        some(&asked.find),
-        some(&(ROWS + 1).to_string()),
-        some(&(asked.page * ROWS).to_string()),
-        some(""),
-    ];
-    let [rights, rows] =
-        read(visit, [(RIGHTS, vec![some(table.name)]), (table.select, rows)]).await?;
-    let [insert, update, delete, is_replica] =
-        values(rights.into_iter().next().unwrap_or_default());
-    let may = |right: &str| right == "t" && is_replica != "t";
-    let rights = Rights {
-        insert: may(&insert),
-        update: may(&update) && !table.update.is_empty(),
-        delete: may(&delete),
-    };
-    let has_more = rows.len() > ROWS;
-    let rows = &rows[..rows.len().min(ROWS)];
-    Ok(html! {
-        main.page {
-            h1.unseen { (table.title) }
-            div.bar {
-                (tabs(table.name))
-                form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="find" aria-label="Find"; }
-            }
-            @if let Some((error, _)) = refused { (layout::error(error)) }
-            table.rows.data {
-                thead { tr { @for column in table.columns { th.number[column.kind == Kind::Number] { (column.title) } } th {} } }
-                tbody {
-                    @if rights.insert { (new_row(table, refused.map(|(_, typed)| typed))) }
-                    @for row in rows { (self::row(table, row, asked, &rights)) }
+    let columns: Vec<SortColumn> =
+        table.columns.iter().map(|it| (it.name, it.title, it.name)).collect();
+    let order = listing::order(&columns, &asked.sort, table.order);
+    let sql = format!("{} ORDER BY {order} {}", table.select, listing::limit(asked.page));
+    let rows =
+        query(visit, sql, vec![Some(asked.find.trim().to_owned()), Some(String::new())]).await?;
+    let mut rights = Rights::read(visit, table.name).await?;
+    rights.update &= !table.update.is_empty();
+    let may_assign =
+        table.name == "rotations" && Rights::read(visit, "airplane_rotations").await?.insert;
+    let view =
+        View { table, asked, rights, may_assign, rejected: refused.map(|(_, fields)| fields) };
+    let address = asked.address(table);
+    let content = html! {
+        table.rows.data {
+            thead {
+                tr {
+                    @for (column, sort) in table.columns.iter().zip(&columns) {
+                        (listing::heading(&address, &asked.sort, *sort, column.kind == Kind::Number))
+                    }
+                    (listing::unseen_heading("Actions"))
                 }
             }
+            tbody {
+                @if view.rights.insert { (view.new_row()) }
+                @for row in rows.iter().take(ROWS) { (view.row(row)) }
+            }
+        }
+    };
+    Ok(html! {
+        main.page {
+            (layout::title(table.title, "", &html! {}))
+            div.bar {
+                (tabs(table.name))
+                form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
+            }
+            @if let Some((error, _)) = refused { (layout::error(error)) } @else { (change::saved(visit, &asked.saved).await) }
+            @if table.name == "airports" && view.rights.insert { (unregistered(visit, &address).await) }
+            (listing::frame(table.title, &content))
+            @if view.rights.insert || view.rights.update { (suggestions(visit, table).await) }
             @if rows.is_empty() { p.empty { @if asked.find.is_empty() { "No rows yet." } @else { "No rows match " b { (asked.find) } "." } } }
-            @if !rows.is_empty() { (pages(table, asked, rows.len(), has_more)) }
+            (listing::pages(&address, asked.page, rows.len()))
         }
     })
 }
 
-fn pages(table: &Table, asked: &PageParams, count: usize, has_more: bool) -> Markup {
-    let address = asked.address(table);
-    let total = u64::try_from(asked.page * ROWS + count).unwrap_or(u64::MAX);
+/// Renders the airports that legs use but that are not registered, with a form that registers all of them.
+async fn unregistered(visit: &AuthenticatedRequest, address: &Address) -> Markup {
+    const CODES: &str = "SELECT code FROM unregistered_airports ORDER BY legs DESC, code";
+    // A role that cannot read legs gets no list.
+    let [rows] = read(visit, [(CODES, Vec::new())]).await.unwrap_or_default();
+    let count = u64::try_from(rows.len()).unwrap_or(u64::MAX);
     html! {
-        nav.pages aria-label="Rows" {
-            @if asked.page > 0 { a rel="prev" href=(address.with("page", asked.page - 1)) { "‹ Previous" } }
-            span { @if has_more { "more than " } (counted(total, "row")) }
-            @if has_more { a rel="next" href=(address.with("page", asked.page + 1)) { "Next ›" } }
-        }
-    }
-}
-
-/// Renders the form row for an insert. After a failed insert, it keeps the submitted values.
-fn new_row(table: &Table, typed: Option<&Fields>) -> Markup {
-    let typed = typed.filter(|it| it.get("do").is_some_and(|what| what == "insert"));
-    let value = |name: &str| typed.and_then(|it| it.get(name)).map_or("", String::as_str);
-    html! {
-        tr.editing {
-            @for column in table.columns {
-                td { @if !matches!(column.kind, Kind::Instant | Kind::Number) { (field(column, value(column.name), "new")) } }
-            }
-            td { form #new method="post" { button type="submit" name="do" value="insert" { "Add" } } }
-        }
-    }
-}
-
-fn field(column: &Column, value: &str, form: &str) -> Markup {
-    let unit = if column.kind == Kind::Minutes { " min" } else { "" };
-    html! {
-        input name=(column.name) value=(value) form=(form) placeholder=(column.example) aria-label=(column.title)
-            spellcheck="false" autocomplete="off" autofocus[form == "edit"];
-        (unit)
-    }
-}
-
-fn row(table: &Table, row: &TextRow, asked: &PageParams, rights: &Rights) -> Markup {
-    let value = |at: usize| row.get(at).cloned().flatten().unwrap_or_default();
-    let (key, revision) = (value(0), value(1));
-    let is_edited = asked.edit == key && rights.update;
-    let changes = asked.address(table).with("edit", &key);
-    html! {
-        tr.editing[is_edited] {
-            @for (at, column) in table.columns.iter().enumerate() {
-                @let value = shown(column, &value(at + 2));
-                td.number[column.kind == Kind::Number] {
-                    @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes) { (field(column, &value, "edit")) }
-                    @else if at == 0 && rights.update { a.whole href=(changes) { (named(&value)) } }
-                    @else { (value) @if column.kind == Kind::Minutes { " min" } }
+        @if count > 0 {
+            form.notice.unchecked method="post" {
+                p {
+                    b { "Legs use " (counted(count, "unregistered airport")) ":" }
+                    @for [code] in rows.into_iter().take(UNREGISTERED_MAX).map(values) { " " a href=(address.with("add", &code)) { (code) } }
+                    @if usize::try_from(count).is_ok_and(|it| it > UNREGISTERED_MAX) { " …" }
                 }
-            }
-            td.actions {
-                @if is_edited {
-                    form #edit method="post" {
-                        (hidden(&key, &revision))
-                        button.main type="submit" name="do" value="update" { "Save" } " "
-                        a.button href=(asked.address(table)) { "Cancel" } " "
-                        @if rights.delete { button.danger type="submit" name="do" value="delete" { "Delete" } }
-                    }
-                } @else {
-                    @if rights.update { a href=(changes) { "edit" } " " }
-                    @if let Some((path, name)) = table.link { a href={ (path) (super::address::encoded(&key)) } { (name) } }
-                    @if rights.delete && table.update.is_empty() {
-                        form method="post" { (hidden(&key, &revision)) button.danger type="submit" name="do" value="delete" { "Unassign" } }
-                    }
+                div.fields {
+                    label { span { "Minimum ground time for all" } input name="minimum_for_all" size="6" placeholder="0:45"; }
+                    button type="submit" name="do" value="register" { "Register all" }
                 }
             }
         }
     }
 }
 
-fn named(name: &str) -> &str {
+/// Returns the query for the values that a field suggests.
+fn suggestion_query(table: &Table, column: &Column) -> Option<&'static str> {
+    match (table.name, column.name) {
+        ("airports", "time_zone") => Some("SELECT name FROM pg_timezone_names WHERE name LIKE '%/%' OR name = 'UTC'"),
+        ("airplanes", "aircraft_type") => Some("SELECT DISTINCT aircraft_type FROM legs WHERE aircraft_type IS NOT NULL"),
+        ("airplane_rotations", "registration") => Some("SELECT registration FROM airplanes"),
+        ("airplane_rotations", "rotation") => Some(
+            "SELECT name FROM rotations r
+            WHERE name IS NOT NULL AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE a.rotation_id = r.id)",
+        ),
+        _ => None,
+    }
+}
+
+/// Renders the lists of suggestions for the table's fields. A list that the role cannot read is empty.
+async fn suggestions(visit: &AuthenticatedRequest, table: &Table) -> Markup {
+    html! {
+        @for column in table.columns {
+            @if let Some(sql) = suggestion_query(table, column) {
+                @let sql = format!("{sql} ORDER BY 1 LIMIT {SUGGESTIONS_MAX}");
+                @let rows = query(visit, sql, Vec::new()).await.unwrap_or_default();
+                datalist id={ "suggest-" (column.name) } { @for [value] in rows.into_iter().map(values) { option value=(value) {} } }
+            }
+        }
+    }
+}
+
+impl View<'_> {
+    /// Returns the value that the user entered for a column, if the form of `action` was rejected.
+    fn entered(&self, action: &str, column: &Column) -> Option<&str> {
+        let fields = self.rejected.filter(|it| it.get("do").is_some_and(|it| it == action))?;
+        fields.get(column.name).map(String::as_str)
+    }
+
+    /// Renders the form row for an insert.
+    fn new_row(&self) -> Markup {
+        html! {
+            tr.editing {
+                @for column in self.table.columns {
+                    @let initial = if column.kind == Kind::Key { self.asked.add.as_str() } else { "" };
+                    td { @if column.kind.is_entered() { (self.field(column, self.entered("insert", column).unwrap_or(initial), "new")) } }
+                }
+                td.links { form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } } }
+            }
+        }
+    }
+
+    fn field(&self, column: &Column, value: &str, form: &str) -> Markup {
+        let list = suggestion_query(self.table, column).map(|_| format!("suggest-{}", column.name));
+        let title =
+            (column.kind == Kind::Minutes).then_some("Hours and minutes (0:45), or minutes (45)");
+        html! {
+            input name=(column.name) value=(value) form=(form) placeholder=(column.example) aria-label=(column.title) title=[title]
+                list=[list] required[column.kind == Kind::Key] spellcheck="false" autocomplete="off" autofocus[form == "edit"];
+        }
+    }
+
+    fn row(&self, row: &TextRow) -> Markup {
+        let Self { table, asked, rights, .. } = self;
+        let value = |at: usize| row.get(at).cloned().flatten().unwrap_or_default();
+        let (key, revision) = (value(0), value(1));
+        let is_edited = asked.edit == key && rights.update;
+        let edit = asked.address(table).with("edit", &key);
+        let hidden = html! { input type="hidden" name="key" value=(key); input type="hidden" name="revision" value=(revision); };
+        html! {
+            tr.editing[is_edited] {
+                @for (at, column) in table.columns.iter().enumerate() {
+                    @let value = shown(column, &value(at + 2));
+                    td.number[column.kind == Kind::Number].tight[column.kind == Kind::Instant] {
+                        @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes) {
+                            (self.field(column, self.entered("update", column).unwrap_or(&value), "edit"))
+                        }
+                        @else if at == 0 && rights.update { a.whole href=(edit) { b { (named(&value)) } } }
+                        @else if column.kind == Kind::Derived && value.is_empty() { span.badge.warned { "unassigned" } }
+                        @else { (value) }
+                    }
+                }
+                td.links {
+                    @if is_edited {
+                        form #edit method="post" {
+                            (hidden)
+                            button.main type="submit" name="do" value="update" { "Save" } " "
+                            a.button href=(asked.address(table)) { "Cancel" }
+                        }
+                    } @else {
+                        @if let Some((path, name)) = table.link { a href={ (path) (encoded(&key)) } { (name) } }
+                        @if self.may_assign { a href={ "/data/rotations/assign?key=" (key) } { "Assign…" } }
+                        @if rights.update { a href=(edit) { "Edit" } }
+                        @if rights.delete && table.update.is_empty() {
+                            form method="post" { (hidden) button.danger type="submit" name="do" value="delete" { "Unassign" } }
+                        } @else if rights.delete {
+                            a.bad href={ "/data/" (table.name) "/delete?key=" (encoded(&key)) } { "Delete…" }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+pub(super) fn named(name: &str) -> &str {
     if name.is_empty() { "unnamed" } else { name }
-}
-
-fn hidden(key: &str, revision: &str) -> Markup {
-    html! { input type="hidden" name="key" value=(key); input type="hidden" name="revision" value=(revision); }
 }
 
 fn shown(column: &Column, value: &str) -> String {
     match column.kind {
-        Kind::Minutes => minutes(value),
+        Kind::Minutes => time::interval(value),
         Kind::Instant if !value.is_empty() => {
             format!("{} {}", time::day(value), time::clock(value))
         }
@@ -225,40 +334,51 @@ pub(super) async fn change(
         return layout::answer(&visit, "/data", "Data", html! {}, Err(no_table(&name))).await;
     };
     match store(&visit, table, &fields).await {
-        Ok(()) => Redirect::to(&asked.address(table).to_string()).into_response(),
+        Ok(change) => {
+            Redirect::to(&asked.address(table).with("saved", change).to_string()).into_response()
+        }
         Err(refusal) => {
-            let body = body(&visit, table, &asked, Some((&refusal.error, &fields))).await;
-            let mut response = layout::answer(&visit, "/data", "Data", html! {}, body).await;
-            *response.status_mut() = refusal.status;
-            response
+            // After a conflict, the form shows the other user's values instead of the rejected ones.
+            let none = Fields::new();
+            let fields = if refusal.status == StatusCode::CONFLICT { &none } else { &fields };
+            let body = body(&visit, table, &asked, Some((&refusal.error, fields))).await;
+            layout::rejection(&visit, "/data", table.title, &refusal, body).await
         }
     }
 }
 
-async fn store(visit: &AuthenticatedRequest, table: &'static Table, fields: &Fields) -> Result<()> {
+/// Runs the statement of a submitted form and returns the id of the change.
+async fn store(
+    visit: &AuthenticatedRequest,
+    table: &'static Table,
+    fields: &Fields,
+) -> Result<String> {
+    const REGISTER: &str = "INSERT INTO airports (code, minimum_ground_time)
+        SELECT code, coalesce($1::interval, '0') FROM unregistered_airports";
     let text = |name: &str| fields.get(name).map_or("", String::as_str);
-    let value = |column: &'static Column| given(column, text(column.name));
+    let value = |column: &'static Column| given(column.kind, text(column.name));
     let seen = [Some(text("key").to_owned()), Some(text("revision").to_owned())];
     let (sql, parameters): (&str, Vec<Option<String>>) = match text("do") {
         "insert" => (table.insert, table.fields().map(value).collect()),
         "update" => (table.update, seen.into_iter().chain(table.changing().map(value)).collect()),
         "delete" => (table.delete, seen.into()),
+        "register" if table.name == "airports" => {
+            (REGISTER, vec![given(Kind::Minutes, text("minimum_for_all"))])
+        }
         other => {
             return Err(HttpError::malformed(format!("unknown row action \"{other}\"")));
         }
     };
-    let told = visit
-        .work(super::settings(), move |session| {
-            Box::pin(async move { session.run_text(sql, &parameters, 0).await })
+    let correlation = crate::token(visit.console.shared.random.as_ref());
+    let mut settings = super::settings();
+    settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
+    let result = visit.work(settings, move |session| {
+        Box::pin(async move {
+            if affected_rows(&ask(session, sql, &parameters).await?.tag) == 0 {
+                return Err(stale_row());
+            }
+            Ok(saved_change(session, &correlation).await)
         })
-        .await?;
-    let tag = told.value.into_iter().next_back().map(|reply| reply.tag).unwrap_or_default();
-    if tag.ends_with(" 0") {
-        let error = SqlError::new(
-            SqlState::SERIALIZATION_FAILURE,
-            "another user has changed or deleted this row",
-        );
-        return Err(error.with_hint("The current values are shown below.").into());
-    }
-    Ok(())
+    });
+    Ok(result.await?.value)
 }

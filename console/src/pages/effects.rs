@@ -1,69 +1,125 @@
-//! Previews the effect of a change on the schedule's violations.
+//! Previews the effect of a change on the schedule's violations, grouped by series.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use rotabase_database::session::Session;
 use rotabase_queries::error::SqlError;
 
-use super::findings::KINDS;
-use super::{counted, grouped, values};
+use super::labels::{PATTERN, Pattern, VIOLATIONS, sign};
+use super::{array, counted, grouped, listing, time, values};
 use crate::sessions::{TextRow, texts};
 
-/// The maximum number of violations shown per list.
-const NAMED_MAX: usize = 20;
+/// The maximum number of series shown per list. The list's heading counts all violations.
+const SERIES_MAX: usize = 50;
+
+/// The number of leading columns that identify a violation: its kind and its legs.
+const KEY_COLUMNS: usize = 3;
 
 /// The violations that a change would add and resolve.
 pub(super) struct Effects {
-    appear: Vec<TextRow>,
-    end: Vec<TextRow>,
+    added: Vec<TextRow>,
+    resolved: Vec<TextRow>,
+}
+
+fn select() -> String {
+    format!("SELECT kind, leg_id, other_leg_id, day, next_day, {PATTERN} FROM ({VIOLATIONS}) v")
 }
 
 /// Returns all violations that the session sees.
 pub(super) async fn violations(session: &mut Session) -> Result<Vec<TextRow>, SqlError> {
-    const VIOLATIONS: &str = "SELECT kind, leg_id, other_leg_id, detail FROM schedule_violations";
-    texts(session, VIOLATIONS, &[]).await
+    texts(session, &select(), &[]).await
 }
 
 impl Effects {
     /// Computes the difference between the violations before and after a change.
     pub(super) fn between(before: &[TextRow], after: &[TextRow]) -> Self {
-        Self { appear: missing(after, before), end: missing(before, after) }
+        let cloned = |rows: Vec<&TextRow>| rows.into_iter().cloned().collect();
+        Self { added: cloned(missing(after, before)), resolved: cloned(missing(before, after)) }
+    }
+
+    /// Computes the difference between `before` and the violations that the session sees now. It reads the legs of
+    /// only the new violations, because looking up legs is slow in a transaction that has written.
+    pub(super) async fn since(before: &[TextRow], session: &mut Session) -> Result<Self, SqlError> {
+        const KEYS: &str = "SELECT kind, leg_id, other_leg_id FROM schedule_violations";
+        let keys = texts(session, KEYS, &[]).await?;
+        let legs: BTreeSet<&str> =
+            missing(&keys, before).into_iter().filter_map(|row| row[1].as_deref()).collect();
+        let mut after = Vec::new();
+        if !legs.is_empty() {
+            let sql = format!("{} WHERE leg_id = ANY ($1::uuid[])", select());
+            after = texts(session, &sql, &[array(legs)]).await?;
+        }
+        let resolved = missing(before, &keys).into_iter().cloned().collect();
+        Ok(Self { resolved, ..Self::between(before, &after) })
     }
 
     /// Returns whether the change adds and resolves no violations.
     pub(super) fn is_none(&self) -> bool {
-        self.appear.is_empty() && self.end.is_empty()
+        self.added.is_empty() && self.resolved.is_empty()
     }
 
     /// Renders both lists, or a message if both are empty.
     pub(super) fn render(&self) -> Markup {
         html! {
-            (list("would be added", &self.appear))
-            (list("would be resolved", &self.end))
+            (list("would be added", "bad", &self.added))
+            (list("would be resolved", "good", &self.resolved))
             @if self.is_none() { p { "No violations would be added or resolved." } }
         }
     }
 }
 
-/// Returns the violations in `these` that are not in `others`. A violation's kind and legs identify it.
-fn missing(these: &[TextRow], others: &[TextRow]) -> Vec<TextRow> {
-    let others: BTreeSet<&[Option<String>]> = others.iter().map(|row| &row[..3]).collect();
-    these.iter().filter(|row| !others.contains(&row[..3])).cloned().collect()
+/// Returns the violations in `these` that have no counterpart in `others`. A rotation with several aircraft has several
+/// violations with the same key, so each counterpart is used once.
+fn missing<'r>(these: &'r [TextRow], others: &[TextRow]) -> Vec<&'r TextRow> {
+    let mut unmatched: BTreeMap<&[Option<String>], usize> = BTreeMap::new();
+    for row in others {
+        *unmatched.entry(&row[..KEY_COLUMNS]).or_default() += 1;
+    }
+    let mut found = Vec::new();
+    for row in these {
+        match unmatched.get_mut(&row[..KEY_COLUMNS]) {
+            Some(count) if *count > 0 => *count -= 1,
+            _ => found.push(row),
+        }
+    }
+    found
 }
 
-fn list(what: &str, rows: &[TextRow]) -> Markup {
-    let count = u64::try_from(rows.len()).unwrap_or(u64::MAX);
+fn list(outcome: &str, tone: &str, rows: &[TextRow]) -> Markup {
+    let number = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
+    let mut series: BTreeMap<Pattern, Vec<[String; 2]>> = BTreeMap::new();
+    for row in rows {
+        let [_, _, _, day, next_day, pattern @ ..]: [String; 14] = values(row.clone());
+        series.entry(Pattern::new(pattern)).or_default().push([day, next_day]);
+    }
+    for days in series.values_mut() {
+        days.sort();
+    }
+    let title = format!("{} {outcome}", counted(number(rows.len()), "violation"));
+    let table = html! {
+        table.rows {
+            thead { tr { th { "Violation" } th { "First legs" } th { "Period" } th { "Days" } th.number { "Count" } } }
+            tbody {
+                @for (pattern, days) in series.iter().take(SERIES_MAX) {
+                    @if let (Some([first, next_day]), Some([last, _])) = (days.first(), days.last()) {
+                        tr {
+                            td { (sign(&pattern.kind)) " " (pattern.description()) }
+                            td { (pattern.legs(first, next_day)) }
+                            td.tight { (time::period(first, last)) }
+                            td.mono { (time::days_of_operation(days.iter().fold(0, |all, [day, _]| all | time::weekday_bit(day)))) }
+                            td.number { (grouped(number(days.len()))) }
+                        }
+                    }
+                }
+            }
+        }
+    };
     html! {
         @if !rows.is_empty() {
-            p { b { (counted(count, "violation")) " " (what) } }
-            ul.findings {
-                @for [kind, _, _, detail] in rows.iter().take(NAMED_MAX).cloned().map(values) {
-                    @let sign = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.1);
-                    li { span.sign.{ (kind) } { (sign) } " " (detail) }
-                }
-                @if rows.len() > NAMED_MAX { li.quiet { "and " (grouped(count - u64::try_from(NAMED_MAX).unwrap_or(0))) " more" } }
-            }
+            p { b class=(tone) { (title) } }
+            (listing::frame(&title, &table))
+            @if series.len() > SERIES_MAX { p.quiet { "and " (grouped(number(series.len() - SERIES_MAX))) " more series" } }
         }
     }
 }
@@ -75,12 +131,10 @@ mod tests {
     #[test]
     fn violations_are_identified_by_kind_and_legs() {
         let row = |cells: [&str; 4]| cells.map(|it| Some(it.to_owned())).to_vec();
-        let before =
-            [row(["ground_time", "a", "b", "stands 10"]), row(["continuity", "a", "b", ""])];
-        let after =
-            [row(["ground_time", "a", "b", "stands 20"]), row(["ground_time", "b", "c", ""])];
+        let before = [row(["ground_time", "a", "b", "10"]), row(["continuity", "a", "b", ""])];
+        let after = [row(["ground_time", "a", "b", "20"]), row(["ground_time", "b", "c", ""])];
         let effects = Effects::between(&before, &after);
-        assert_eq!(effects.appear, after[1..]);
-        assert_eq!(effects.end, before[1..]);
+        assert_eq!(effects.added, after[1..]);
+        assert_eq!(effects.resolved, before[1..]);
     }
 }

@@ -1,25 +1,17 @@
-//! Counts, filters and sorts violations for the Violations page. It reads the keys of all violations, and the details
-//! of only the displayed ones.
+//! Filters, counts and groups violations for the Violations page. The database aggregates all of them, so the page has
+//! no limit on their number.
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
 use super::address::Address;
-use super::{array, read, values};
+use super::labels::{PATTERN, Pattern, VIOLATIONS};
+use super::listing::{self, SortColumn};
+use super::{query, values};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
-
-/// The maximum number of violations that the page reads.
-const FINDINGS_MAX: usize = 20_000;
-
-/// The kinds of violations: the SQL name, the symbol on the board and the display name.
-pub(super) const KINDS: [(&str, &str, &str); 4] = [
-    ("ground_time", "▲", "Ground time"),
-    ("continuity", "≠", "Continuity"),
-    ("designator", "=", "Designator"),
-    ("airplane", "‖", "Overlap"),
-];
+use crate::sessions::TextRow;
 
 /// The time filters: the URL value, the display name and the range of days until the leg departs.
 pub(super) const TIMES: [(&str, &str, std::ops::Range<i64>); 5] = [
@@ -28,6 +20,15 @@ pub(super) const TIMES: [(&str, &str, std::ops::Range<i64>); 5] = [
     ("30", "Next 30 days", 0..30),
     ("later", "Later", 30..i64::MAX),
     ("past", "Past", i64::MIN..0),
+];
+
+/// The sortable columns of the list.
+pub(super) const COLUMNS: [SortColumn; 5] = [
+    ("violation", "Violation", "kind, destination, ground"),
+    ("legs", "Legs", "flight, origin"),
+    ("period", "Period", "min(day), max(day)"),
+    ("count", "Count", "count(*)"),
+    ("aircraft", "Aircraft", "min(registration)"),
 ];
 
 /// The query parameters that filter the violations.
@@ -40,8 +41,11 @@ pub(super) struct Filter {
     /// A rotation id.
     pub(super) rotation: String,
     pub(super) time: String,
-    /// A substring of an airport code, a registration or a rotation name.
+    /// A substring of a flight, an airport code, a registration or a rotation name.
     pub(super) find: String,
+    /// The key of a series. If set, each of its violations gets its own row.
+    pub(super) series: String,
+    pub(super) sort: String,
     /// The page number, starting at 0.
     pub(super) page: usize,
 }
@@ -49,7 +53,7 @@ pub(super) struct Filter {
 impl Filter {
     /// Returns the URL of the first page with this filter.
     pub(super) fn address(&self) -> Address {
-        let Self { kind, airport, airplane, rotation, time, find, page: _ } = self;
+        let Self { kind, airport, airplane, rotation, time, find, series, sort, page: _ } = self;
         Address::new(
             "/violations",
             [
@@ -59,88 +63,70 @@ impl Filter {
                 ("rotation", rotation),
                 ("time", time),
                 ("find", find),
+                ("series", series),
+                ("sort", sort),
             ],
         )
     }
 
-    /// Returns whether a violation matches the filter, ignoring the criterion named by `but`.
-    fn takes(&self, finding: &ViolationKey, but: &str) -> bool {
-        let days = || TIMES.iter().find(|(name, _, _)| *name == self.time);
+    fn days(&self) -> std::ops::Range<i64> {
+        let time = TIMES.iter().find(|(name, _, _)| *name == self.time);
+        time.map_or(i64::MIN..i64::MAX, |(_, _, days)| days.clone())
+    }
+
+    /// Returns whether a tally matches the filter, ignoring the criterion named by `but`.
+    fn takes(&self, tally: &Tally, but: &str) -> bool {
         let is =
             |name: &str, wanted: &str, has: &str| name == but || wanted.is_empty() || wanted == has;
-        is("kind", &self.kind, &finding.kind)
-            && is("airport", &self.airport, &finding.airport)
-            && is("airplane", &self.airplane, &finding.registration)
-            && is("rotation", &self.rotation, &finding.rotation)
-            && (but == "time" || days().is_none_or(|(_, _, days)| days.contains(&finding.days)))
-            && (self.find.is_empty() || finding.has(&self.find.trim().to_uppercase()))
+        is("kind", &self.kind, &tally.kind)
+            && is("airport", &self.airport, &tally.airport)
+            && is("airplane", &self.airplane, &tally.registration)
+            && is("rotation", &self.rotation, &tally.rotation)
+            && (but == "time" || self.days().contains(&tally.days))
+    }
+
+    /// Returns a FROM and WHERE clause for the violations that match `find` and `series`, with its two parameters.
+    fn source(&self) -> (String, Vec<Option<String>>) {
+        let sql = format!(
+            "FROM (SELECT v.*, r.name AS rotation_name,
+                    CASE WHEN kind IN ('ground_time', 'continuity') THEN destination ELSE origin END AS airport,
+                    floor(date_part('epoch', departure_time - now()) / 86400)::int8 AS days
+                FROM ({VIOLATIONS}) v LEFT JOIN rotations r ON r.id = v.rotation_id) v
+            WHERE ($1 = '' OR strpos(upper(concat_ws(' ', flight, next_flight, airport, registration, rotation_name)), upper($1)) > 0)
+                AND ($2 = '' OR concat_ws('-', {PATTERN}) = $2)"
+        );
+        (sql, vec![Some(self.find.trim().to_owned()), Some(self.series.clone())])
     }
 }
 
-/// A violation's key and the attributes by which it can be filtered.
+/// The number of violations that agree in all filter criteria.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ViolationKey {
-    pub(super) kind: String,
+pub(super) struct Tally {
+    kind: String,
+    /// The airport at which the violations occur.
+    airport: String,
+    registration: String,
     pub(super) rotation: String,
-    pub(super) leg: String,
-    pub(super) other: String,
-    pub(super) registration: String,
     pub(super) rotation_name: String,
-    /// The airport at which the violation occurs.
-    pub(super) airport: String,
-    /// The leg's departure time, as text that sorts chronologically.
-    pub(super) departure: String,
-    /// The number of days from now to the departure, negative for the past.
+    /// A number of days from now that lies in the same ranges of [`TIMES`] as the departures.
     days: i64,
+    count: u64,
 }
 
-impl ViolationKey {
-    fn has(&self, part: &str) -> bool {
-        [&self.airport, &self.registration, &self.rotation_name]
-            .iter()
-            .any(|it| it.to_uppercase().contains(part))
-    }
-}
-
-/// Reads the violations: upcoming ones first, then past ones, each sorted by distance from now.
-pub(super) async fn all(visit: &AuthenticatedRequest) -> Result<Vec<ViolationKey>> {
-    const VIOLATIONS: &str = "SELECT kind, rotation_id, leg_id, other_leg_id, registration FROM schedule_violations LIMIT $1";
-    // Looking up legs and rotations by an array of ids is faster than a join.
-    const LEGS: &str = "SELECT id, departure_airport, arrival_airport, departure_time,
-            floor(extract(epoch FROM departure_time - now()) / 86400)::int8
-        FROM legs WHERE id = ANY (ARRAY(SELECT leg_id FROM schedule_violations LIMIT $1))";
-    const ROTATIONS: &str = "SELECT id, name FROM rotations
-        WHERE id = ANY (ARRAY(SELECT DISTINCT rotation_id FROM schedule_violations WHERE rotation_id IS NOT NULL))";
-    let limit = vec![Some(FINDINGS_MAX.to_string())];
-    let [violations, legs, rotations] =
-        read(visit, [(VIOLATIONS, limit.clone()), (LEGS, limit), (ROTATIONS, Vec::new())]).await?;
-    let legs: BTreeMap<String, [String; 4]> =
-        legs.into_iter().map(values).map(|[id, rest @ ..]: [_; 5]| (id, rest)).collect();
-    let names: BTreeMap<String, String> =
-        rotations.into_iter().map(values).map(|[id, name]| (id, name)).collect();
-    let finding = |[kind, rotation, leg, other, registration]: [String; 5]| {
-        let [from, to, departure, days] = legs.get(&leg).cloned().unwrap_or_default();
-        let is_at_end = matches!(kind.as_str(), "ground_time" | "continuity");
-        ViolationKey {
-            airport: if is_at_end { to } else { from },
-            rotation_name: names.get(&rotation).cloned().unwrap_or_default(),
-            days: days.parse().unwrap_or_default(),
-            kind,
-            rotation,
-            leg,
-            other,
-            registration,
-            departure,
-        }
+/// Counts the violations that match the filter's search text and series.
+pub(super) async fn tallies(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Tally>> {
+    let (source, parameters) = filter.source();
+    let sql = format!(
+        "SELECT kind, airport, registration, rotation_id, rotation_name,
+            CASE WHEN days < 0 THEN -1 WHEN days < 3 THEN 0 WHEN days < 7 THEN 3 WHEN days < 30 THEN 7 ELSE 30 END, count(*)
+        {source} GROUP BY 1, 2, 3, 4, 5, 6"
+    );
+    let tally = |row: TextRow| {
+        let [kind, airport, registration, rotation, rotation_name, days, count] = values(row);
+        let (days, count) = (days.parse().unwrap_or(0), count.parse().unwrap_or(0));
+        Tally { kind, airport, registration, rotation, rotation_name, days, count }
     };
-    let mut findings: Vec<ViolationKey> = violations.into_iter().map(values).map(finding).collect();
-    findings.sort_by(|one, other| {
-        let is_past = |it: &ViolationKey| it.days < 0;
-        let by_time = one.departure.cmp(&other.departure);
-        let by_time = if is_past(one) { by_time.reverse() } else { by_time };
-        is_past(one).cmp(&is_past(other)).then(by_time)
-    });
-    Ok(findings)
+    Ok(query(visit, sql, parameters).await?.into_iter().map(tally).collect())
 }
 
 /// A facet: the number of violations for each value of one criterion, with the other criteria applied.
@@ -148,14 +134,14 @@ pub(super) struct Group {
     pub(super) name: &'static str,
     pub(super) title: &'static str,
     /// Each value with its label and count, most frequent first.
-    pub(super) values: Vec<(String, String, usize)>,
+    pub(super) values: Vec<(String, String, u64)>,
 }
 
-/// Extracts a facet's value and label from a violation.
-type Value = fn(&ViolationKey) -> (&str, &str);
+/// Extracts a facet's value and label from a tally.
+type Value = fn(&Tally) -> (&str, &str);
 
 /// Counts violations by airport, airplane and rotation.
-pub(super) fn groups(findings: &[ViolationKey], filter: &Filter) -> Vec<Group> {
+pub(super) fn groups(tallies: &[Tally], filter: &Filter) -> Vec<Group> {
     let all: [(&str, &str, Value); 3] = [
         ("airport", "Airports", |it| (&it.airport, &it.airport)),
         ("airplane", "Aircraft", |it| (&it.registration, &it.registration)),
@@ -163,9 +149,9 @@ pub(super) fn groups(findings: &[ViolationKey], filter: &Filter) -> Vec<Group> {
     ];
     all.into_iter()
         .map(|(name, title, value)| {
-            let mut counts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-            for finding in findings.iter().filter(|it| filter.takes(it, name)) {
-                *counts.entry(value(finding)).or_default() += 1;
+            let mut counts: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+            for tally in tallies.iter().filter(|it| filter.takes(it, name)) {
+                *counts.entry(value(tally)).or_default() += tally.count;
             }
             let mut values: Vec<_> = counts
                 .into_iter()
@@ -179,105 +165,113 @@ pub(super) fn groups(findings: &[ViolationKey], filter: &Filter) -> Vec<Group> {
 }
 
 /// Returns how many violations would match if the `kind` or `time` criterion were set to `value`.
-pub(super) fn count(
-    findings: &[ViolationKey],
-    filter: &Filter,
-    name: &'static str,
-    value: &str,
-) -> usize {
+pub(super) fn count(tallies: &[Tally], filter: &Filter, name: &'static str, value: &str) -> u64 {
     let mut wanted = filter.clone();
     match name {
         "kind" => value.clone_into(&mut wanted.kind),
         _ => value.clone_into(&mut wanted.time),
     }
-    findings.iter().filter(|it| wanted.takes(it, "")).count()
+    tallies.iter().filter(|it| wanted.takes(it, "")).map(|it| it.count).sum()
 }
 
-/// Returns the violations that match the filter.
-pub(super) fn wanted<'f>(findings: &'f [ViolationKey], filter: &Filter) -> Vec<&'f ViolationKey> {
-    findings.iter().filter(|it| filter.takes(it, "")).collect()
+/// A row of the list: the matching violations of one series.
+#[derive(Debug)]
+pub(super) struct Series {
+    pub(super) pattern: Pattern,
+    /// The value of [`Filter::series`] that selects this series.
+    pub(super) key: String,
+    pub(super) count: u64,
+    /// The first and the last day of origin.
+    pub(super) period: [String; 2],
+    /// The weekdays, with Monday as the lowest bit.
+    pub(super) weekdays: u8,
+    /// The first registration in alphabetical order, and the number of aircraft.
+    pub(super) aircraft: (String, u64),
+    /// The first rotation name in alphabetical order, and the number of rotations.
+    pub(super) rotations: (String, u64),
+    /// The next violation of the series, or the latest one if all are in the past.
+    pub(super) nearest: Violation,
 }
 
-/// The details of a displayed violation.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Details {
-    pub(super) leg: Leg,
-    pub(super) other: Leg,
-    /// The actual and required ground times in minutes, and whether the airport or the airplane sets the requirement.
-    pub(super) ground: Option<[String; 3]>,
+/// The ids and days of origin of one violation.
+#[derive(Debug)]
+pub(super) struct Violation {
+    pub(super) leg: String,
+    pub(super) other: String,
+    pub(super) rotation: String,
+    pub(super) day: String,
+    pub(super) other_day: String,
 }
 
-/// A leg's flight and airports, for display.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Leg {
-    pub(super) designator: String,
-    pub(super) from: String,
-    pub(super) to: String,
+/// Reads one page of series. By default upcoming ones come first, then past ones, each sorted by distance from now.
+pub(super) async fn series(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Series>> {
+    // The text starts with the distance from now, so its minimum belongs to the nearest violation.
+    const NEAREST: &str = "min(concat((days < 0)::int, lpad(abs(date_part('epoch', departure_time - now()))::int8::text, 14, '0'),
+        ' ', leg_id, ' ', other_leg_id, ' ', rotation_id, ' ', day, ' ', next_day))";
+    let (source, mut parameters) = filter.source();
+    let each = if filter.series.is_empty() { "" } else { ", leg_id, other_leg_id, registration" };
+    let sql = format!(
+        "SELECT {NEAREST}, concat_ws('-', {PATTERN}), count(*), min(day), max(day), bit_or(1 << (date_part('isodow', day)::int - 1)),
+            min(registration), count(DISTINCT registration), min(rotation_name), count(DISTINCT rotation_id), {PATTERN}
+        {source} AND $3 IN ('', kind) AND $4 IN ('', airport) AND $5 IN ('', registration) AND ($6 = '' OR rotation_id::text = $6)
+            AND days >= $7 AND days < $8
+        GROUP BY {PATTERN}{each} ORDER BY {} {}",
+        listing::order(&COLUMNS, &filter.sort, "1, 2, 7"),
+        listing::limit(filter.page),
+    );
+    let criteria = [&filter.kind, &filter.airport, &filter.airplane, &filter.rotation];
+    parameters.extend(criteria.map(|it| Some(it.clone())));
+    parameters.extend([filter.days().start, filter.days().end].map(|it| Some(it.to_string())));
+    Ok(query(visit, sql, parameters).await?.into_iter().map(Series::new).collect())
 }
 
-/// Reads the details of the displayed violations.
-pub(super) async fn details(
-    visit: &AuthenticatedRequest,
-    findings: &[&ViolationKey],
-) -> Result<Vec<Details>> {
-    const LEGS: &str =
-        "SELECT id, carrier || flight_number || suffix, departure_airport, arrival_airport
-        FROM legs WHERE id = ANY ($1::uuid[])";
-    const GROUND: &str = "SELECT leg_id, extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60,
-        required_by FROM ground_time_violations WHERE rotation_id = ANY ($1::uuid[])";
-    let legs = array(findings.iter().flat_map(|it| [it.leg.as_str(), it.other.as_str()]));
-    let short = findings.iter().filter(|it| it.kind == "ground_time");
-    let short = array(short.map(|it| it.rotation.as_str()));
-    let [legs, ground] = read(visit, [(LEGS, vec![legs]), (GROUND, vec![short])]).await?;
-    let leg = |[id, designator, from, to]: [String; 4]| (id, Leg { designator, from, to });
-    let legs: BTreeMap<String, Leg> = legs.into_iter().map(values).map(leg).collect();
-    let ground: BTreeMap<String, [String; 3]> =
-        ground.into_iter().map(values).map(|[id, rest @ ..]: [_; 4]| (id, rest)).collect();
-    let details = |finding: &&ViolationKey| Details {
-        leg: legs.get(&finding.leg).cloned().unwrap_or_default(),
-        other: legs.get(&finding.other).cloned().unwrap_or_default(),
-        ground: ground.get(&finding.leg).filter(|_| finding.kind == "ground_time").cloned(),
-    };
-    Ok(findings.iter().map(details).collect())
+impl Series {
+    fn new(row: TextRow) -> Self {
+        let [nearest, key, count, first, last, weekdays, rest @ ..]: [String; 19] = values(row);
+        let [registration, aircraft, rotation_name, rotations, pattern @ ..] = rest;
+        let [_, leg, other, rotation, day, other_day] =
+            values(nearest.split(' ').map(|it| Some(it.to_owned())).collect());
+        Self {
+            pattern: Pattern::new(pattern),
+            key,
+            count: count.parse().unwrap_or(0),
+            period: [first, last],
+            weekdays: weekdays.parse().unwrap_or(0),
+            aircraft: (registration, aircraft.parse().unwrap_or(0)),
+            rotations: (rotation_name, rotations.parse().unwrap_or(0)),
+            nearest: Violation { leg, other, rotation, day, other_day },
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn finding(kind: &str, airport: &str, days: i64) -> ViolationKey {
-        let rotation_name = format!("{airport} 1");
-        ViolationKey {
+    fn tally(kind: &str, airport: &str, days: i64) -> Tally {
+        Tally {
             kind: kind.to_owned(),
             airport: airport.to_owned(),
-            rotation_name,
             days,
-            ..ViolationKey::default()
+            count: 2,
+            ..Tally::default()
         }
     }
 
     #[test]
     fn facet_counts_ignore_their_own_criterion() {
         let all = [
-            finding("continuity", "FRA", 1),
-            finding("continuity", "DEL", 40),
-            finding("designator", "FRA", -1),
+            tally("continuity", "FRA", 0),
+            tally("continuity", "DEL", 30),
+            tally("designator", "FRA", -1),
         ];
         let filter =
             Filter { kind: "continuity".into(), airport: "DEL".into(), ..Filter::default() };
-        assert_eq!(wanted(&all, &filter).len(), 1);
         let groups = groups(&all, &filter);
         let airports: Vec<_> =
             groups[0].values.iter().map(|(value, _, count)| (value.as_str(), *count)).collect();
-        assert_eq!(airports, [("DEL", 1), ("FRA", 1)]);
+        assert_eq!(airports, [("DEL", 2), ("FRA", 2)]);
         assert_eq!(count(&all, &filter, "time", "7"), 0);
-        assert_eq!(count(&all, &filter, "time", "later"), 1);
-    }
-
-    #[test]
-    fn search_matches_substrings_ignoring_case() {
-        let all = [finding("continuity", "FRA", 1), finding("continuity", "DEL", 1)];
-        let filter = Filter { find: "fra 1".into(), ..Filter::default() };
-        assert_eq!(wanted(&all, &filter).len(), 1);
+        assert_eq!(count(&all, &filter, "time", "later"), 2);
     }
 }

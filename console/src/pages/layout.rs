@@ -10,8 +10,9 @@ use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
 
 /// The navigation entries: path, label, and whether the entry requires SELECT on `legs`.
-const PAGES: [(&str, &str, bool); 6] = [
+const PAGES: [(&str, &str, bool); 7] = [
     ("/", "Board", true),
+    ("/flights", "Flights", true),
     ("/violations", "Violations", true),
     ("/changes", "Changes", true),
     ("/data", "Data", true),
@@ -87,6 +88,43 @@ pub(super) async fn answer(
     }
 }
 
+/// Returns the response, or renders the page for the error that prevented it.
+pub(super) async fn or_error(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    response: Result<Response>,
+) -> Response {
+    match response {
+        Ok(response) => response,
+        Err(refusal) => answer(visit, path, title, html! {}, Err(refusal)).await,
+    }
+}
+
+/// Like [`answer`], for a body that contains the error `refusal`, whose status the response gets.
+pub(super) async fn rejection(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    refusal: &HttpError,
+    body: Result<Markup>,
+) -> Response {
+    let mut response = answer(visit, path, title, html! {}, body).await;
+    *response.status_mut() = refusal.status;
+    response
+}
+
+/// Renders the title of a page, with a subtitle and the page's main buttons.
+pub(super) fn title(title: &str, subtitle: &str, buttons: &Markup) -> Markup {
+    html! {
+        div.title {
+            h1 { (title) }
+            @if !subtitle.is_empty() { p { (subtitle) } }
+            @if !buttons.0.is_empty() { div.end { (buttons) } }
+        }
+    }
+}
+
 /// Renders a fragment that other pages embed. A navigation gets a full page. A script, which fetches many fragments,
 /// gets only the fragment.
 pub(super) async fn part(
@@ -127,6 +165,7 @@ fn refused(refusal: &HttpError, role: &str) -> Markup {
 fn header(head: &Head, role: &str, path: &str) -> Markup {
     html! {
         header.head {
+            a.brand href="/" { "Rotabase" }
             nav aria-label="Pages" {
                 @for (other, name, _) in PAGES.iter().filter(|it| head.may_read || !it.2) {
                     a href=(other) aria-current=[(*other == path).then_some("page")] {
@@ -136,10 +175,11 @@ fn header(head: &Head, role: &str, path: &str) -> Markup {
                     }
                 }
             }
+            span #health role="status" {}
             @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
             span.role { (role) }
             form method="post" action="/logout" { button.plain type="submit" { "Log out" } }
-            a.help href="/keys" data-dialog title="Keyboard shortcuts" { "?" }
+            a.help href="/keys" data-dialog title="Keyboard shortcuts" aria-label="Keyboard shortcuts" { "?" }
         }
     }
 }

@@ -1,26 +1,34 @@
 //! The console's HTML pages, rendered from typed templates that escape all values. All pages except the board work
 //! without JavaScript.
 
+mod action;
 mod address;
+mod assign;
 mod board;
 mod change;
 mod changes;
 mod cluster;
 mod data;
+mod delete;
 mod effects;
 mod findings;
 mod flights;
 mod import;
 mod keys;
+mod labels;
 mod layout;
+mod listing;
 mod loads;
 mod login;
 mod not_found;
 mod problems;
 mod samples;
+mod series;
 mod sql;
+mod summary;
 mod tables;
 mod time;
+mod unchecked;
 mod violations;
 
 use std::collections::BTreeMap;
@@ -56,6 +64,10 @@ pub(crate) fn router() -> Router<Console> {
         .route("/data", get(loads::page))
         .route("/data/load", post(import::answer).layer(DefaultBodyLimit::disable()))
         .route("/data/{table}", get(data::page).post(data::change))
+        .route("/data/{table}/delete", get(delete::page).post(delete::save))
+        .route("/data/rotations/assign", get(assign::page).post(assign::save))
+        .route("/flights", get(series::page))
+        .route("/flights/{operation}", get(series::form_page).post(series::submit))
         .route("/sql", get(sql::page).post(sql::run))
         .route("/violations", get(violations::page))
         .route("/violations/cause", get(violations::cause))
@@ -171,6 +183,18 @@ async fn read_with<const N: usize>(
     Ok(told.value)
 }
 
+/// Runs one statement whose text is built at run time, and returns its rows. Times are in UTC.
+async fn query(
+    visit: &AuthenticatedRequest,
+    sql: String,
+    parameters: Vec<Option<String>>,
+) -> Result<Vec<TextRow>> {
+    let result = visit.work(settings(), move |session| {
+        Box::pin(async move { texts(session, &sql, &parameters).await })
+    });
+    Ok(result.await?.value)
+}
+
 /// Returns whether the schedule has no legs.
 async fn is_empty(visit: &AuthenticatedRequest) -> Result<bool> {
     const LEGS: &str = "SELECT 1 FROM legs LIMIT 1";
@@ -180,7 +204,7 @@ async fn is_empty(visit: &AuthenticatedRequest) -> Result<bool> {
 
 /// Renders the message that pages show for an empty schedule.
 fn no_legs() -> Markup {
-    html! { "No legs yet. " a href="/data" { "Import a schedule" } " from an SSIM or CSV file." }
+    html! { "No legs yet. " a href="/data" { "Import a schedule" } " or " a href="/flights/new" { "create a flight" } "." }
 }
 
 /// Converts a row to `N` strings. NULL and missing values become empty strings.

@@ -10,7 +10,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::session::{Notice, Reply, SessionApi as _, Severity};
-use rotabase_queries::error::SqlError;
+use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::plan::OutputColumn;
 use serde::Deserialize;
 
@@ -23,8 +23,9 @@ use crate::sessions::TextRow;
 /// The maximum number of rows shown per result. A CSV download has no limit.
 const ROWS_MAX: usize = 1000;
 
-/// The prefix added to a statement to show its plan.
-const EXPLAIN: &str = "EXPLAIN ANALYZE ";
+/// The prefixes that show the plan of a query and of a write. They have the same length, for error positions.
+const EXPLAIN_QUERY: &str = "EXPLAIN ANALYZE ";
+const EXPLAIN_WRITE: &str = "EXPLAIN         ";
 
 /// Example queries, with their titles.
 const EXAMPLES: [(&str, &str); 6] = [
@@ -78,6 +79,8 @@ struct Given {
     took: Duration,
     /// Whether the text left a transaction open, which was then rolled back.
     is_open: bool,
+    /// Whether the result is the estimated plan of a write, which was not executed.
+    is_estimate: bool,
 }
 
 /// Shows the page with a prefilled statement. It does not run the statement, because following a link must have no
@@ -94,10 +97,14 @@ pub(super) async fn run(Reader(visit): Reader, Form(asked): Form<PageParams>) ->
             Err(refusal) => show(&visit, &asked, failed(&asked.sql, &refusal.error, 0)).await,
         };
     }
-    let prefix = if asked.give == "plan" { EXPLAIN } else { "" };
-    let answer = match run_text(&visit, format!("{prefix}{}", asked.sql), settings(&asked)).await {
+    let (given, prefix) = if asked.give == "plan" {
+        (plan(&visit, asked.sql.clone()).await, EXPLAIN_QUERY.len())
+    } else {
+        (run_text(&visit, asked.sql.clone(), settings(&asked)).await, 0)
+    };
+    let answer = match given {
         Ok(given) => self::given(&given),
-        Err(refusal) => failed(&asked.sql, &refusal.error, prefix.len()),
+        Err(refusal) => failed(&asked.sql, &refusal.error, prefix),
     };
     show(&visit, &asked, answer).await
 }
@@ -127,7 +134,43 @@ async fn run_text(
         })
         .await?;
     let (results, took, is_open) = told.value;
-    Ok(Given { results, notices: told.notices, took, is_open })
+    Ok(Given { results, notices: told.notices, took, is_open, is_estimate: false })
+}
+
+/// Returns the plan of one statement. A query runs, so that its plan has measured times. A write never runs, even if
+/// the user allows changes: both attempts use a read-only transaction.
+async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
+    let result = visit.work(BTreeMap::new(), move |session| {
+        Box::pin(async move {
+            let (begun, query) = (Instant::now(), format!("{EXPLAIN_QUERY}{sql}"));
+            // The prefix applies only to the first statement, and a later one could end the transaction.
+            if session.parse_cancellable(&query).await?.len() > 1 {
+                let error = SqlError::new(
+                    SqlState::SYNTAX_ERROR,
+                    "cannot show the plan of several statements",
+                );
+                return Err(error.with_hint("Enter a single statement."));
+            }
+            session.run_text("BEGIN READ ONLY", &[], 0).await?;
+            let (replies, is_estimate) = match session.run_text(&query, &[], ROWS_MAX).await {
+                Err(error) if error.state == SqlState::READ_ONLY_SQL_TRANSACTION => {
+                    session.run_text("ROLLBACK", &[], 0).await?;
+                    session.run_text("BEGIN READ ONLY", &[], 0).await?;
+                    (session.run_text(&format!("{EXPLAIN_WRITE}{sql}"), &[], ROWS_MAX).await?, true)
+                }
+                replies => (replies?, false),
+            };
+            let results = replies.into_iter().map(|reply| {
+                let rows = reply.text_rows(session);
+                (reply, rows)
+            });
+            let (results, took) = (results.collect(), begun.elapsed());
+            session.run_text("ROLLBACK", &[], 0).await?;
+            Ok(Given { results, notices: Vec::new(), took, is_open: false, is_estimate })
+        })
+    });
+    let result = result.await?;
+    Ok(Given { notices: result.notices, ..result.value })
 }
 
 /// Returns the rows of a query as a CSV download.
@@ -153,8 +196,8 @@ async fn show(visit: &AuthenticatedRequest, asked: &PageParams, answer: Markup) 
     let tables = tables(visit).await.unwrap_or_default();
     let body = html! {
         main.page.split.sql {
-            h1.unseen { "SQL" }
-            aside {
+            (layout::title("SQL", "Statements are read-only unless you allow changes", &html! {}))
+            aside aria-label="Statements" {
                 section.group #saved hidden { h2 { "Saved" } ul {} }
                 (group("Examples", EXAMPLES.iter().map(|(name, sql)| (*name, *sql, ""))))
                 (group("Tables", tables.iter().map(|[name, query, columns]| (name.as_str(), query.as_str(), columns.as_str()))))
@@ -172,7 +215,7 @@ fn form(asked: &PageParams) -> Markup {
                 placeholder="SELECT … FROM legs" { (asked.sql) }
             div.bar {
                 button.main type="submit" name="give" value="rows" title="Ctrl+Enter" { "Run" }
-                button type="submit" name="give" value="plan" title="Run the statement and show its plan (EXPLAIN ANALYZE)" { "Plan" }
+                button type="submit" name="give" value="plan" title="Show the plan. A query is run and timed; a write is not executed." { "Plan" }
                 button type="submit" name="give" value="csv" title="Download all rows as CSV" { "CSV" }
                 button #cancel type="button" hidden { "Cancel" }
                 button #save type="button" hidden { "Save…" }
@@ -209,6 +252,7 @@ fn given(given: &Given) -> Markup {
     html! {
         section #answer data-part {
             @for notice in &given.notices { (self::notice(notice)) }
+            @if given.is_estimate { p.note { "This statement writes, so it was not executed. The plan shows estimates." } }
             @if given.is_open { p.notice { "The transaction was not committed and has been rolled back. Add COMMIT, or remove BEGIN." } }
             @for (reply, rows) in &given.results { (result(reply, rows)) }
             p.quiet.took { (took(given.took)) }
@@ -244,11 +288,11 @@ fn result(reply: &Reply, rows: &[TextRow]) -> Markup {
     let is_plan = reply.columns.len() == 1 && reply.columns[0].name == "QUERY PLAN";
     html! {
         @if is_plan {
-            pre.plan { @for line in rows.iter().flatten().flatten() { (line) "\n" } }
+            pre.plan tabindex="0" { @for line in rows.iter().flatten().flatten() { (line) "\n" } }
         } @else if reply.columns.is_empty() {
-            p { code { (reply.tag) } }
+            p.success { code { (reply.tag) } }
         } @else {
-            div.scroll { (table(&reply.columns, rows)) }
+            div.scroll tabindex="0" { (table(&reply.columns, rows)) }
             p.pages {
                 @if reply.has_more { "The first " (grouped_len(rows)) " rows. Download the CSV for all rows." }
                 @else if rows.len() == 1 { "1 row" } @else { (grouped_len(rows)) " rows" }
@@ -271,7 +315,7 @@ fn table(columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
         )
     };
     html! {
-        table.rows.result {
+        table.rows.result.sortable {
             thead { tr { @for (at, column) in columns.iter().enumerate() { th.number[is_number(at)] title=(types[at]) { (column.name) } } } }
             tbody {
                 @for row in rows {
@@ -301,7 +345,7 @@ fn failed(sql: &str, error: &SqlError, before: usize) -> Markup {
         section #answer data-part data-place=[marked.as_ref().and(place)] {
             (layout::error(error))
             @if let Some(Marked { line, before, at, after }) = marked {
-                pre.plan { span.quiet { "Line " (line) ": " } (before) mark { (at) } (after) }
+                pre.plan tabindex="0" { span.quiet { "Line " (line) ": " } (before) mark { (at) } (after) }
             }
             p.quiet { "SQLSTATE " (error.state.0) }
         }

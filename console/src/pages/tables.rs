@@ -21,6 +21,15 @@ pub(super) enum Kind {
     /// A read-only timestamp. Like `Number`, it is maintained by the database.
     Instant,
     Number,
+    /// Read-only text.
+    Derived,
+}
+
+impl Kind {
+    /// Returns whether the user enters values of this kind.
+    pub(super) fn is_entered(self) -> bool {
+        matches!(self, Self::Key | Self::Text | Self::Minutes)
+    }
 }
 
 /// An editable table. `insert` takes the values of [`Table::fields`] in order, and `update` those of
@@ -30,9 +39,11 @@ pub(super) struct Table {
     pub(super) name: &'static str,
     pub(super) title: &'static str,
     pub(super) columns: &'static [Column],
-    /// Selects the row's key, its revision and the columns. `$1` is the search text, `$2` and `$3` are the limit and
-    /// offset, and a non-empty `$4` selects a single key.
+    /// Selects the row's key, its revision and the columns. `$1` is the search text, and a non-empty `$2` selects a
+    /// single key instead.
     pub(super) select: &'static str,
+    /// The default ORDER BY list for `select`.
+    pub(super) order: &'static str,
     pub(super) insert: &'static str,
     /// `$1` is the row's key and `$2` its expected revision. Empty if rows cannot be updated.
     pub(super) update: &'static str,
@@ -57,7 +68,7 @@ impl Table {
 
     /// Returns the columns that the user enters on insert.
     pub(super) fn fields(&self) -> impl Iterator<Item = &'static Column> {
-        self.columns.iter().filter(|column| !matches!(column.kind, Kind::Instant | Kind::Number))
+        self.columns.iter().filter(|column| column.kind.is_entered())
     }
 
     /// Returns the columns that the user can update.
@@ -72,16 +83,16 @@ pub(super) static TABLES: [Table; 4] = [
         title: "Airports",
         columns: &[
             column("code", "Airport", Kind::Key, "FRA"),
-            column("minimum_ground_time", "Minimum ground time", Kind::Minutes, "45"),
+            column("minimum_ground_time", "Minimum ground time", Kind::Minutes, "0:45"),
             column("time_zone", "Time zone", Kind::Text, "Europe/Berlin"),
         ],
         select: "SELECT code, revision, code, minimum_ground_time, time_zone FROM airports
-            WHERE CASE WHEN $4 <> '' THEN code = $4 ELSE strpos(upper(concat_ws(' ', code, time_zone)), upper($1)) > 0 END
-            ORDER BY code LIMIT $2 OFFSET $3",
+            WHERE CASE WHEN $2 <> '' THEN code = $2 ELSE strpos(upper(concat_ws(' ', code, time_zone)), upper($1)) > 0 END",
+        order: "code",
         insert: "INSERT INTO airports (code, minimum_ground_time, time_zone) VALUES (upper($1), coalesce($2::interval, '0'), $3)",
         update: "UPDATE airports SET minimum_ground_time = coalesce($3::interval, '0'), time_zone = $4 WHERE code = $1 AND revision = $2",
         delete: "DELETE FROM airports WHERE code = $1 AND revision = $2",
-        link: Some(("/violations?airport=", "violations")),
+        link: Some(("/violations?airport=", "Violations")),
     },
     Table {
         name: "airplanes",
@@ -89,34 +100,37 @@ pub(super) static TABLES: [Table; 4] = [
         columns: &[
             column("registration", "Registration", Kind::Key, "D-RBAA"),
             column("aircraft_type", "Type", Kind::Text, "359"),
-            column("minimum_ground_time", "Minimum ground time", Kind::Minutes, "45"),
+            column("minimum_ground_time", "Minimum ground time", Kind::Minutes, "0:45"),
         ],
         select: "SELECT registration, revision, registration, aircraft_type, minimum_ground_time FROM airplanes
-            WHERE CASE WHEN $4 <> '' THEN registration = $4
-                ELSE strpos(upper(concat_ws(' ', registration, aircraft_type)), upper($1)) > 0 END
-            ORDER BY registration LIMIT $2 OFFSET $3",
+            WHERE CASE WHEN $2 <> '' THEN registration = $2
+                ELSE strpos(upper(concat_ws(' ', registration, aircraft_type)), upper($1)) > 0 END",
+        order: "registration",
         insert: "INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time) VALUES (upper($1), $2, coalesce($3::interval, '0'))",
         update: "UPDATE airplanes SET aircraft_type = $3, minimum_ground_time = coalesce($4::interval, '0')
             WHERE registration = $1 AND revision = $2",
         delete: "DELETE FROM airplanes WHERE registration = $1 AND revision = $2",
-        link: Some(("/data/airplane_rotations?find=", "rotations")),
+        link: Some(("/data/airplane_rotations?find=", "Rotations")),
     },
     Table {
         name: "rotations",
         title: "Rotations",
         columns: &[
             column("name", "Rotation", Kind::Text, "Asia 1"),
+            column("aircraft", "Aircraft", Kind::Derived, ""),
             column("legs", "Legs", Kind::Number, ""),
-            column("first_departure", "First departure, UTC", Kind::Instant, ""),
-            column("last_arrival", "Last arrival, UTC", Kind::Instant, ""),
+            column("first_departure", "First departure (UTC)", Kind::Instant, ""),
+            column("last_arrival", "Last arrival (UTC)", Kind::Instant, ""),
         ],
-        select: "SELECT id, revision, name, legs, first_departure, last_arrival FROM rotations
-            WHERE CASE WHEN $4 <> '' THEN id = nullif($4, '')::uuid ELSE strpos(upper(coalesce(name, '')), upper($1)) > 0 END
-            ORDER BY name, first_departure, id LIMIT $2 OFFSET $3",
+        select: "SELECT id, revision, name, aircraft, legs, first_departure, last_arrival FROM rotations
+            LEFT JOIN (SELECT rotation_id, string_agg(registration, ', ' ORDER BY registration) AS aircraft
+                FROM airplane_rotations GROUP BY 1) assigned ON rotation_id = id
+            WHERE CASE WHEN $2 <> '' THEN id = nullif($2, '')::uuid ELSE strpos(upper(concat_ws(' ', name, aircraft)), upper($1)) > 0 END",
+        order: "name, first_departure, id",
         insert: "INSERT INTO rotations (name) VALUES ($1)",
         update: "UPDATE rotations SET name = $3 WHERE id = $1::uuid AND revision = $2",
         delete: "DELETE FROM rotations WHERE id = $1::uuid AND revision = $2",
-        link: Some(("/?rotation=", "board")),
+        link: Some(("/?rotation=", "Board")),
     },
     Table {
         name: "airplane_rotations",
@@ -124,12 +138,12 @@ pub(super) static TABLES: [Table; 4] = [
         columns: &[
             column("registration", "Aircraft", Kind::Key, "D-RBAA"),
             column("rotation", "Rotation", Kind::Key, "Asia 1"),
-            column("first_departure", "First departure, UTC", Kind::Instant, ""),
-            column("last_arrival", "Last arrival, UTC", Kind::Instant, ""),
+            column("first_departure", "First departure (UTC)", Kind::Instant, ""),
+            column("last_arrival", "Last arrival (UTC)", Kind::Instant, ""),
         ],
         select: "SELECT registration || ' ' || rotation_id, 0, registration, rotation, first_departure, last_arrival FROM airplane_rotations
-            WHERE $4 = '' AND strpos(upper(concat_ws(' ', registration, rotation)), upper($1)) > 0
-            ORDER BY registration, first_departure, rotation_id LIMIT $2 OFFSET $3",
+            WHERE $2 = '' AND strpos(upper(concat_ws(' ', registration, rotation)), upper($1)) > 0",
+        order: "registration, first_departure, rotation_id",
         insert: "INSERT INTO airplane_rotations (registration, rotation) VALUES (upper($1), $2)",
         update: "",
         delete: "DELETE FROM airplane_rotations
@@ -140,22 +154,13 @@ pub(super) static TABLES: [Table; 4] = [
 
 /// Converts a form value to an SQL parameter. An empty value becomes NULL. A bare number in an interval column means
 /// minutes, not PostgreSQL's seconds.
-pub(super) fn given(column: &Column, text: &str) -> Option<String> {
+pub(super) fn given(kind: Kind, text: &str) -> Option<String> {
     let text = text.trim();
     let is_bare = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    match column.kind {
+    match kind {
         _ if text.is_empty() => None,
         Kind::Minutes if is_bare => Some(format!("{text} minutes")),
         _ => Some(text.to_owned()),
-    }
-}
-
-/// Formats an interval as minutes, such as `01:45:00` as `105`. Intervals with days or seconds are returned unchanged.
-pub(super) fn minutes(interval: &str) -> String {
-    let parts: Vec<Option<u32>> = interval.split(':').map(|part| part.parse().ok()).collect();
-    match parts.as_slice() {
-        [Some(hours), Some(minutes), Some(0)] => (hours * 60 + minutes).to_string(),
-        _ => interval.to_owned(),
     }
 }
 
@@ -165,15 +170,10 @@ mod tests {
 
     #[test]
     fn a_bare_number_means_minutes() {
-        let time = column("minimum_ground_time", "", Kind::Minutes, "");
-        assert_eq!(given(&time, " 45 ").as_deref(), Some("45 minutes"));
-        assert_eq!(given(&time, "1:45").as_deref(), Some("1:45"));
-        assert_eq!(given(&time, " "), None);
-        assert_eq!(given(&column("type", "", Kind::Text, ""), "359").as_deref(), Some("359"));
-        assert_eq!(
-            ["01:45:00", "00:00:30", "1 day 01:00:00"].map(minutes),
-            ["105", "00:00:30", "1 day 01:00:00"]
-        );
+        assert_eq!(given(Kind::Minutes, " 45 ").as_deref(), Some("45 minutes"));
+        assert_eq!(given(Kind::Minutes, "1:45").as_deref(), Some("1:45"));
+        assert_eq!(given(Kind::Minutes, " "), None);
+        assert_eq!(given(Kind::Text, "359").as_deref(), Some("359"));
     }
 
     #[test]

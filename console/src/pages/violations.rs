@@ -1,5 +1,5 @@
-//! The Violations page, with filters by kind, time, airport, airplane and rotation. Each row links to its leg on the
-//! board.
+//! The Violations page: one row per series, with filters by kind, time, airport, airplane and rotation. Each row links
+//! to its leg on the board.
 
 use axum::extract::Query;
 use axum::http::HeaderMap;
@@ -7,13 +7,12 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::findings::{self, Details, Filter, Group, KINDS, Leg, TIMES, ViolationKey, count};
-use super::{Reader, array, counted, grouped, layout, read, time, values};
+use super::address::Address;
+use super::findings::{self, COLUMNS, Filter, Group, Series, TIMES, Tally, count};
+use super::labels::{KINDS, sign};
+use super::{Reader, array, counted, grouped, layout, listing, read, time, unchecked, values};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
-
-/// The number of rows per page.
-const ROWS: usize = 100;
 
 /// The number of facet values shown while collapsed. `VALUES_MAX` applies when expanded.
 const VALUES: usize = 8;
@@ -25,84 +24,99 @@ pub(super) async fn page(Reader(visit): Reader, Query(filter): Query<Filter>) ->
 }
 
 async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
-    let all = findings::all(visit).await?;
-    let wanted = findings::wanted(&all, filter);
-    let first = filter.page * ROWS;
-    let shown: Vec<&ViolationKey> = wanted.iter().skip(first).take(ROWS).copied().collect();
-    let details = findings::details(visit, &shown).await?;
-    let groups = findings::groups(&all, filter);
+    const STATE: &str = "SELECT (SELECT count(*) FROM schedule_violations),
+        has_table_privilege('legs', 'INSERT') AND NOT pg_is_in_recovery()";
+    let [state] = read(visit, [(STATE, Vec::new())]).await?;
+    let [total, may_insert] = values(state.into_iter().next().unwrap_or_default());
+    if total == "0" {
+        return Ok(html! {
+            main.page {
+                (layout::title("Violations", "", &html! {}))
+                @if super::is_empty(visit).await? { p.empty.box { (super::no_legs()) } }
+                @else { (unchecked::status(visit, false).await) }
+            }
+        });
+    }
+    let (tallies, series, status) = tokio::join!(
+        findings::tallies(visit, filter),
+        findings::series(visit, filter),
+        unchecked::status(visit, true),
+    );
+    let (tallies, series) = (tallies?, series?);
+    let total = total.parse().unwrap_or(0);
+    let subtitle = match count(&tallies, filter, "kind", &filter.kind) {
+        matching if matching < total => {
+            format!("{} of {}", grouped(matching), counted(total, "violation"))
+        }
+        _ => counted(total, "violation"),
+    };
     Ok(html! {
         main.page.split {
-            h1.unseen { "Violations" }
-            (kinds(&all, filter))
-            @if all.is_empty() {
-                p.empty { @if super::is_empty(visit).await? { (super::no_legs()) } @else { "The schedule has no violations." } }
-            } @else {
-                aside { (times(&all, filter)) @for group in &groups { (self::group(group, filter)) } }
-                section.main {
-                    @if shown.is_empty() { p.empty { "No violations match the filter." } } @else { (rows(&shown, &details)) }
-                    (pages(wanted.len(), first, filter))
-                }
+            (layout::title("Violations", &subtitle, &html! {}))
+            (status)
+            (kinds(&tallies, filter))
+            aside aria-label="Filters" {
+                (times(&tallies, filter))
+                @for group in &findings::groups(&tallies, filter) { (self::group(group, filter)) }
+            }
+            section.main {
+                @if series.is_empty() { p.empty.box { "No violations match the filter." } }
+                @else { (listing::frame("Violations by series", &rows(&series, filter, may_insert == "t"))) }
+                (listing::pages(&filter.address(), filter.page, series.len()))
             }
         }
     })
 }
 
+fn named(rotation: &str) -> &str {
+    if rotation.is_empty() { "unnamed" } else { rotation }
+}
+
 /// Renders the filter bar: a tab per kind, the active filters and the search field.
-fn kinds(all: &[ViolationKey], filter: &Filter) -> Markup {
-    let picked = [
-        ("airport", filter.airport.clone()),
-        ("airplane", filter.airplane.clone()),
-        (
-            "rotation",
-            all.iter()
-                .find(|it| it.rotation == filter.rotation)
-                .map_or(filter.rotation.clone(), |it| it.rotation_name.clone()),
-        ),
-        ("find", filter.find.clone()),
+fn kinds(all: &[Tally], filter: &Filter) -> Markup {
+    let rotation = all.iter().find(|it| it.rotation == filter.rotation);
+    let rotation = rotation.map_or(filter.rotation.as_str(), |it| named(&it.rotation_name));
+    let active = [
+        ("airport", &filter.airport, "Airport", filter.airport.as_str()),
+        ("airplane", &filter.airplane, "Aircraft", &filter.airplane),
+        ("rotation", &filter.rotation, "Rotation", rotation),
+        ("find", &filter.find, "Search", &filter.find),
+        ("series", &filter.series, "Series", filter.series.split('-').nth(1).unwrap_or_default()),
     ];
     html! {
         div.bar {
             nav.tabs aria-label="Kinds" {
                 a href=(filter.address().with("kind", "")) aria-current=[filter.kind.is_empty().then_some("true")] {
-                    "All " b { (grouped_count(count(all, filter, "kind", ""))) }
+                    "All " b { (grouped(count(all, filter, "kind", ""))) }
                 }
-                @for (kind, sign, name) in KINDS {
+                @for (kind, _, name) in KINDS {
                     a href=(filter.address().with("kind", kind)) aria-current=[(filter.kind == kind).then_some("true")] {
-                        (self::sign(kind, sign)) " " (name) " " b { (grouped_count(count(all, filter, "kind", kind))) }
+                        (sign(kind)) " " (name) " " b { (grouped(count(all, filter, "kind", kind))) }
                     }
                 }
             }
-            @for (name, value) in picked.iter().filter(|(_, value)| !value.is_empty()) {
-                a.chip href=(filter.address().with(name, "")) title="Remove this filter" { (name) " " b { (value) } " ×" }
+            @for (name, _, title, shown) in active.iter().filter(|it| !it.1.is_empty()) {
+                a.chip href=(filter.address().with(name, "")) title="Remove this filter" { (title) " " b { (shown) } " ×" }
             }
             form.find method="get" action="/violations" {
                 @if !filter.kind.is_empty() { input type="hidden" name="kind" value=(filter.kind); }
                 @if !filter.time.is_empty() { input type="hidden" name="time" value=(filter.time); }
-                input type="search" name="find" value=(filter.find) placeholder="airport, aircraft, rotation" aria-label="Find";
+                input type="search" name="find" value=(filter.find) placeholder="Flight, airport, aircraft, rotation" aria-label="Find";
             }
         }
     }
 }
 
-fn grouped_count(count: usize) -> String {
-    grouped(u64::try_from(count).unwrap_or(u64::MAX))
-}
-
-fn sign(kind: &str, sign: &str) -> Markup {
-    html! { span class={ "sign " (kind) } aria-hidden="true" { (sign) } }
-}
-
-fn times(all: &[ViolationKey], filter: &Filter) -> Markup {
+fn times(all: &[Tally], filter: &Filter) -> Markup {
     html! {
         section.group {
             h2 { "Period" }
             ul {
                 @for (name, title, _) in TIMES {
-                    @let is_picked = filter.time == name;
+                    @let is_selected = filter.time == name;
                     li {
-                        a href=(filter.address().with("time", if is_picked { "" } else { name })) aria-current=[is_picked.then_some("true")] {
-                            (title) " " b { (grouped_count(count(all, filter, "time", name))) }
+                        a href=(filter.address().with("time", if is_selected { "" } else { name })) aria-current=[is_selected.then_some("true")] {
+                            (title) " " b { (grouped(count(all, filter, "time", name))) }
                         }
                     }
                 }
@@ -112,30 +126,32 @@ fn times(all: &[ViolationKey], filter: &Filter) -> Markup {
 }
 
 fn group(group: &Group, filter: &Filter) -> Markup {
-    let picked = match group.name {
+    let selected = match group.name {
         "airport" => &filter.airport,
         "airplane" => &filter.airplane,
         _ => &filter.rotation,
     };
-    let value = |(value, shown, count): &(String, String, usize)| {
-        let is_picked = value == picked;
+    let value = |(value, shown, count): &(String, String, u64)| {
+        let is_selected = value == selected;
         html! {
             li {
-                a href=(filter.address().with(group.name, if is_picked { "" } else { value })) aria-current=[is_picked.then_some("true")] {
-                    (shown) " " b { (grouped_count(*count)) }
+                a href=(filter.address().with(group.name, if is_selected { "" } else { value })) aria-current=[is_selected.then_some("true")] {
+                    (named(shown)) " " b { (grouped(*count)) }
                 }
             }
         }
     };
+    let more = u64::try_from(group.values.len().saturating_sub(VALUES)).unwrap_or(u64::MAX);
     html! {
         @if !group.values.is_empty() {
             section.group {
                 h2 { (group.title) }
                 ul { @for it in group.values.iter().take(VALUES) { (value(it)) } }
-                @if group.values.len() > VALUES {
+                @if more > 0 {
                     details {
-                        summary { (grouped_count(group.values.len() - VALUES)) " more" }
+                        summary { (grouped(more)) " more" }
                         ul { @for it in group.values.iter().take(VALUES_MAX).skip(VALUES) { (value(it)) } }
+                        @if group.values.len() > VALUES_MAX { p.quiet { "Use the search field for the others." } }
                     }
                 }
             }
@@ -143,96 +159,53 @@ fn group(group: &Group, filter: &Filter) -> Markup {
     }
 }
 
-fn rows(findings: &[&ViolationKey], details: &[Details]) -> Markup {
+fn rows(series: &[Series], filter: &Filter, may_insert: bool) -> Markup {
     html! {
         table.rows.violations {
-            thead { tr { th {} th { "Violation" } th { "Legs" } th { "STD (UTC)" } th { "Aircraft" } th { "Rotation" } th { "Since" } } }
-            tbody {
-                @for (finding, details) in findings.iter().zip(details) { (row(finding, details)) }
+            thead {
+                tr {
+                    @for column in COLUMNS { (listing::heading(&filter.address(), &filter.sort, column, column.0 == "count")) }
+                    th { "Cause" }
+                }
             }
+            tbody { @for series in series.iter().take(listing::ROWS) { (row(series, filter, may_insert)) } }
         }
     }
 }
 
-fn row(finding: &ViolationKey, details: &Details) -> Markup {
-    let Details { leg, other, .. } = details;
-    let (_, sign, name) =
-        KINDS.into_iter().find(|(kind, _, _)| *kind == finding.kind).unwrap_or(("", "", ""));
-    let cause = super::address::Address::new(
+fn row(series: &Series, filter: &Filter, may_insert: bool) -> Markup {
+    let Series { pattern, nearest, period: [first, last], .. } = series;
+    let cause = Address::new(
         "/violations/cause",
         [
-            ("kind", finding.kind.as_str()),
-            ("rotation", &finding.rotation),
-            ("leg", &finding.leg),
-            ("other", &finding.other),
+            ("kind", pattern.kind.as_str()),
+            ("rotation", &nearest.rotation),
+            ("leg", &nearest.leg),
+            ("other", &nearest.other),
         ],
     );
+    let some = |(first, count): &(String, u64)| {
+        html! { @if *count > 0 { (named(first)) } @if *count > 1 { " +" (grouped(count - 1)) } }
+    };
     html! {
         tr {
-            td title=(name) { (self::sign(&finding.kind, sign)) }
-            td { a.whole href={ "/?leg=" (finding.leg) } { (what(finding, details)) } }
-            td { (legs(leg, (finding.kind != "designator").then_some(other))) }
-            td.number title=(time::day(&finding.departure)) { (time::weekday(&finding.departure)) " " (time::clock(&finding.departure)) }
-            td { (finding.registration) }
-            td { (finding.rotation_name) }
+            td {
+                (sign(&pattern.kind)) " " a.whole href={ "/?leg=" (nearest.leg) } { (pattern.description()) }
+                @if pattern.kind == "continuity" && may_insert {
+                    div { a href={ "/?leg=" (nearest.leg) "&do=ferry" } { "Insert ferry flight" } }
+                }
+            }
+            td { (pattern.legs(&nearest.day, &nearest.other_day)) }
+            td.tight {
+                (time::period(first, last))
+                @if first != last { div.mono.quiet title="Days of operation" { (time::days_of_operation(series.weekdays)) } }
+            }
+            td.number {
+                @if series.count > 1 { a href=(filter.address().with("series", &series.key)) title="List each day" { (grouped(series.count)) } }
+                @else { "1" }
+            }
+            td { span.tight { (some(&series.aircraft)) } div.quiet title="Rotation" { (some(&series.rotations)) } }
             td.quiet { a href=(cause) data-part="view" { "Show cause" } }
-        }
-    }
-}
-
-/// Renders both legs. Legs that connect at the same airport are merged, as in `RB144 FRA–DEL–BKK`.
-fn legs(leg: &Leg, other: Option<&Leg>) -> Markup {
-    let other = other.filter(|it| !it.designator.is_empty());
-    html! {
-        b { (leg.designator) }
-        @match other {
-            None => { " " (leg.from) "–" (leg.to) }
-            Some(other) if leg.to == other.from => {
-                @if leg.designator != other.designator { "·" b { (other.designator) } }
-                " " (leg.from) "–" (leg.to) "–" (other.to)
-            }
-            Some(other) => { " " (leg.from) "–" (leg.to) " · " b { (other.designator) } " " (other.from) "–" (other.to) }
-        }
-    }
-}
-
-/// Formats a number of minutes as `1:45`.
-fn hours_and_minutes(minutes: &str) -> String {
-    match minutes.parse::<u64>() {
-        Ok(minutes) => format!("{}:{:02}", minutes / 60, minutes % 60),
-        Err(_) => format!("{minutes} min"),
-    }
-}
-
-/// Describes a violation in a planner's terms.
-fn what(finding: &ViolationKey, details: &Details) -> Markup {
-    let Details { leg, other, ground } = details;
-    html! {
-        @match (finding.kind.as_str(), ground) {
-            ("ground_time", Some([stands, needs, by])) => {
-                "Ground time at " b { (finding.airport) " " (hours_and_minutes(stands)) } ", minimum "
-                span title={ "Required by the " (by.replace("airplane", "aircraft")) } { (hours_and_minutes(needs)) }
-            }
-            ("continuity", _) => { "Station mismatch: arrives " b { (leg.to) } ", next leg departs " b { (other.from) } }
-            ("designator", _) => { "Duplicate flight number: " b { (leg.designator) " ex " (leg.from) } }
-            ("airplane", _) => { b { "Overlapping rotations" } }
-            // The violation was resolved between the two queries.
-            _ => { "Below minimum ground time at " b { (finding.airport) } }
-        }
-    }
-}
-
-fn pages(count: usize, first: usize, filter: &Filter) -> Markup {
-    let last = (first + ROWS).min(count);
-    html! {
-        @if count > ROWS {
-            nav.pages aria-label="Rows" {
-                @if filter.page > 0 { a rel="prev" href=(filter.address().with("page", filter.page - 1)) { "‹ Previous" } }
-                span { (grouped_count(first + 1)) "–" (grouped_count(last)) " of " (grouped_count(count)) }
-                @if last < count { a rel="next" href=(filter.address().with("page", filter.page + 1)) { "Next ›" } }
-            }
-        } @else if count > 0 {
-            p.pages { (counted(u64::try_from(count).unwrap_or(u64::MAX), "violation")) }
         }
     }
 }

@@ -1,0 +1,153 @@
+//! The page that assigns a rotation to an airplane from a list, with a preview.
+
+use axum::Form;
+use axum::extract::Query;
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use super::action::{self, Action, Confirmation, Decision, Outcome, Preview};
+use super::address::Address;
+use super::data::{find_row, named, no_table};
+use super::tables::Table;
+use super::{Reader, counted, layout, read, time, values};
+use crate::error::Result;
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::TextRow;
+
+const LIST: &str = "/data/rotations";
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    /// The id of the rotation.
+    key: String,
+    /// The selected airplane, or empty before one is selected.
+    registration: String,
+}
+
+pub(super) async fn page(Reader(visit): Reader, Query(asked): Query<PageParams>) -> Response {
+    let response = respond(&visit, &asked, Decision::Preview).await;
+    layout::or_error(&visit, "/data", "Assign to aircraft", response).await
+}
+
+pub(super) async fn save(
+    Reader(visit): Reader,
+    Query(asked): Query<PageParams>,
+    Form(confirmation): Form<Confirmation>,
+) -> Response {
+    let response = respond(&visit, &asked, confirmation.into()).await;
+    layout::or_error(&visit, "/data", "Assign to aircraft", response).await
+}
+
+/// Returns the action that makes the selected airplane the rotation's only one. `is_assigned` is whether the rotation
+/// has an airplane now.
+fn assignment(asked: &PageParams, is_assigned: bool) -> Action {
+    const RELEASE: &str =
+        "DELETE FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration <> $2";
+    const ASSIGN: &str = "INSERT INTO airplane_rotations (rotation_id, registration) VALUES ($1::uuid, $2) ON CONFLICT DO NOTHING";
+    const PROBES: [&str; 3] = [
+        "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE rotation_id = $1::uuid AND registration = $2",
+        "SELECT count(*) FROM type_mismatches WHERE rotation_id = $1::uuid AND registration = $2",
+        "SELECT registration FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration <> $2 ORDER BY 1",
+    ];
+    let bound = |sql: &str| {
+        (sql.to_owned(), vec![Some(asked.key.clone()), Some(asked.registration.clone())])
+    };
+    // A first assignment must not require the DELETE privilege.
+    let statements =
+        is_assigned.then_some(RELEASE).into_iter().chain([ASSIGN]).map(bound).collect();
+    Action { statements, probes: PROBES.map(bound).into() }
+}
+
+async fn respond(
+    visit: &AuthenticatedRequest,
+    asked: &PageParams,
+    decision: Decision,
+) -> Result<Response> {
+    // Airplanes of the right type that are free during the rotation come first.
+    const FLEET: &str = "SELECT registration, aircraft_type,
+            coalesce(aircraft_type = ALL (ARRAY(SELECT DISTINCT aircraft_type FROM legs
+                WHERE rotation_id = $1::uuid AND aircraft_type IS NOT NULL)), true) AS fits,
+            registration NOT IN (SELECT other.registration FROM airplane_rotations other, rotations r
+                WHERE r.id = $1::uuid AND other.rotation_id <> r.id
+                    AND other.first_departure < r.last_arrival AND other.last_arrival > r.first_departure) AS is_free
+        FROM airplanes ORDER BY fits DESC, is_free DESC, registration";
+    let table = Table::find("rotations").ok_or_else(|| no_table("rotations"))?;
+    let [_, _, name, current, legs, first, last] =
+        values(find_row(visit, table, &asked.key).await?);
+    let note = decision.note();
+    let mut outcome = html! {};
+    if !asked.registration.is_empty() {
+        outcome = match assignment(asked, !current.is_empty()).run(visit, decision).await? {
+            Outcome::Saved(change) => {
+                let list = Address::new(LIST, [("saved", change.as_str())]);
+                return Ok(Redirect::to(&list.to_string()).into_response());
+            }
+            Outcome::Previewed(preview) => render(&preview, &asked.registration, note.as_deref()),
+        };
+    }
+    let [fleet] = read(visit, [(FLEET, vec![Some(asked.key.clone())])]).await?;
+    let title = format!("Assign rotation {}", named(&name));
+    let mut facts = vec![counted(legs.parse().unwrap_or(0), "leg")];
+    facts
+        .extend(first.get(..10).zip(last.get(..10)).map(|(first, last)| time::period(first, last)));
+    facts.push(if current.is_empty() {
+        "unassigned".to_owned()
+    } else {
+        format!("assigned to {current}")
+    });
+    let body = html! { main.page { (layout::title(&title, &facts.join(" · "), &html! {})) (choice(asked, fleet)) (outcome) } };
+    Ok(layout::page(visit, "/data", &title, html! {}, body).await)
+}
+
+/// Renders the list of airplanes.
+fn choice(asked: &PageParams, fleet: Vec<TextRow>) -> Markup {
+    html! {
+        @if fleet.is_empty() {
+            p.empty.box { "The fleet is empty. " a href="/data/airplanes" { "Add an aircraft" } " first." }
+        } @else {
+            form.box.fields method="get" {
+                input type="hidden" name="key" value=(asked.key);
+                label {
+                    span { "Aircraft" }
+                    select name="registration" required {
+                        option value="" { "Choose an aircraft" }
+                        @for [registration, kind, fits, is_free] in fleet.into_iter().map(values) {
+                            option value=(registration) selected[registration == asked.registration] {
+                                (registration) @if !kind.is_empty() { " · " (kind) }
+                                @if fits != "t" { " · other type" }
+                                @if is_free == "t" { " · available" } @else { " · not available" }
+                            }
+                        }
+                    }
+                }
+                button.main[asked.registration.is_empty()] type="submit" { "Preview" }
+                @if asked.registration.is_empty() { a.button href=(LIST) { "Back" } }
+            }
+        }
+    }
+}
+
+fn render(preview: &Preview, registration: &str, note: Option<&str>) -> Markup {
+    let ([_, legs], [_, mismatches]) = (preview.counts(0), preview.counts(1));
+    let released = preview.probes.get(2).into_iter().flat_map(|[before, _]| before);
+    let released: Vec<&str> = released.flatten().flatten().map(String::as_str).collect();
+    html! {
+        form.box.preview method="post" {
+            @if note.is_some() { (action::outdated()) }
+            h2 { "Preview" }
+            @if preview.rows == 0 && released.is_empty() {
+                p { "The rotation is already assigned to " (registration) "." }
+            } @else {
+                p {
+                    b { (counted(legs, "leg")) } " would be flown by " b { (registration) }
+                    @if !released.is_empty() { " instead of " (released.join(", ")) } "."
+                }
+                (action::type_mismatches(mismatches))
+                (preview.effects.render())
+                (preview.controls(&format!("Assign to {registration}"), false, note, LIST))
+            }
+        }
+    }
+}
