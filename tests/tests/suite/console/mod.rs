@@ -4,6 +4,8 @@ mod authentication;
 mod board;
 mod cluster;
 mod concurrent_users;
+mod flights_page;
+mod forms;
 mod live;
 mod modules;
 mod pages;
@@ -12,6 +14,7 @@ mod picture;
 mod planner_tasks;
 mod proxy;
 mod resending;
+mod review_pages;
 mod views;
 
 use rotabase_tests::browser::{Browser, Place};

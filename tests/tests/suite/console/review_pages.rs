@@ -1,0 +1,258 @@
+//! Tests of the Violations, Changes, Data and SQL pages.
+
+use rotabase_tests::server::Server;
+
+use super::forms::{shuttle, shuttle_on};
+use super::{Client, asked, enter};
+
+const VIOLATIONS: &str = "SELECT count(*) FROM schedule_violations";
+const LONG_TURN: &str = "UPDATE airports SET minimum_ground_time = '1:30' WHERE code = 'MUC'";
+
+#[test]
+fn violations_page_lists_the_unchecked_parts() {
+    let (server, client) = shuttle();
+    client.open("/violations").shows(&["No violations. Every leg"]);
+    asked(&server, "UPDATE airplanes SET aircraft_type = '319'");
+    client.open("/violations").shows(&["Type mismatch on 28 legs"]);
+    asked(
+        &server,
+        "DELETE FROM airplane_rotations; DELETE FROM airports WHERE code = 'MUC';
+        UPDATE airports SET minimum_ground_time = '0';
+        UPDATE legs SET rotation_id = NULL WHERE day_of_origin > '2026-11-08';
+        UPDATE legs SET service_type = 'U' WHERE day_of_origin = '2026-11-15'",
+    );
+    client.open("/violations").lacks("Every leg").lacks("Could not").shows(&[
+        "No violations found, but parts of the schedule have not been checked.",
+        "12 unassigned legs",
+        "1 rotation without an aircraft",
+        "1 unregistered airport",
+        "1 airport without a minimum ground time",
+    ]);
+}
+
+#[test]
+fn violations_are_grouped_by_series() {
+    let (server, client) = shuttle();
+    asked(&server, LONG_TURN);
+    asked(
+        &server,
+        "UPDATE legs SET arrival_airport = 'HAM' WHERE flight_number = 101 AND day_of_origin = '2026-11-04'",
+    );
+    let page = client.open("/violations").shows(&[
+        "15 violations",
+        "Mon 2 Nov – Sun 15 Nov 2026 1234567 13 D-AAAA Shuttle",
+        "Station mismatch: arrives HAM, next leg departs FRA",
+        "RB101/04NOV MUC–HAM → RB100/05NOV FRA–MUC",
+    ]);
+    let rows = |text: String| text.matches("Ground time at MUC 1:00, minimum 1:30").count();
+    // The rerouted leg is a series of its own.
+    assert_eq!(rows(page.text()), 2);
+    assert_eq!(rows(client.open(&page.link("series=")).text()), 13);
+    let leg = asked(&server, "SELECT leg_id FROM continuity_violations");
+    assert_eq!(page.link("do=ferry"), format!("/?leg={leg}&do=ferry"));
+    for filter in [
+        "kind=continuity",
+        "airport=HAM",
+        "find=ham",
+        &page.link("rotation=").replace("/violations?", "airport=HAM&"),
+    ] {
+        client
+            .open(&format!("/violations?{filter}"))
+            .shows(&["1 of 15 violations"])
+            .lacks("minimum 1:30");
+    }
+    for column in ["violation", "legs", "period", "count", "aircraft"] {
+        client.open(&format!("/violations?sort=-{column}")).shows(&["minimum 1:30", "arrives HAM"]);
+    }
+    let text = client.open("/violations?sort=count").text();
+    assert!(text.find("arrives HAM") < text.find("1234567 13"), "{text}");
+}
+
+#[test]
+fn a_large_change_is_described_and_none_of_its_violations_is_hidden() {
+    let (server, client) = shuttle();
+    asked(
+        &server,
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+        SELECT 'XX', flight, day, 'FRA', 'HAM', day, day + interval '1 hour'
+        FROM generate_series(1, 35) flight, generate_series(timestamptz '2027-01-01 12:00Z', '2027-10-27 12:00Z', '24 hours') day,
+            generate_series(1, 2) duplicate",
+    );
+    assert_eq!(asked(&server, VIOLATIONS), "21000");
+    let page = client.open("/violations").shows(&["Duplicate flight 21,000"]);
+    assert_eq!(page.text().matches("1234567 600").count(), 35);
+    client.open("/changes").shows(&["21,000 legs, including: XX"]);
+}
+
+#[test]
+fn changes_are_described() {
+    let (server, client) = shuttle_on(Server::start_sharded());
+    let changes = [
+        (
+            "UPDATE legs SET departure_time = departure_time + interval '10 min', arrival_time = arrival_time + interval '10 min'
+            WHERE flight_number = 100 AND day_of_origin < '2026-11-11'",
+            "RB100 retimed +10 min, 9 days",
+        ),
+        ("UPDATE legs SET rotation_id = NULL WHERE day_of_origin = '2026-11-15'", "RB100, RB101 unassigned on Sun 15 Nov"),
+        ("UPDATE legs SET flight_number = 7 WHERE flight_number = 101", "RB101 renumbered to RB7, 14 days"),
+        (LONG_TURN, "MUC minimum ground time set to 1:30"),
+        ("UPDATE rotations SET name = 'Bavaria'", "rotation Shuttle name set to Bavaria"),
+        ("DELETE FROM airplane_rotations", "D-AAAA unassigned from 1 rotation"),
+        ("DELETE FROM legs WHERE flight_number = 100", "RB100 cancelled, 14 days"),
+    ];
+    for (sql, _) in changes {
+        asked(&server, sql);
+    }
+    // Later changes to the same legs do not alter a description.
+    client.open("/changes").shows(&changes.map(|(_, description)| description));
+    let retime = asked(&server, "SELECT id FROM changes WHERE legs = 9");
+    client
+        .open(&format!("/changes/{retime}/legs"))
+        .shows(&["RB100/02NOV Mon 2 Nov 2026 FRA–MUC STD 06:00 → 06:10"]);
+
+    asked(&server, "CREATE ROLE guest LOGIN; GRANT SELECT ON legs TO guest");
+    Client::with_key(&server, "guest")
+        .open("/changes")
+        .shows(&["RB100 cancelled", "1 airport"])
+        .lacks("1:30");
+}
+
+#[test]
+fn an_undo_equals_its_preview() {
+    let (server, client) = shuttle();
+    asked(&server, LONG_TURN);
+    let undo = format!(
+        "/changes/{}/undo",
+        asked(&server, "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1")
+    );
+    let preview = client.open(&undo).shows(&["14 violations would be resolved"]);
+    assert_eq!(asked(&server, VIOLATIONS), "14");
+    let done = client
+        .submit_form(&undo, &preview.confirmation())
+        .shows(&["MUC minimum ground time set to 0:45"]);
+    assert_eq!(asked(&server, VIOLATIONS), "0");
+    // A request without the checksum of a preview undoes the change at once.
+    client.submit_form(&done.link("/undo"), "note=again");
+    assert_eq!(asked(&server, VIOLATIONS), "14");
+}
+
+#[test]
+fn deletions_ask_first_and_equal_their_previews() {
+    const STATE: &str = "SELECT (SELECT count(*) FROM schedule_violations), (SELECT sum(legs) FROM unregistered_airports),
+        (SELECT count(*) FROM airplane_rotations), (SELECT count(*) FROM open_legs)";
+    let (server, client) = shuttle();
+    asked(&server, LONG_TURN);
+    for (table, shown, after) in [
+        (
+            "airports?find=MUC",
+            ["28 legs would use an unregistered airport", "14 violations would be resolved"],
+            "0|28|1|0",
+        ),
+        (
+            "airplanes?find=AAAA",
+            ["1 rotation would lose this aircraft", "28 legs would lose this aircraft"],
+            "0|28|0|0",
+        ),
+        ("rotations", ["Delete rotation Shuttle?", "28 legs would become unassigned"], "0|28|0|28"),
+    ] {
+        let before = asked(&server, STATE);
+        let path = client.open(&format!("/data/{table}")).link("/delete");
+        let preview = client.open(&path).shows(&shown);
+        client.submit_form(&path, "").shows(&["Nothing was saved"]);
+        assert_eq!(asked(&server, STATE), before);
+        client.submit_form(&path, &preview.confirmation()).shows(&["Saved:", "deleted"]);
+        assert_eq!(asked(&server, STATE), after);
+        assert_eq!(client.get(&path).status, 404);
+    }
+    // The table's own route still deletes a row by key and revision.
+    client.submit_form("/data/airplanes", "do=delete&key=D-BBBB&revision=1");
+    assert_eq!(asked(&server, "SELECT count(*) FROM airplanes"), "0");
+}
+
+#[test]
+fn a_rotation_is_assigned_from_a_list() {
+    let (server, client) = shuttle();
+    asked(
+        &server,
+        "UPDATE airplanes SET minimum_ground_time = '1:15' WHERE registration = 'D-BBBB'",
+    );
+    let path = client.open("/data/rotations").link("/assign");
+    client
+        .open(&path)
+        .shows(&["D-AAAA · 320 · available", "D-BBBB · 359 · other type · available"]);
+    client.open(&format!("{path}&registration=D-AAAA")).shows(&["already assigned"]);
+    let path = format!("{path}&registration=D-BBBB");
+    let preview = client.open(&path).shows(&[
+        "28 legs would be flown by D-BBBB instead of D-AAAA.",
+        "Type mismatch on 28 legs",
+        "14 violations would be added",
+    ]);
+    let state = "SELECT registration, (SELECT count(*) FROM type_mismatches), (SELECT count(*) FROM schedule_violations)
+        FROM airplane_rotations";
+    assert_eq!(asked(&server, state), "D-AAAA|0|0");
+    client.submit_form(&path, &preview.confirmation()).shows(&["D-BBBB assigned to 1 rotation"]);
+    assert_eq!(asked(&server, state), "D-BBBB|28|14");
+}
+
+#[test]
+fn aircraft_airports_and_ground_times_are_entered_without_sql() {
+    let (server, client) = shuttle();
+    let added = client.submit_form(
+        "/data/airplanes",
+        "do=insert&registration=d-cccc&aircraft_type=DH4&minimum_ground_time=25",
+    );
+    added.shows(&["Saved: D-CCCC added.", "D-CCCC DH4 0:25"]);
+    client
+        .submit_form(
+            "/data/airplanes",
+            "do=update&key=D-CCCC&revision=1&aircraft_type=DH4&minimum_ground_time=1:05",
+        )
+        .shows(&["DH4 1:05"]);
+    client
+        .submit_form("/data/airplanes", "do=update&key=D-CCCC&revision=1")
+        .shows(&["another user has changed"]);
+    asked(&server, "DELETE FROM airports");
+    client.open("/data/airports").shows(&["Legs use 2 unregistered airports: FRA MUC"]);
+    client.submit_form("/data/airports", "do=register&minimum_for_all=40").lacks("unregistered");
+    assert_eq!(
+        asked(&server, "SELECT count(*) FROM airports WHERE minimum_ground_time = '40 minutes'"),
+        "2"
+    );
+    let text = client.open("/data/airplanes?sort=-minimum_ground_time").text();
+    assert!(text.find("D-CCCC") < text.find("D-AAAA"), "{text}");
+    for table in ["rotations?sort=-aircraft", "airplane_rotations?sort=rotation"] {
+        client.open(&format!("/data/{table}")).shows(&["Shuttle", "Mon 2 Nov 2026 06:00"]);
+    }
+}
+
+#[test]
+fn plan_never_executes_a_write() {
+    let (server, client) = shuttle();
+    let plan = |sql: &str| {
+        client.submit_form("/sql", &format!("give=plan&write=on&sql={}", sql.replace(' ', "+")))
+    };
+    plan("DELETE FROM legs").shows(&["Delete on legs", "it was not executed"]);
+    plan("WITH gone AS (DELETE FROM legs RETURNING id) SELECT * FROM gone").lacks("actual time");
+    plan("SELECT 1; COMMIT; DELETE FROM legs")
+        .shows(&["cannot show the plan of several statements"]);
+    plan("(ANALYZE) DELETE FROM legs").shows(&["syntax error"]);
+    plan("SELECT * FROM legs;").shows(&["actual time"]);
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "28");
+}
+
+#[test]
+fn changes_page_fits_a_narrow_window_and_sorts() {
+    let (server, _) = shuttle();
+    asked(&server, &format!("SET rotabase.note = '{}'; {LONG_TURN}", "terminal".repeat(20)));
+    let browser = enter(&server);
+    // A window of 1280 pixels at 200% zoom.
+    browser.resize(640, 600);
+    browser.open(&format!("http://127.0.0.1:{}/changes", server.http));
+    browser.wait_for_text("14 new");
+    browser.wait("[document.documentElement, document.querySelector('.frame')].every(it => it.scrollWidth <= it.clientWidth)");
+    let first_row = "document.querySelector('tbody tr').innerText.includes('terminal')";
+    browser.wait(first_row);
+    browser.wait("document.querySelector('th button')");
+    browser.run("document.querySelector('th button').click()");
+    browser.wait(&format!("!{first_row}"));
+}
