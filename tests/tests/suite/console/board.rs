@@ -191,7 +191,7 @@ fn day_and_week_have_labels_and_an_active_button() {
     wait_for_labels(&browser, &["701", "704"]);
     browser.press("Month");
     active("Month");
-    browser.press("Zoom in");
+    browser.click("[aria-label='Zoom in']");
     active("");
     browser.press("Today");
     browser.wait(&format!("Math.abs({BOARD}.span[0] / 1000 - Date.now()) < 2 * 864e5"));
@@ -258,17 +258,19 @@ fn preload_list_equals_the_modules_that_the_browser_imports() {
         "const all = (selector, name) => [...document.querySelectorAll(selector)].map(it => it[name]).sort();
          return [all('script[type=module]', 'src'), all('link[rel=modulepreload]', 'href')]",
     );
-    // A document without preload links requests only the entry modules and their imports.
+    // In a document without preload links, import an export that does not exist. The browser then fetches all static
+    // imports but runs no module, so no dynamic import starts.
     browser.open(&format!("http://127.0.0.1:{}/healthz", server.http));
     let imported = browser.run_with(
-        "performance.setResourceTimingBufferSize(1000);
-         return Promise.allSettled(arguments[0].map(it => import(it)))",
+        "const source = arguments[0].map((it, at) => `import { absent as a${at} } from '${it}';`).join('');
+         return import(URL.createObjectURL(new Blob([source], { type: 'text/javascript' }))).catch(error => error.name)",
         &[page[0].clone()],
     );
+    assert_eq!(imported, "SyntaxError");
     let count = page[1].as_array().unwrap().len();
     let requested = browser.wait(&format!(
         "(names => names.length >= {count} && names.sort())(
             performance.getEntriesByType('resource').map(it => it.name).filter(it => it.endsWith('.js')))"
     ));
-    assert_eq!(requested, page[1], "{imported}");
+    assert_eq!(requested, page[1]);
 }
