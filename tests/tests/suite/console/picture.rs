@@ -15,7 +15,7 @@ const VIEW: &str = "from=2026-11-02T18:00&hour=28&filter=type:359";
 const LEG: &str = "SELECT id FROM legs WHERE flight_number = 145 AND departure_airport = 'DEL'
     AND day_of_origin = '2026-11-03'";
 
-const SIZE: (u32, u32) = (1280, 620);
+const SIZE: (u32, u32) = (1280, 740);
 
 /// The maximum file size, so that the README loads quickly on a phone.
 const BYTES_MAX: usize = 200_000;
@@ -26,7 +26,7 @@ fn size(picture: &[u8]) -> (u32, u32) {
     (number(16), number(20))
 }
 
-/// Set `ROTABASE_PICTURES=docs` to write the screenshot to that directory.
+/// Set `UPDATE_PICTURES=docs` to write the screenshot to that directory.
 #[test]
 fn the_readme_shows_the_board() {
     let server = Server::demo(DAY, &[]);
@@ -47,7 +47,7 @@ fn the_readme_shows_the_board() {
     assert_eq!(size(&picture), SIZE);
     let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     let root = Path::new(&root).join("..");
-    if let Some(folder) = std::env::var_os("ROTABASE_PICTURES") {
+    if let Some(folder) = std::env::var_os("UPDATE_PICTURES") {
         std::fs::write(root.join(folder).join("board.png"), &picture).expect("it is written");
     }
     let shown = std::fs::read(root.join("docs/board.png")).expect("the README's picture");
