@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::db::StoreError;
 use crate::entry::CommittedEntry;
 use crate::position::{LogIndex, Position, Positions, ShardId};
+use crate::timeline::Timeline;
 
 /// The byte limit of one read from the feed. An entry that is larger than the limit is still returned.
 pub const FEED_READ_BYTES_MAX: usize = 512 << 10;
@@ -45,6 +46,11 @@ pub trait Feed: Debug + Send + Sync {
         let mut entries = Vec::new();
         self.read(shard, LogIndex(index.0.saturating_sub(1)), &mut entries)?;
         Ok(entries.into_iter().find(|entry| entry.index == index))
+    }
+
+    /// Returns the timeline of the entry of `shard` at `index`, or `None` if this node does not have the entry.
+    fn timeline(&self, _shard: ShardId, _index: LogIndex) -> Option<Timeline> {
+        Some(Timeline::ORIGINAL)
     }
 
     /// Records that a client reads the feed's events or waits for them. A cluster member then receives new entries

@@ -30,6 +30,7 @@ pub mod rebuild;
 pub mod record;
 pub mod repair;
 pub mod schedule;
+pub mod timeline;
 pub mod varint;
 pub mod verify;
 pub mod writer;

@@ -88,7 +88,9 @@ async fn write_log(copy: &Backup, options: &RestoreOptions, log: &Path) -> Resul
     let noted = Arc::clone(&failure);
     let on_fatal = Box::new(move |error: &StoreError| *noted.lock() = Some(error.clone()));
     let store = DirectoryStore::open(log, &log_options, on_fatal)?;
-    let restored = copy.restore(&options.wanted, |shard, rows| {
+    let name = options.random.uuid_v7(options.clock.now_microseconds());
+    let (_, random) = name.as_u64_pair();
+    let restored = copy.restore_as_fork(&options.wanted, random, |shard, rows| {
         if rows.is_empty() {
             return Ok(());
         }
@@ -96,7 +98,6 @@ async fn write_log(copy: &Backup, options: &RestoreOptions, log: &Path) -> Resul
         store.writer().submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) })
     });
     let restored = restored.await.map_err(backup_error)?;
-    let name = options.random.uuid_v7(options.clock.now_microseconds());
     let founded = rotabase_raft::rebootstrap(&store, name, Arc::clone(&options.clock)).await;
     founded.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     store.close();

@@ -4,8 +4,9 @@ use bytes::Bytes;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::{Attempt, CommitStep, Entry, restamp};
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::log::{LogRow, RowKind};
+use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::{Position, Positions, ShardId};
+use rotabase_engine::timeline::Timeline;
 
 use crate::error::BackupError;
 use crate::progress::{EntryClass, ShardProgress};
@@ -40,6 +41,10 @@ struct Rewritten {
     before: ShardProgress,
     /// The progress in the restored log.
     after: ShardProgress,
+    /// Whether the restored log lacks events of the entries so far.
+    has_diverged: bool,
+    /// The leader that is recorded for all entries from the first omitted event onward.
+    fork: Option<Leader>,
 }
 
 impl Backup {
@@ -47,6 +52,26 @@ impl Backup {
     pub async fn restore(
         &self,
         wanted: &RestoreTarget,
+        write: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), StoreError>,
+    ) -> Result<RestoreSummary, BackupError> {
+        self.restore_rows(wanted, None, write).await
+    }
+
+    /// Like [`Backup::restore`], but starts a new [`Timeline`] at the first entry of each shard that loses events. A
+    /// position that covers such events is then invalid in the restored database. `random` selects the timeline.
+    pub async fn restore_as_fork(
+        &self,
+        wanted: &RestoreTarget,
+        random: u64,
+        write: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), StoreError>,
+    ) -> Result<RestoreSummary, BackupError> {
+        self.restore_rows(wanted, Some(random), write).await
+    }
+
+    async fn restore_rows(
+        &self,
+        wanted: &RestoreTarget,
+        fork_random: Option<u64>,
         mut write: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), StoreError>,
     ) -> Result<RestoreSummary, BackupError> {
         self.refuse_beyond_end(&wanted.until)?;
@@ -56,7 +81,11 @@ impl Backup {
             let rewritten = &mut shards[usize::from(shard.0)];
             let mut out = Vec::with_capacity(rows.len());
             for row in rows.into_iter().filter(|row| row.index.0 < selection.end(shard)) {
-                let row = rewritten.rewrite(shard, row, &selection)?;
+                let mut row = rewritten.rewrite(shard, row, &selection)?;
+                if let Some(random) = fork_random.filter(|_| rewritten.has_diverged) {
+                    let term = Timeline::fork(row.leader.term, random);
+                    row.leader = *rewritten.fork.get_or_insert(Leader { term, ..row.leader });
+                }
                 rewritten.after.take(&row)?;
                 out.push(row);
             }
@@ -134,16 +163,19 @@ impl Rewritten {
         }
         let EntryClass::Entry(timestamp, step) = seen else { return Ok(empty(row)) };
         if !selection.takes(shard, row.index.0, timestamp, &step) {
+            self.has_diverged |= step.takes_effect();
             return Ok(empty(row));
         }
         let damaged = |error: &dyn std::fmt::Display| {
             BackupError::Damaged(format!("log entry {} of shard {shard}: {error}", row.index.0))
         };
         let mut payload = row.payload.clone();
+        let timeline = Timeline::of_term(row.leader.term);
         if let (Some(events), CommitStep::Events) =
-            (selection.covered_events(shard, row.index.0), &step)
+            (selection.covered_events(shard, row.index.0, timeline), &step)
         {
             payload = beginning(payload, events).map_err(|error| damaged(&error))?;
+            self.has_diverged |= payload.len() < row.payload.len();
         }
         let sequence = self.after.entries();
         let time = selection.time_of(timestamp);

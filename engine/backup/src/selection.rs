@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, Positions, ShardId};
+use rotabase_engine::timeline::Timeline;
 
 /// The recovery target of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -226,12 +227,17 @@ impl Selection {
     }
 
     /// Returns the number of events that the target position covers in the entry at `index`, or `None` if the position
-    /// does not end in that entry.
-    pub(crate) fn covered_events(&self, shard: ShardId, index: u64) -> Option<usize> {
+    /// does not end in that entry. `timeline` is the entry's timeline.
+    pub(crate) fn covered_events(
+        &self,
+        shard: ShardId,
+        index: u64,
+        timeline: Timeline,
+    ) -> Option<usize> {
         let Rule::Named(positions, _) = &self.rule else { return None };
         let position = positions.get(shard);
         let is_last = position > Position::START && position.index().0 == index;
-        is_last.then(|| position.ordinal() + 1)
+        is_last.then(|| timeline.to_internal(position).unwrap_or(position).ordinal() + 1)
     }
 
     /// Returns the index after the last restored entry of a shard.

@@ -12,7 +12,8 @@ use super::{
 };
 use crate::domain::{AGGREGATE_ID_BYTES_MAX, Domain, EventKind};
 use crate::env::Timestamp;
-use crate::position::{ENTRY_EVENTS_MAX, Version};
+use crate::position::Version;
+use crate::timeline::NEW_ENTRY_EVENTS_MAX;
 use crate::varint::{write_bytes, write_unsigned};
 
 /// The maximum size of an event record without its payload: checksum, aggregate id, version, event type, schema
@@ -151,7 +152,7 @@ impl EntryBuilder {
             return Err(EntryError::EventTooLong(payload.len()));
         }
         let bytes = self.bytes_with(0, payload.len() + RECORD_OVERHEAD_MAX, 1);
-        if bytes > ENTRY_BYTES_MAX || self.offsets.len() == ENTRY_EVENTS_MAX {
+        if bytes > ENTRY_BYTES_MAX || self.offsets.len() == NEW_ENTRY_EVENTS_MAX {
             return Err(EntryError::Full);
         }
         let start = self.records.len();

@@ -17,6 +17,7 @@ use rotabase_engine::feed::{FEED_READ_BYTES_MAX, Feed};
 use rotabase_engine::log::LogRow;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use rotabase_engine::timeline::Timeline;
 use tokio::sync::watch;
 
 use crate::feed::row_subscription::RowSubscription;
@@ -249,6 +250,10 @@ impl Feed for NodeFeed {
         }
         let row = read_row(&*self.log, shard, index)?;
         Ok(happened(shard, &row, resolve(&*self.log, shard, &row)?))
+    }
+
+    fn timeline(&self, shard: ShardId, index: LogIndex) -> Option<Timeline> {
+        self.log.leader_at(shard, index).map(|leader| Timeline::of_term(leader.term))
     }
 
     fn note_reader(&self) {

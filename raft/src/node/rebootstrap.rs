@@ -3,7 +3,8 @@
 //!
 //! All entries in the logs count as committed from then on, because no other node can contradict them. A final
 //! membership entry in each log makes this node the only voter. The database gets a new cluster ID, so peers of the old
-//! one are rejected.
+//! one are rejected. The membership entry also starts a new [`Timeline`], so the old database's later positions are
+//! rejected too.
 
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::env::Clock;
 use rotabase_engine::log::{Committed, LogRow, LogStore, ORIGIN, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::timeline::Timeline;
 use rotabase_engine::writer::WriteTask;
 use uuid::Uuid;
 
@@ -51,7 +53,7 @@ pub async fn rebootstrap(
     for shard in (0..log.shards()).map(ShardId) {
         let machine =
             StateMachine::open(shard, Arc::clone(&log), Arc::clone(&feed), Arc::clone(&clock))?;
-        take_over(&log, shard, machine).await?;
+        take_over(&log, shard, machine, cluster).await?;
     }
     let here = store.log_store();
     let mut origins = origins(here)?;
@@ -75,6 +77,7 @@ async fn take_over(
     log: &Arc<dyn ShardLog>,
     shard: ShardId,
     mut machine: StateMachine,
+    cluster: Uuid,
 ) -> Result<(), NodeError> {
     while let Some((last, _)) = log.last(shard).filter(|(last, _)| *last >= machine.next()) {
         let rows = log.read(shard, machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX)?;
@@ -85,7 +88,8 @@ async fn take_over(
     let replica_log = ReplicaLog::open(shard, Arc::clone(log))?;
     let voted = replica_log.vote().map_or(0, |vote| vote.leader_id.term);
     let led = log.last(shard).map_or(0, |(_, leader)| leader.term);
-    let leader_id = LeaderId { term: voted.max(led) + 1, node_id: replica };
+    let (_, random) = cluster.as_u64_pair();
+    let leader_id = LeaderId { term: Timeline::fork(voted.max(led), random), node_id: replica };
     identity::claim(&**log, shard, BOOTSTRAP_NODE).await?;
     let vote = Vote { leader_id, committed: true };
     submit_and_wait(&**log, |done| replica_log.vote_task(&vote, done)).await?;
