@@ -55,9 +55,9 @@ impl Live {
         Self { database, followed: Arc::default() }
     }
 
-    /// Returns the positions that the projections have applied, which every later statement sees.
+    /// Returns the public positions that the projections have applied, which every later statement sees.
     pub(crate) fn positions(&self) -> Positions {
-        self.database.projections().positions()
+        self.database.public_positions(&self.database.projections().positions())
     }
 
     /// Subscribes to notifications, starting the shared task if necessary. Also returns the positions at which they
@@ -65,7 +65,7 @@ impl Live {
     fn listen(&self) -> (broadcast::Receiver<Arc<str>>, Positions) {
         let mut followed = self.followed.lock();
         let followed = followed.get_or_insert_with(|| {
-            let told = self.positions();
+            let told = self.database.projections().positions();
             let (database, shared) = (self.database.clone(), Arc::clone(&self.followed));
             let positions = told.clone();
             tokio::spawn(async move {
@@ -76,7 +76,7 @@ impl Live {
             });
             Subscription { notes: Notes::new(WAITING_MAX), told }
         });
-        (followed.notes.subscribe(), followed.told.clone())
+        (followed.notes.subscribe(), self.database.public_positions(&followed.told))
     }
 }
 
@@ -105,7 +105,7 @@ async fn follow(
         if let Some(followed) = &mut *shared.lock() {
             followed.told.clone_from(&positions);
             // Sending fails if no board is connected. The loop condition handles that.
-            let _ = followed.notes.send(note.text(&positions).into());
+            let _ = followed.notes.send(note.text(&database.public_positions(&positions)).into());
         }
     }
     Ok(())

@@ -102,6 +102,7 @@ mod leg_ids;
 #[doc(hidden)]
 pub mod metrics;
 mod node;
+mod positions;
 mod procedures;
 mod read;
 #[doc(hidden)]

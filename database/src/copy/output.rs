@@ -28,6 +28,7 @@ use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::subscriptions::entries::copy_entries;
 use crate::subscriptions::events::copy_subscription;
+use crate::subscriptions::legs::copy_leg_changes;
 
 /// Starts a COPY TO STDOUT for a query, an SSIM export or a subscription.
 pub(crate) async fn copy_to(
@@ -45,6 +46,11 @@ pub(crate) async fn copy_to(
             return match &subscribe.followed {
                 Followed::Events(events) => {
                     copy_subscription(access, copy, subscribe, events, statement).await
+                }
+                Followed::LegChanges { with_snapshot } => {
+                    let start =
+                        copy_leg_changes(access, copy, subscribe, *with_snapshot, statement);
+                    Box::pin(start).await
                 }
                 Followed::Entries => copy_entries(access, copy, subscribe, statement),
             };

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::explain::Measured;
 use rotabase_queries::exec::{BATCH_ROWS, Batch, Cursor, ExecContext};
@@ -37,6 +38,10 @@ pub(crate) async fn query(
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let rows = bound.rows()?;
+    // `current_setting` and `pg_settings` can show the position. Queries of the schedule skip the cost of formatting it.
+    if rows.relations.iter().all(|relation| relation.schema != PUBLIC) {
+        access.refresh_position();
+    }
     let mut context = reading(access, &rows.instants, &statement, parameters).await?;
     let columns = Arc::clone(&rows.plan.columns);
     let tag = RowsTag::Counted("SELECT");

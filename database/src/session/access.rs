@@ -85,6 +85,15 @@ impl Access {
         self.transaction.open().map_or_else(|| self.now(), |txn| txn.started)
     }
 
+    /// Sets `rotabase.position` to the token that covers this session's writes and its `rotabase.read_after`.
+    pub(crate) fn refresh_position(&mut self) {
+        let mut position = self.database.public_positions(self.visibility.written());
+        if let Some(read_after) = self.settings.read_after() {
+            position.merge(read_after);
+        }
+        self.settings.set_fixed("rotabase.position", position.to_string());
+    }
+
     /// Returns whether an explicit or implicit transaction is open.
     pub(crate) fn in_transaction(&self) -> bool {
         self.transaction.open().is_some() || self.settings.in_transaction()

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::WriteError;
@@ -13,6 +14,7 @@ use rotabase_raft::WriteError;
 use super::running;
 use super::settings::SessionSettings;
 use crate::database::{Consistency, Database};
+use crate::positions::is_original;
 use crate::sqlstate;
 use crate::write_node::time_zones::wait_for_first_copy;
 
@@ -43,6 +45,8 @@ pub(crate) struct Visibility {
     /// Whether a stored time zone change has yet to be sent to the write nodes.
     has_stored_time_zones: bool,
     ahead: WriteThrottle,
+    /// The last `rotabase.read_after` that was found to belong to this database's history.
+    checked_read_after: Mutex<Positions>,
 }
 
 /// The throttling state: the number of commands since the last wait, and the positions written at that time.
@@ -75,6 +79,7 @@ impl Visibility {
             changes_time_zones: false,
             has_stored_time_zones: false,
             ahead,
+            checked_read_after: Mutex::default(),
         }
     }
 
@@ -150,11 +155,32 @@ impl Visibility {
             Consistency::Strong => statement.wait(barrier).await??,
         };
         if let Some(read_after) = settings.read_after() {
-            needed.merge(read_after);
+            Box::pin(self.wait_for_token(read_after, statement)).await?;
         }
         needed.merge(&self.written);
         needed.merge(&self.seen);
         self.wait_for(&needed, statement).await
+    }
+
+    /// Waits until the projections cover a client's token. Fails with 55000 if it belongs to another history.
+    async fn wait_for_token(
+        &self,
+        token: &Positions,
+        statement: &running::Statement,
+    ) -> Result<()> {
+        if *self.checked_read_after.lock() == *token {
+            return Ok(());
+        }
+        let database = &self.database;
+        if database.may_be_foreign(token) {
+            statement.wait(database.require_committed(token)).await??;
+        }
+        self.wait_for(token, statement).await?;
+        if !is_original(&*database.node().feed(), token) {
+            statement.wait(database.internal_token(token.clone().into())).await??;
+        }
+        self.checked_read_after.lock().clone_from(token);
+        Ok(())
     }
 
     /// Waits for all writes that the node has acknowledged, before a statement selects rows to change.

@@ -20,7 +20,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::RowSubscription;
 use tokio::time::Instant;
 
-use super::events::subscribed_after;
+use super::start::parse_token;
 use crate::copy::output::Encoder;
 use crate::database::Database;
 use crate::replica::{HEARTBEAT_INTERVAL, Hello, Kind, StreamProgress};
@@ -53,7 +53,7 @@ pub(crate) fn copy_entries(
         return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
             .with_hint("Set peer_certificate, peer_key and peer_ca on the read replica."));
     }
-    let after = subscribed_after(access, subscribe.after.as_deref())?;
+    let after = parse_token(access, subscribe.after.as_deref())?.prefix;
     let columns = Arc::clone(&subscribe.columns);
     let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
     let mut encoder = Encoder::new(copy.options.clone(), columns, access.settings.shared());

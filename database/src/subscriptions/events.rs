@@ -18,7 +18,7 @@ use futures::future::BoxFuture;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Clock;
-use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Batch, ExecContext};
 use rotabase_queries::projection::Snapshot;
@@ -28,11 +28,11 @@ use rotabase_queries::subscription::EventRows;
 use rotabase_raft::Subscription;
 use tokio::time::Instant;
 
+use super::start::{RequiredSelect, resume_token};
 use crate::copy::output::Encoder;
 use crate::copy::progress::Entry;
 use crate::database::Database;
 use crate::read::{blocking, exec_context};
-use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::session::running;
@@ -41,7 +41,7 @@ use crate::session::running;
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The idle time after which a subscription that has caught up reports its new position.
-const CAUGHT_UP_PAUSE: Duration = Duration::from_millis(20);
+pub(super) const CAUGHT_UP_PAUSE: Duration = Duration::from_millis(20);
 
 /// The number of events that are filtered and encoded in one step.
 const ROWS_AT_ONCE: usize = 256;
@@ -55,8 +55,9 @@ pub(crate) async fn copy_subscription(
     statement: running::Statement,
 ) -> Result<Execution> {
     let schema = events.schema();
-    access.names.check_privilege(Privilege::Select, schema.schema, schema.name)?;
-    let after = subscribed_after(access, subscribe.after.as_deref())?;
+    let privilege = RequiredSelect::new(access, schema.name)?;
+    // Delivery is at least once, so the ranges in a token of the leg feed can be sent again.
+    let after = resume_token(access, subscribe.after.as_deref(), &statement).await?.prefix;
     let context = exec_context(access, &statement, Vec::new())?;
     // Use an empty snapshot, because a real one would stay pinned for the life of the subscription.
     let context = ExecContext { snapshot: Snapshot::empty(), ..context };
@@ -76,30 +77,13 @@ pub(crate) async fn copy_subscription(
         count: 0,
         clock: Arc::clone(&shared.config.clock),
         database: access.database.clone(),
+        privilege,
         begun: false,
         heartbeat_at: Instant::now(),
         told: None,
         statement,
     };
     Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
-}
-
-/// Parses the position token after which a subscription starts. Without a token, it starts at the beginning of the log.
-pub(crate) fn subscribed_after(access: &Access, text: Option<&str>) -> Result<Positions> {
-    let Some(text) = text else { return Ok(Positions::default()) };
-    let refused = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
-    let positions: Positions = text.parse().map_err(|error| {
-        refused(format!("{error}"))
-            .with_hint("Use a position from a heartbeat or from SHOW rotabase.position.")
-    })?;
-    let shards = access.database.shards_count();
-    let unknown = positions.iter().find(|(shard, _)| shard.0 >= shards);
-    if let Some((ShardId(shard), _)) = unknown {
-        return Err(refused(format!("invalid position: \"{text}\"")).with_detail(format!(
-            "Shard {shard} does not exist. The number of shards is {shards}."
-        )));
-    }
-    Ok(positions)
 }
 
 /// The state of one event subscription.
@@ -117,6 +101,7 @@ struct EventStream {
     clock: Arc<dyn Clock>,
     /// Records the positions sent to the client, so that all sessions of the node see at least those events.
     database: Database,
+    privilege: RequiredSelect,
     /// Whether the COPY header has been sent.
     begun: bool,
     /// When the next heartbeat is due.
@@ -143,6 +128,7 @@ impl EventStream {
             if self.statement.cancel().check().is_err() {
                 return Err(self.statement.stopped());
             }
+            self.privilege.check()?;
             if !self.waiting.is_empty() {
                 let out = self.events().await?;
                 if !out.ends.is_empty() {
@@ -188,11 +174,13 @@ impl EventStream {
         let mut waiting = std::mem::take(&mut self.waiting);
         let mut out = CopyRows::default();
         let (rows, mut from) = (Arc::clone(&self.rows), self.from);
+        let feed = self.database.node().feed();
         let made = blocking(move || {
             let mut batch = Batch::default();
             let mut left = ROWS_AT_ONCE;
             while let Some(committed) = waiting.front() {
-                let next = rows.append(committed, from, left, &mut batch)?;
+                let timeline = feed.timeline(committed.shard, committed.index).unwrap_or_default();
+                let next = rows.append(committed, timeline, from, left, &mut batch)?;
                 left -= (next.unwrap_or(committed.entry.events.len()) - from).min(left);
                 match next {
                     Some(next) => {
@@ -220,7 +208,8 @@ impl EventStream {
     fn heartbeat(&mut self) -> Result<CopyRows> {
         let positions = self.subscription.positions();
         let mut batch = Batch::default();
-        self.rows.append_heartbeat(&positions, self.clock.now_microseconds(), &mut batch);
+        let public = self.database.public_positions(&positions);
+        self.rows.append_heartbeat(&public, self.clock.now_microseconds(), &mut batch);
         let mut out = CopyRows::default();
         self.encoder()?.rows(&batch, &mut out)?;
         self.told = Some(positions);
@@ -233,14 +222,14 @@ impl EventStream {
 }
 
 /// Converts a feed error, which means that the log is corrupt or the node has shut down.
-fn failed(error: StoreError) -> SqlError {
+pub(super) fn failed(error: StoreError) -> SqlError {
     match error {
         StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the log feed was closed"),
         error => error.into(),
     }
 }
 
-fn lost() -> SqlError {
+pub(super) fn lost() -> SqlError {
     SqlError::internal("the subscription's row stream was dropped")
 }
 

@@ -57,7 +57,7 @@ pub(super) async fn show_barrier(
     statement: &running::Statement,
 ) -> Result<Execution> {
     let positions = statement.wait(access.database.read_barrier()).await??;
-    Ok(shown(BARRIER, positions.to_string()))
+    Ok(shown(BARRIER, access.database.public_positions(&positions).to_string()))
 }
 
 /// Like [`show_barrier`], but covers every change with a timestamp up to now, even if it is not acknowledged yet.
@@ -67,29 +67,19 @@ pub(super) async fn show_instant_barrier(
 ) -> Result<Execution> {
     let now = Timestamp(u64::MAX);
     let positions = statement.wait(access.database.instant_barrier(now)).await??;
-    Ok(shown(INSTANT_BARRIER, positions.to_string()))
-}
-
-/// Sets `rotabase.position` to the token that covers this session's writes and this session's `rotabase.read_after`.
-/// Another session can wait for that token.
-fn refresh_position(access: &mut Access) {
-    let mut position = access.visibility.written().clone();
-    if let Some(read_after) = access.settings.read_after() {
-        position.merge(read_after);
-    }
-    access.settings.set_fixed("rotabase.position", position.to_string());
+    Ok(shown(INSTANT_BARRIER, access.database.public_positions(&positions).to_string()))
 }
 
 pub(super) fn show(access: &mut Access, name: &str) -> Result<Execution> {
     if name.eq_ignore_ascii_case("rotabase.position") {
-        refresh_position(access);
+        access.refresh_position();
     }
     let value = access.settings.get(name)?.to_owned();
     Ok(shown(SessionSettings::column_name(name), value))
 }
 
 pub(super) fn show_all(access: &mut Access) -> Result<Execution> {
-    refresh_position(access);
+    access.refresh_position();
     let columns =
         Utility::ShowAll.columns().ok_or_else(|| SqlError::internal("SHOW ALL has columns"))?;
     let rows = access.settings.rows();

@@ -264,18 +264,23 @@ pub enum CopySource {
 pub enum Followed {
     /// The events, as the relation `events` shows them.
     Events(Arc<dyn Relation>),
+    /// The net changes of legs, by transaction (`leg_changes`).
+    LegChanges {
+        /// Whether the current legs precede the changes.
+        with_snapshot: bool,
+    },
     /// Raw log entries (`rotabase.entries`), for read replicas.
     Entries,
 }
 
-/// `SUBSCRIBE TO relation [AFTER 'position'] [WHERE ..]`.
+/// `SUBSCRIBE TO relation [AFTER 'position' | WITH SNAPSHOT] [WHERE ..]`.
 #[derive(Clone, Debug)]
 pub struct Subscribe {
     /// The relation to stream.
     pub followed: Followed,
     /// The unparsed position token of the `AFTER` clause.
     pub after: Option<String>,
-    /// The `WHERE` condition, over the relation's columns.
+    /// The `WHERE` condition, over the columns of `events` or `legs`.
     pub predicate: Option<Expr>,
     /// The output columns.
     pub columns: Arc<[OutputColumn]>,

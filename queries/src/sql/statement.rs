@@ -89,6 +89,7 @@ pub(super) enum CopySubject {
 pub(super) struct SubscribeNode {
     pub(super) relation: ast::ObjectName,
     pub(super) after: Option<String>,
+    pub(super) with_snapshot: bool,
     pub(super) predicate: Option<ast::Expr>,
 }
 

@@ -1,9 +1,10 @@
-//! Converts committed log entries into the rows of a `SUBSCRIBE` statement: filtered rows of `events`, and heartbeats.
+//! Converts committed log entries into the rows of `SUBSCRIBE TO events`: filtered rows of `events`, and heartbeats.
 //!
 //! The caller reads the entries from the log and sends the rows to the client.
 
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::Positions;
+use rotabase_engine::timeline::Timeline;
 
 use crate::error::Result;
 use crate::exec::{Batch, Evaluator, ExecContext};
@@ -32,6 +33,7 @@ impl EventRows {
     pub fn append(
         &self,
         committed: &CommittedEntry,
+        timeline: Timeline,
         from: usize,
         rows_max: usize,
         out: &mut Batch,
@@ -46,7 +48,7 @@ impl EventRows {
                 continue;
             }
             let start = out.values.len();
-            event_row(committed, position.ordinal(), &mut out.values)?;
+            event_row(committed, position.ordinal(), timeline, &mut out.values)?;
             if let Some(condition) = &self.condition {
                 verdict.clear();
                 condition.evaluate(&out.values[start..], &mut verdict)?;

@@ -11,6 +11,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::schedule::{AggregateId, Schedule, event_name, payload_json};
+use rotabase_engine::timeline::Timeline;
 
 use crate::error::{Result, SqlError};
 use crate::relation::{self, Access, Bound, Index, RelationSchema, RowScan};
@@ -33,12 +34,13 @@ const HEARTBEAT_SHARD: i32 = -1;
 /// The `event_type` value of a heartbeat row.
 const HEARTBEAT_TYPE: &str = "heartbeat";
 
-/// A column definition, with the function that computes its value from a log entry and an event's index in it.
+/// A column definition, with the function that computes its value from a log entry, an event's index in it and the
+/// entry's timeline.
 struct Column {
     name: &'static str,
     ty: PgType,
     comment: &'static str,
-    value: fn(&CommittedEntry, usize) -> Result<Datum, StoreError>,
+    value: fn(&CommittedEntry, usize, Timeline) -> Result<Datum, StoreError>,
 }
 
 static COLUMNS: [Column; 10] = [
@@ -46,37 +48,39 @@ static COLUMNS: [Column; 10] = [
         name: "shard",
         ty: Int4,
         comment: "Shard whose log contains the event.",
-        value: |committed, _| Ok(Datum::Int4(i32::from(committed.shard.0))),
+        value: |committed, _, _| Ok(Datum::Int4(i32::from(committed.shard.0))),
     },
     Column {
         name: "position",
         ty: Int8,
         comment: "Position of the event in its shard's log.",
-        value: |committed, at| Ok(Datum::Int8(Position::new(committed.index, at).to_i64())),
+        value: |committed, at, timeline| {
+            Ok(Datum::Int8(timeline.to_public(Position::new(committed.index, at)).to_i64()))
+        },
     },
     Column {
         name: "aggregate_type",
         ty: Text,
         comment: "Type of the aggregate: airport, airplane, rotation or flight.",
-        value: |committed, at| Ok(Datum::text(aggregate(committed, at)?.type_name())),
+        value: |committed, at, _| Ok(Datum::text(aggregate(committed, at)?.type_name())),
     },
     Column {
         name: "aggregate_id",
         ty: Text,
         comment: "Id of the aggregate that emitted the event.",
-        value: |committed, at| Ok(Datum::text(aggregate(committed, at)?.to_string())),
+        value: |committed, at, _| Ok(Datum::text(aggregate(committed, at)?.to_string())),
     },
     Column {
         name: "version",
         ty: Int8,
         comment: "Sequence number of the event within its aggregate, starting at 1.",
-        value: |committed, at| Ok(Datum::Int8(committed.entry.events.at(at).version.to_i64())),
+        value: |committed, at, _| Ok(Datum::Int8(committed.entry.events.at(at).version.to_i64())),
     },
     Column {
         name: "event_type",
         ty: Text,
         comment: "",
-        value: |committed, at| {
+        value: |committed, at, _| {
             let kind = committed.entry.events.at(at).kind;
             Ok(Datum::text(event_name(kind.event_type).unwrap_or("unknown")))
         },
@@ -85,7 +89,7 @@ static COLUMNS: [Column; 10] = [
         name: "schema_version",
         ty: Int4,
         comment: "Schema version of the event's payload.",
-        value: |committed, at| {
+        value: |committed, at, _| {
             Ok(Datum::Int4(i32::from(committed.entry.events.at(at).kind.schema_version)))
         },
     },
@@ -93,13 +97,15 @@ static COLUMNS: [Column; 10] = [
         name: "payload",
         ty: JsonbType,
         comment: "Data of the event, as JSON.",
-        value: |committed, at| Ok(Datum::Jsonb(Arc::new(payload(committed.entry.events.at(at))?))),
+        value: |committed, at, _| {
+            Ok(Datum::Jsonb(Arc::new(payload(committed.entry.events.at(at))?)))
+        },
     },
     Column {
         name: "metadata",
         ty: JsonbType,
         comment: "User, application and transaction that caused the event.",
-        value: |committed, at| {
+        value: |committed, at, _| {
             let Entry { events, metadata: of_entry, .. } = &*committed.entry;
             let of_event = of_entry.get(usize::from(events.at(at).metadata)).map(metadata);
             Ok(Datum::Jsonb(Arc::new(of_event.unwrap_or_else(|| json::object(Vec::new())))))
@@ -109,7 +115,7 @@ static COLUMNS: [Column; 10] = [
         name: "recorded_at",
         ty: TimestampTz,
         comment: "Time at which the event was recorded.",
-        value: |committed, _| Ok(Datum::TimestampTz(committed.entry.timestamp.microseconds())),
+        value: |committed, _, _| Ok(Datum::TimestampTz(committed.entry.timestamp.microseconds())),
     },
 ];
 
@@ -129,9 +135,14 @@ fn aggregate(committed: &CommittedEntry, at: usize) -> Result<AggregateId, Store
     Schedule::decode_id(committed.entry.events.at(at).aggregate).map_err(|error| undecoded(&error))
 }
 
-fn value(column: usize, committed: &CommittedEntry, at: usize) -> Result<Datum, StoreError> {
+fn value(
+    column: usize,
+    committed: &CommittedEntry,
+    at: usize,
+    timeline: Timeline,
+) -> Result<Datum, StoreError> {
     let column = COLUMNS.get(column).ok_or_else(|| no_column(column))?;
-    (column.value)(committed, at)
+    (column.value)(committed, at, timeline)
 }
 
 /// The relation `events`.
@@ -197,7 +208,7 @@ impl Projected for EventsRelation {
     }
 }
 
-/// An inclusive range of event positions in one shard.
+/// An inclusive range of public event positions in one shard.
 #[derive(Clone, Copy, Debug)]
 struct Span {
     shard: ShardId,
@@ -303,18 +314,18 @@ struct EventScan {
     beyond: BTreeMap<ShardId, PartlyFolded>,
     window: u64,
     entries: Vec<CommittedEntry>,
-    // A stack of the (entry, event) indexes in `entries` that remain to be returned.
-    places: Vec<(usize, usize)>,
+    // A stack of the (entry, event) indexes in `entries` that remain to be returned, with their timelines.
+    places: Vec<(usize, usize, Timeline)>,
 }
 
 impl RowScan for EventScan {
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
         let mut left = rows_max.max(1);
         loop {
-            while let Some((entry, ordinal)) = self.places.pop() {
+            while let Some((entry, ordinal, timeline)) = self.places.pop() {
                 let committed = &self.entries[entry];
                 for column in &self.columns {
-                    out.push(value(*column, committed, ordinal)?);
+                    out.push(value(*column, committed, ordinal, timeline)?);
                 }
                 left -= 1;
                 if left == 0 {
@@ -345,11 +356,15 @@ impl EventScan {
             if self.as_of.is_some_and(|as_of| committed.entry.timestamp > as_of) {
                 continue;
             }
+            let timeline = self.feed.timeline(span.shard, committed.index).unwrap_or_default();
             let wanted = |(position, _): &(Position, StoredEvent<'_>)| {
-                *position >= span.first && *position <= span.last
+                (span.first..=span.last).contains(&timeline.to_public(*position))
             };
             self.places.extend(
-                committed.events().filter(wanted).map(|(position, _)| (at, position.ordinal())),
+                committed
+                    .events()
+                    .filter(wanted)
+                    .map(|(position, _)| (at, position.ordinal(), timeline)),
             );
         }
         if self.direction == Direction::Forward {
@@ -392,10 +407,11 @@ impl EventScan {
 pub(crate) fn event_row(
     committed: &CommittedEntry,
     ordinal: usize,
+    timeline: Timeline,
     out: &mut Vec<Datum>,
 ) -> Result<()> {
     for column in &COLUMNS {
-        out.push((column.value)(committed, ordinal)?);
+        out.push((column.value)(committed, ordinal, timeline)?);
     }
     Ok(())
 }

@@ -38,6 +38,7 @@ mod jsonb;
 mod keywords;
 mod large_tables;
 mod leaks;
+mod leg_feed;
 mod limits;
 mod listen;
 mod local_time;

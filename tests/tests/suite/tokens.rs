@@ -24,3 +24,12 @@ fn a_token_covers_the_one_that_its_session_was_given() {
     }
     assert!(second.len() > first.len(), "{second} covers the new write as well as {first}");
 }
+
+#[test]
+fn current_setting_returns_the_token_of_the_latest_write() {
+    let script = "INSERT INTO airports (code) VALUES ('FRA'); \
+        SELECT current_setting('rotabase.position'); SHOW rotabase.position;";
+    let output = Server::start().psql(script).expect_success();
+    let tokens: Vec<&str> = output.lines().skip(1).collect();
+    assert!(tokens[0].contains(':') && tokens[0] == tokens[1], "{output}");
+}

@@ -20,6 +20,7 @@ use rotabase_queries::catalog::quote;
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{SETTINGS_BYTES_MAX, Settings, settings_too_long};
+use rotabase_queries::subscription::PositionToken;
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 use rotabase_queries::types::{Datum, Encoding, ObjectNames, PgType, text};
 
@@ -444,7 +445,8 @@ impl SessionSettings {
                 self.read_after = if value.is_empty() {
                     None
                 } else {
-                    Some(value.parse().map_err(|_| bad_value(setting, value))?)
+                    let token = value.parse::<PositionToken>();
+                    Some(token.map_err(|_| bad_value(setting, value))?.highest())
                 };
             }
             _ => {}

@@ -1,9 +1,9 @@
 //! Validates setting values and converts them to the canonical form that `SHOW` prints.
 
-use rotabase_engine::position::Positions;
 use rotabase_queries::catalog::setting_unit::{ParseSettingError, SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Settings;
+use rotabase_queries::subscription::PositionToken;
 use rotabase_queries::types::datetime::{DateStyle, zone};
 use rotabase_queries::types::{Datum, Encoding, PgType, text};
 
@@ -54,7 +54,7 @@ pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> 
             .map(DateStyle::name)
             .map_err(|detail| bad().with_detail(detail)),
         SettingKind::Position => {
-            value.parse::<Positions>().map(|_| value.to_owned()).map_err(|_| bad())
+            value.parse::<PositionToken>().map(|_| value.to_owned()).map_err(|_| bad())
         }
         SettingKind::Fixed if value == setting.default => Ok(value.to_owned()),
         SettingKind::Fixed => {

@@ -17,6 +17,7 @@ pub(crate) mod privileges;
 mod procedure;
 pub(crate) mod query;
 mod scope;
+mod subscribe;
 mod system_column;
 mod text;
 mod truncate;
@@ -24,20 +25,20 @@ mod write;
 
 use std::sync::Arc;
 
-use sqlparser::ast::{self, ObjectNamePart, SetExpr};
+use sqlparser::ast::{self, SetExpr};
 
 use super::bound::{
-    Bound, BoundQuery, CreateView, DeclareCursor, Delete, ENTRIES_COLUMNS, Execute, Explain,
-    Followed, Insert, Prepare, Returning, Subscribe, Update, WritingWith,
+    Bound, BoundQuery, CreateView, DeclareCursor, Delete, Execute, Explain, Insert, Prepare,
+    Returning, Update, WritingWith,
 };
-use super::statement::{DeclareNode, Node, Source, Statement, SubscribeNode, ViewNode};
+use super::statement::{DeclareNode, Node, Source, Statement, ViewNode};
 use super::utility::Utility;
 use crate::budget::PlanningBudget;
-use crate::catalog::{Catalog, Entry, PUBLIC, View, ViewComments};
+use crate::catalog::{Catalog, PUBLIC, View, ViewComments};
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::Settings;
 use crate::plan::references::has_subquery;
-use crate::plan::{Expr, OutputColumn, Plan, PlanNode, size};
+use crate::plan::{Expr, Plan, PlanNode, size};
 use crate::types::PgType;
 use crate::types::functions::CoercionContext;
 use binder::{Binder, unsupported};
@@ -45,7 +46,7 @@ use parameters::Parameters;
 use privileges::RequiredPrivileges;
 use query::lock_marker::with_locking;
 use query::with_queries::WithContext;
-use scope::{Clause, Level, NamedRelation, Namespace};
+use scope::{Clause, Level, Namespace};
 use text::StatementText;
 
 /// Binds a statement: resolves relations, columns and functions, and infers parameter types.
@@ -358,42 +359,5 @@ impl Binder<'_> {
             }
             _ => Err(unsupported("this statement")),
         }
-    }
-
-    /// Binds `SUBSCRIBE`: resolves the relation and binds the `WHERE` condition.
-    pub(crate) fn bind_subscribe(&mut self, node: &SubscribeNode) -> Result<Subscribe> {
-        if let [ObjectNamePart::Identifier(schema), ObjectNamePart::Identifier(name)] =
-            node.relation.0.as_slice()
-            && (schema.value.as_str(), name.value.as_str()) == ("rotabase", "entries")
-        {
-            if node.predicate.is_some() {
-                return Err(unsupported("a condition on rotabase.entries"));
-            }
-            let columns = ENTRIES_COLUMNS.map(|(name, ty)| OutputColumn::computed(name, ty));
-            let (followed, after) = (Followed::Entries, node.after.clone());
-            return Ok(Subscribe { followed, after, predicate: None, columns: columns.into() });
-        }
-        let Entry::Relation(relation) = self.find_entry(&node.relation)? else {
-            return Err(unsupported("SUBSCRIBE TO a view").at(self.text.at_name(&node.relation)));
-        };
-        if relation.schema().schema != PUBLIC || relation.schema().name != "events" {
-            return Err(unsupported(format!("SUBSCRIBE TO \"{}\"", relation.schema().name))
-                .with_hint("Subscribe to events.")
-                .at(self.text.at_name(&node.relation)));
-        }
-        let named = NamedRelation::of_relation(&relation);
-        let columns: Arc<[OutputColumn]> = super::bind::query::from::scan(&relation).0.columns;
-        let level = Level::new(Namespace::of(named), Clause::Subscribe);
-        let bind = |binder: &mut Self| match &node.predicate {
-            Some(predicate) => binder.bind_boolean(predicate, "WHERE").map(Some),
-            None => Ok(None),
-        };
-        let (predicate, _) = self.with_level(level, bind)?;
-        // A subscription outlives any snapshot, so a subquery would have no consistent state to read.
-        if predicate.as_ref().is_some_and(has_subquery) {
-            return Err(unsupported("a subquery in the condition of SUBSCRIBE"));
-        }
-        let followed = Followed::Events(relation);
-        Ok(Subscribe { followed, after: node.after.clone(), predicate, columns })
     }
 }

@@ -466,12 +466,13 @@ fn check_force(force: &[ForceColumns; 3], csv: bool, from: bool) -> Result<()> {
     Ok(())
 }
 
-/// Parses `SUBSCRIBE TO relation [AFTER 'position'] [WHERE condition]`.
+/// Parses `SUBSCRIBE TO relation [AFTER 'position' | WITH SNAPSHOT] [WHERE condition]`.
 pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
     cursor.expect("subscribe")?;
     cursor.take("to");
     let relation = cursor.object_name()?;
     let after = if cursor.take("after") { Some(cursor.string()?) } else { None };
+    let with_snapshot = after.is_none() && cursor.take_all(&["with", "snapshot"]);
     let mut predicate = None;
     if cursor.take("where") {
         let mut expressions = parse_expressions(cursor)?;
@@ -482,5 +483,5 @@ pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
     } else {
         cursor.expect_end()?;
     }
-    Ok(SubscribeNode { relation, after, predicate })
+    Ok(SubscribeNode { relation, after, with_snapshot, predicate })
 }

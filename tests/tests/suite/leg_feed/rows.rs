@@ -1,0 +1,185 @@
+//! The rows that statements produce, and the ways in which a subscription ends.
+
+use futures::TryStreamExt as _;
+use rotabase_tests::server::Server;
+use tokio_postgres::{Error, NoTls};
+
+use super::consumer::{Feed, Mirror, Row};
+use super::{insert_legs, start_with_16_shards};
+use crate::suite::released::unpack;
+
+fn operations(rows: &[Row]) -> String {
+    rows.iter().map(|row| row.op.as_str()).collect::<Vec<_>>().join(" ")
+}
+
+async fn final_error(feed: &mut Feed) -> Error {
+    loop {
+        if let Err(error) = feed.next().await {
+            return error;
+        }
+    }
+}
+
+fn code(error: &Error) -> &str {
+    error.code().map_or("", |code| code.code())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_transaction_shows_its_net_effect_on_the_matching_legs() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = start_with_16_shards(&directory.path().join("data"));
+    let mut all = Feed::open(&server, "").await;
+    let mut assigned = Feed::open(&server, "WHERE legs.rotation_id IS NOT NULL").await;
+    let assign = "UPDATE legs SET rotation_id = (SELECT id FROM rotations);";
+    let insert = format!("INSERT INTO rotations (name) VALUES ('R1'); {}", insert_legs(0, 1));
+    let there_and_back = format!(
+        "BEGIN; {} DELETE FROM legs WHERE flight_number = 6; UPDATE legs SET arrival_airport = 'HAM'; \
+         UPDATE legs SET arrival_airport = 'MUC' WHERE flight_number = 1; COMMIT;",
+        insert_legs(5, 5)
+    );
+    for (sql, of_all, of_assigned) in [
+        (insert.as_str(), "insert insert commit", ""),
+        (assign, "update update commit", "insert insert commit"),
+        (there_and_back.as_str(), "update commit", "update commit"),
+        ("DELETE FROM rotations;", "update update commit", "delete delete commit"),
+        ("TRUNCATE legs;", "delete delete commit", ""),
+    ] {
+        server.psql(sql).expect_success();
+        let rows = all.transaction().await;
+        assert_eq!(operations(&rows), of_all, "{sql}");
+        let newest =
+            "SELECT id, changed_at, changed_by FROM changes ORDER BY changed_at DESC LIMIT 1;";
+        let change = server.psql(newest).expect_success();
+        for Row { change_id, changed_at, changed_by, .. } in &rows {
+            assert_eq!(format!("{change_id}|{changed_at}|{changed_by}\n"), change);
+        }
+        if !of_assigned.is_empty() {
+            assert_eq!(operations(&assigned.transaction().await), of_assigned, "{sql}");
+        }
+    }
+    for _ in 0..2 {
+        let row = assigned.next().await.unwrap();
+        assert!(row.op == "heartbeat" && row.leg_id.is_empty() && row.position.contains(':'));
+    }
+    let empty = Feed::open(&server, "WITH SNAPSHOT").await.transaction().await;
+    assert_eq!(operations(&empty), "commit");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transactions_of_several_chunks_have_one_row_per_leg() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = start_with_16_shards(&directory.path().join("data"));
+    server.psql(&insert_legs(0, 11_999)).expect_success();
+    // Each leg moves to another flight, so its two events are usually in different chunks.
+    let moves = "UPDATE legs SET arrival_airport = 'HAM' WHERE carrier = 'XX' AND flight_number = 7; \
+        UPDATE legs SET carrier = 'YY'; DELETE FROM legs WHERE carrier = 'YY' AND flight_number = 7;";
+    server.psql(moves).expect_success();
+    let mut mirror = Mirror::default();
+    // Stop inside the large transaction.
+    mirror.consume(&mut Feed::open(&server, "").await, 13_000).await;
+    mirror.catch_up(&server, "", "true").await;
+    mirror.assert_equals_legs(&server, "true");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn logs_of_released_versions_replay_to_their_legs() {
+    for name in ["sharded", "duplicate_leg_ids"] {
+        let directory = tempfile::tempdir().unwrap();
+        unpack(&format!("{name}.tar.gz"), directory.path());
+        let server = Server::start_on(&directory.path().join(name), &[]);
+        let mut mirror = Mirror::default();
+        // The second pass follows the deletion of the visible legs, which reveals those that share their ids.
+        for sql in
+            ["UPDATE legs SET service_type = 'C' WHERE flight_number < 9;", "DELETE FROM legs;"]
+        {
+            mirror.catch_up(&server, "", "true").await;
+            server.psql(sql).expect_success();
+            mirror.catch_up(&server, "", "true").await;
+            mirror.assert_equals_legs(&server, "true");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn archived_entries_supply_changes_and_earlier_values() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let mut server = Server::start_on(&data, &[]);
+    server.psql(&format!("{} {}", insert_legs(0, 4), insert_legs(5, 9))).expect_success();
+    let mut resumed = Mirror::default();
+    resumed.catch_up(&server, "WITH SNAPSHOT", "true").await;
+    assert!(server.terminate().success());
+    let archive = format!("log_archive={}", directory.path().join("archive").display());
+    let server = Server::start_on(&data, &["--set", &archive, "--set", "log_keep=0 days"]);
+    server.wait_for_log("moved log entries to the archive");
+    server.psql("UPDATE legs SET arrival_airport = 'HAM';").expect_success();
+    for mut mirror in [resumed, Mirror::default()] {
+        mirror.catch_up(&server, "", "true").await;
+        mirror.assert_equals_legs(&server, "true");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn csv_has_a_header_and_binary_has_jsonb_values() {
+    let server = Server::start();
+    server.psql(&insert_legs(0, 0)).expect_success();
+    let header = "op,leg_id,before,after,change_id,changed_at,changed_by,position\n";
+    for (format, expected) in [("csv, header", header), ("binary", "\u{1}{\"id\": \"")] {
+        let client = server.connect().await;
+        let sql = format!("COPY (SUBSCRIBE TO leg_changes) TO STDOUT (FORMAT {format})");
+        let first =
+            Box::pin(client.copy_out(&sql).await.unwrap()).try_next().await.unwrap().unwrap();
+        assert!(String::from_utf8_lossy(&first).contains(expected), "{first:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn feed_ends_on_cancel_revoke_and_shutdown() {
+    let mut server = Server::start();
+    server.psql("CREATE ROLE crew LOGIN PASSWORD 'secret';").expect_success();
+    let conninfo =
+        format!("host=127.0.0.1 port={} user=crew password=secret dbname=rotabase", server.port);
+    let open_as_crew = || async {
+        let (client, connection) = tokio_postgres::connect(&conninfo, NoTls).await.unwrap();
+        tokio::spawn(connection);
+        Feed::try_open(client, "").await
+    };
+    assert_eq!(code(&open_as_crew().await.err().unwrap()), "42501");
+    server.psql("GRANT SELECT ON legs TO crew;").expect_success();
+    let mut feed = open_as_crew().await.unwrap();
+    feed.next().await.unwrap();
+    server.psql("REVOKE SELECT ON legs FROM crew;").expect_success();
+    assert_eq!(code(&final_error(&mut feed).await), "42501");
+
+    let mut feed = Feed::open(&server, "").await;
+    feed.next().await.unwrap();
+    feed.client.cancel_token().cancel_query(NoTls).await.unwrap();
+    assert_eq!(code(&final_error(&mut feed).await), "57014");
+
+    let mut feed = Feed::open(&server, "").await;
+    feed.next().await.unwrap();
+    let stopped = tokio::task::spawn_blocking(move || server.terminate());
+    assert_eq!(code(&final_error(&mut feed).await), "57P01");
+    assert!(stopped.await.unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn invalid_clauses_are_rejected() {
+    let server = Server::start();
+    for (clauses, expected) in [
+        ("AFTER '0:1' WITH SNAPSHOT", "42601"),
+        ("AFTER '0:1,0:9-3'", "22023"),
+        ("AFTER '0:1,7:3-9'", "22023"),
+        ("AFTER '0:9000000000000000'", "55000"),
+        ("WHERE op = 'insert'", "42703"),
+        ("WHERE version > 1", "0A000"),
+        ("WHERE random() < 0.5", "0A000"),
+        ("WHERE id IN (SELECT id FROM legs)", "0A000"),
+    ] {
+        let error = Feed::try_open(server.connect().await, clauses).await.err().expect(clauses);
+        assert_eq!(code(&error), expected, "{clauses}");
+    }
+    let client = server.connect().await;
+    let events = client.copy_out("COPY (SUBSCRIBE TO events WITH SNAPSHOT) TO STDOUT").await;
+    assert_eq!(code(&events.err().unwrap()), "0A000");
+}
