@@ -27,6 +27,7 @@ mod disk;
 mod duckdb;
 mod footprint;
 mod growth;
+mod leg_feed;
 mod load;
 mod pgbench;
 mod planning;
@@ -47,7 +48,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 18] = [
+const PARTS: [&str; 19] = [
     "footprint",
     "commands",
     "lookup",
@@ -64,6 +65,7 @@ const PARTS: [&str; 18] = [
     "restart",
     "replay",
     "planning",
+    "feed",
     "cluster",
     "failover",
 ];
@@ -86,7 +88,7 @@ struct Options {
     /// Number of read replicas in the `cluster` benchmark.
     #[arg(long, value_delimiter = ',', default_value = "0,1,2,4")]
     replicas: Vec<usize>,
-    /// Number of legs in the initial schedule of the `cluster` benchmark.
+    /// Number of legs in the initial schedule of the `feed` and `cluster` benchmarks.
     #[arg(long, default_value_t = 100_000)]
     schedule: u32,
     /// Smoke test: run each benchmark for one second on a small schedule.
@@ -183,6 +185,9 @@ fn run_parts(options: Options) {
     }
     if options.wants("planning") {
         planning::run(&options, &mut report);
+    }
+    if options.wants("feed") {
+        leg_feed::run(&options, &mut report);
     }
     if options.wants_any(&["cluster", "failover"]) {
         cluster::run(&options, &mut report);
