@@ -104,7 +104,9 @@ impl Mirror {
     /// Resumes on a new connection and consumes rows up to the first heartbeat.
     pub(super) async fn catch_up(&mut self, server: &Server, start: &str, condition: &str) {
         let clauses = format!("{} WHERE {condition}", self.resume_clause(start));
-        self.consume(&mut Feed::open(server, &clauses).await, u64::MAX).await;
+        let client = server.connect().await;
+        client.batch_execute("SET rotabase.consistency = strong").await.unwrap();
+        self.consume(&mut Feed::try_open(client, &clauses).await.unwrap(), u64::MAX).await;
     }
 
     fn commit(&mut self, rows: Vec<Row>, commit: Row) {
