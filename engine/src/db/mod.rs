@@ -188,6 +188,8 @@ pub struct Db {
     pub(crate) backend: Backend,
     /// The durable lengths of the write-ahead log files, as last recorded.
     pub(crate) noted: Mutex<DurableLengths>,
+    /// Whether the log has ever contained an idempotency key.
+    has_keys: AtomicBool,
     torn_tail: Option<TornTail>,
     reserve: Option<Arc<DiskReserve>>,
     /// Whether compaction is paused for lack of disk space.
@@ -275,6 +277,7 @@ impl Db {
         }
         let reserve = options.reserve.clone();
         let opened = Arc::new(Self {
+            has_keys: AtomicBool::new(wal::has_keys(path)?),
             torn_tail,
             reserve,
             corrupt,
@@ -294,6 +297,7 @@ impl Db {
             tuned,
             backend,
             noted: Mutex::default(),
+            has_keys: AtomicBool::new(false),
             torn_tail: None,
             damage: OnceLock::new(),
             recording: Mutex::default(),

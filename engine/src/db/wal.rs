@@ -16,8 +16,10 @@ use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 
 use crate::db::{Backend, Db, StoreError};
+use crate::entry::has_idempotency_key;
 use crate::record;
 
 /// The name of the file that records the durable WAL lengths.
@@ -29,6 +31,10 @@ const NEXT_NOTE_FILE: &str = "DURABLE.dbtmp";
 /// The format version of the `DURABLE` file. Also raise it for any other change to the directory that older releases
 /// would misread: they check it before modifying the directory, and reject an unknown value.
 const NOTE_FORMAT: u8 = 1;
+
+/// The format version once the log contains an idempotency key, which older releases would report as corruption. The file's
+/// layout is the same.
+const KEYED_NOTE_FORMAT: u8 = 2;
 
 /// The block size of RocksDB's WAL format. A record fragment never crosses a block boundary.
 const BLOCK_BYTES: usize = 32 << 10;
@@ -70,17 +76,36 @@ pub(crate) struct DurableLengths {
     /// Whether all WAL records had also been flushed to table files, as after a clean shutdown. Recovery can then skip
     /// reading the WAL.
     is_flushed: bool,
+    /// Whether the log has ever contained an idempotency key.
+    has_keys: bool,
+}
+
+/// Returns whether the directory's `DURABLE` file records that the log contains idempotency keys.
+pub(crate) fn has_keys(directory: &Path) -> Result<bool, StoreError> {
+    Ok(DurableLengths::read(directory)?.is_some_and(|note| note.has_keys))
 }
 
 impl Db {
+    /// Raises the format of the next `DURABLE` file if an encoded log entry is the first with an idempotency key.
+    pub(crate) fn note_entry_format(&self, entry: &[u8]) {
+        if !self.has_keys.load(Ordering::Relaxed) && has_idempotency_key(entry) {
+            self.has_keys.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Syncs the WAL and records the lengths of its files in the `DURABLE` file, unless that file is up to date.
     /// `is_flushed` states that every column family has been flushed.
     pub(crate) fn record_durable_lengths(&self, is_flushed: bool) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         let mut noted = self.noted.lock();
         // Measure before the sync, which may not cover concurrent writes.
-        let note = DurableLengths { lengths: lengths(raw.path())?, is_flushed };
-        if noted.lengths == note.lengths && noted.is_flushed >= is_flushed {
+        let lengths = lengths(raw.path())?;
+        let has_keys = self.has_keys.load(Ordering::Relaxed);
+        let note = DurableLengths { lengths, is_flushed, has_keys };
+        if noted.lengths == note.lengths
+            && noted.is_flushed >= is_flushed
+            && noted.has_keys == has_keys
+        {
             return Ok(());
         }
         raw.flush_wal(true)?;
@@ -161,9 +186,9 @@ impl DurableLengths {
             Ok(bytes) => Self::decode(&bytes).map(Some).ok_or_else(|| {
                 let path = path.display();
                 match record::unseal(NOTE_FILE.as_bytes(), &bytes) {
-                    Some([format, ..]) if *format != NOTE_FORMAT => StoreError::Incompatible(format!(
+                    Some([format, ..]) if *format > KEYED_NOTE_FORMAT => StoreError::Incompatible(format!(
                         "the database was written by another version of Rotabase and must be opened with that \
-                         version: \"{path}\" has format {format}, and this version reads format {NOTE_FORMAT}"
+                         version: \"{path}\" has format {format}, and this version reads formats up to {KEYED_NOTE_FORMAT}"
                     )),
                     _ => StoreError::Corrupted(format!(
                         "could not read \"{path}\", which records the length of the write-ahead log"
@@ -188,7 +213,8 @@ impl DurableLengths {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![NOTE_FORMAT, u8::from(self.is_flushed)];
+        let format = if self.has_keys { KEYED_NOTE_FORMAT } else { NOTE_FORMAT };
+        let mut bytes = vec![format, u8::from(self.is_flushed)];
         for (number, length) in &self.lengths {
             bytes.extend(number.to_be_bytes());
             bytes.extend(length.to_be_bytes());
@@ -199,11 +225,17 @@ impl DurableLengths {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let content = record::unseal(NOTE_FILE.as_bytes(), bytes)?;
-        let [NOTE_FORMAT, is_flushed, pairs @ ..] = content else { return None };
+        let [format @ (NOTE_FORMAT | KEYED_NOTE_FORMAT), is_flushed, pairs @ ..] = content else {
+            return None;
+        };
         let (pairs, []) = pairs.as_chunks::<16>() else { return None };
         let number = |pair: &[u8]| pair.try_into().map(u64::from_be_bytes).ok();
         let lengths = pairs.iter().map(|pair| Some((number(&pair[..8])?, number(&pair[8..])?)));
-        Some(Self { lengths: lengths.collect::<Option<_>>()?, is_flushed: *is_flushed == 1 })
+        Some(Self {
+            lengths: lengths.collect::<Option<_>>()?,
+            is_flushed: *is_flushed == 1,
+            has_keys: *format == KEYED_NOTE_FORMAT,
+        })
     }
 }
 
@@ -328,8 +360,10 @@ mod tests {
 
     #[test]
     fn only_obsolete_wal_files_may_be_missing_after_a_crash() {
-        let noted =
-            DurableLengths { lengths: [(95, 7), (96, 7), (97, 7)].into(), is_flushed: false };
+        let noted = DurableLengths {
+            lengths: [(95, 7), (96, 7), (97, 7)].into(),
+            ..DurableLengths::default()
+        };
         let opens = |stored: &[(u64, u64)]| {
             noted.check_lengths(Path::new(""), &stored.iter().copied().collect()).is_ok()
         };

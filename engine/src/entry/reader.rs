@@ -260,6 +260,39 @@ fn read_metadata(table: &[u8]) -> Result<Vec<Metadata>, DecodeError> {
     Ok(metadata)
 }
 
+/// Returns whether any metadata of an encoded entry has an idempotency key. It neither verifies nor allocates.
+pub(crate) fn has_idempotency_key(entry: &[u8]) -> bool {
+    const UUID_BYTES: usize = size_of::<Uuid>();
+    let scan = || -> Result<bool, DecodeError> {
+        let mut reader = Reader::new(WHAT, entry);
+        reader.take(HEADER_BYTES)?;
+        for _ in 0..reader.unsigned_as::<u16>()? {
+            let flags = reader.byte()?;
+            if flags & IDEMPOTENCY_KEY != 0 {
+                return Ok(true);
+            }
+            // Skip the user, the application and the optional fields.
+            reader.bytes()?;
+            reader.bytes()?;
+            if flags & CORRELATION != 0 {
+                reader.bytes()?;
+            }
+            if flags & TRANSACTION != 0 {
+                reader.take(UUID_BYTES)?;
+            }
+            if flags & NOTE != 0 {
+                reader.bytes()?;
+            }
+            if flags & UNDOES != 0 {
+                let count: u16 = reader.unsigned_as()?;
+                reader.take(usize::from(count) * UUID_BYTES)?;
+            }
+        }
+        Ok(false)
+    };
+    scan().unwrap_or(false)
+}
+
 fn read_undoes(reader: &mut Reader<'_>) -> Result<Box<[Uuid]>, DecodeError> {
     let count: u16 = reader.unsigned_as()?;
     (0..count).map(|_| reader.array().map(Uuid::from_bytes)).collect()

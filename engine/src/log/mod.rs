@@ -348,6 +348,9 @@ impl LogStore {
             LogChange::Append { shard, epoch, rows, new_leaders } => {
                 for row in rows {
                     let key = row::key(*shard, row.index);
+                    if row.kind == RowKind::Events {
+                        self.db.note_entry_format(&row.payload);
+                    }
                     row.encode(&key, encoded);
                     batch.put(log, &key, encoded);
                 }
