@@ -124,3 +124,16 @@ async fn futures_can_be_spawned() {
     }
     assert_eq!(airports(&db.connect().unwrap()).await, ["AAA", "BBB"]);
 }
+
+#[tokio::test]
+async fn idempotency_key_rejects_a_repeated_transaction() {
+    let mut conn = connect().await;
+    for (code, constraint) in [("FRA", None), ("MUC", Some("changes_idempotency_key"))] {
+        let tx = conn.transaction().await.unwrap();
+        tx.execute(ADD_AIRPORT, &[&code]).await.unwrap();
+        tx.batch_execute("SET LOCAL rotabase.idempotency_key = 'once'").await.unwrap();
+        let error = tx.commit().await.err();
+        assert_eq!(error.map(|error| error.constraint.unwrap()).as_deref(), constraint);
+    }
+    assert_eq!(airports(&conn).await, ["FRA"]);
+}

@@ -25,7 +25,7 @@ const PORT: u16 = 7432;
 const PASSWORD: &str = "namespaces";
 
 /// The number of changes that complete during each fault, and between two faults.
-const PHASE_CHANGES: usize = 1000;
+const PHASE_CHANGES: usize = CHANGES / 10;
 
 /// Three nodes, each in its own network namespace.
 struct Nodes {
@@ -148,7 +148,7 @@ async fn run_client(client: usize, conninfos: [String; 3], progress: Arc<Progres
         for attempt in 0_u64.. {
             // Some first attempts are abandoned at once, so that the retry races with them.
             let abandons = attempt == 0 && number.is_multiple_of(37);
-            let timeout = Duration::from_millis(if abandons { 1 } else { 1000 * (attempt + 1) });
+            let timeout = Duration::from_millis(if abandons { 1 } else { 3000 * (attempt + 1) });
             if let Some(connection) = connect(&mut connections[node], &conninfos[node]).await {
                 match tokio::time::timeout(timeout, connection.batch_execute(&sql)).await {
                     Ok(Ok(())) => break,
