@@ -380,6 +380,7 @@ impl SessionSettings {
 
     /// Updates the parsed form of a setting that affects execution.
     fn parse(&mut self, setting: &Setting, value: &str) -> Result<()> {
+        let if_set = || (!value.is_empty()).then(|| value.to_owned());
         match setting.name {
             "timezone" => {
                 let zone = rotabase_queries::types::datetime::zone::find(value)
@@ -436,11 +437,9 @@ impl SessionSettings {
             "default_transaction_read_only" => self.read_only = value == "on",
             "default_transaction_isolation" => self.serializable = value == "serializable",
             "rotabase.verdict" => self.verdict = value == "on",
-            "rotabase.note" => self.note = (!value.is_empty()).then(|| value.to_owned()),
-            IDEMPOTENCY_KEY => self.idempotency_key = (!value.is_empty()).then(|| value.to_owned()),
-            "rotabase.correlation_id" => {
-                self.correlation = (!value.is_empty()).then(|| value.to_owned());
-            }
+            "rotabase.note" => self.note = if_set(),
+            IDEMPOTENCY_KEY => self.idempotency_key = if_set(),
+            "rotabase.correlation_id" => self.correlation = if_set(),
             "rotabase.read_after" => {
                 self.read_after = if value.is_empty() {
                     None
