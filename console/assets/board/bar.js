@@ -29,22 +29,26 @@ let measuring = null;
  * @param {string} text @param {string} ofFont
  */
 export function widthOf(text, ofFont) {
-    const known = widths.get(ofFont) ?? measure(ofFont);
+    let known = widths.get(ofFont);
+    if (!known) widths.set(ofFont, (known = new Float64Array(256)));
     let width = 0;
-    for (let at = 0; at < text.length; at++) width += known[text.charCodeAt(at)] ?? known[77] ?? 8;
+    for (let at = 0; at < text.length; at++) {
+        // Characters beyond Latin-1 count as an M.
+        const code = text.charCodeAt(at) < known.length ? text.charCodeAt(at) : 77;
+        width += known[code] ||= measure(code, ofFont);
+    }
     return width;
 }
 
-/** @param {string} ofFont */
-function measure(ofFont) {
+/**
+ * Measures one character. Measuring whole fonts in advance would delay the first bar.
+ * @param {number} code @param {string} ofFont
+ */
+function measure(code, ofFont) {
     measuring ??= document.createElement('canvas').getContext('2d');
-    const known = new Float64Array(256);
-    if (measuring) {
-        measuring.font = ofFont;
-        for (let code = 32; code < known.length; code++) known[code] = measuring.measureText(String.fromCharCode(code)).width;
-    }
-    widths.set(ofFont, known);
-    return known;
+    if (!measuring) return 8;
+    measuring.font = ofFont;
+    return measuring.measureText(String.fromCharCode(code)).width;
 }
 
 /**
