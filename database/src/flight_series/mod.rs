@@ -193,7 +193,7 @@ fn filed_attributes(
 ) -> Result<FxHashMap<LegId, SsimAttributes>> {
     let mut by_leg = FxHashMap::default();
     let filing = snapshot.filing(flight)?;
-    for filed in filing.legs().map_err(|error| SqlError::internal(error.to_string()))? {
+    for filed in filing.effective_legs().map_err(|error| SqlError::internal(error.to_string()))? {
         let attributes = SsimAttributes::from_stored(&filed.attributes);
         let attributes = attributes.map_err(|error| SqlError::internal(error.to_string()))?;
         by_leg.extend(filed.dated().map(|leg| (leg.id, attributes.clone())));

@@ -99,7 +99,7 @@ impl Filings {
             if !self.flights.insert(flight) {
                 continue;
             }
-            let filed = snapshot.filing(flight)?.legs();
+            let filed = snapshot.filing(flight)?.effective_legs();
             for filed in filed.map_err(|error| SqlError::internal(error.to_string()))? {
                 let attributes = SsimAttributes::from_stored(&filed.attributes);
                 let attributes =

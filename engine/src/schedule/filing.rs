@@ -18,10 +18,56 @@ const DAY_MICROSECONDS: i64 = 86_400_000_000;
 pub struct FiledLegs {
     /// The leg of the first day, as filed.
     pub leg: Leg,
-    /// The file's additional data for these legs. The encoding is opaque to the engine.
+    /// The file's additional data for these legs. Apart from its [`FilingLayer`], it is opaque to the engine.
     pub attributes: Arc<[u8]>,
     /// The days of origin in ascending order. Never empty.
     pub days: Vec<DayOfOrigin>,
+}
+
+/// The layer of a filed leg. An ad hoc message (ASM) sets a flight's day apart from the basic schedule, which files and
+/// standard messages (SSM) continue to change beneath it.
+///
+/// Any layer but the basic one is stored as a marker byte in front of the leg's attributes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FilingLayer {
+    /// A leg of the basic schedule that is in effect.
+    Basic,
+    /// A leg that operates on an ad hoc day.
+    AdHoc,
+    /// A leg that an ASM has cancelled, and that another one can reinstate.
+    Cancelled,
+    /// A leg of the basic schedule on an ad hoc day.
+    Superseded,
+}
+
+impl FilingLayer {
+    const MARKERS: [(Self, u8, &'static str); 3] = [
+        (Self::AdHoc, 0x81, "ad_hoc"),
+        (Self::Cancelled, 0x82, "cancelled"),
+        (Self::Superseded, 0x83, "superseded"),
+    ];
+
+    /// Splits stored attributes into the layer and the attributes proper.
+    pub fn split(stored: &[u8]) -> (Self, &[u8]) {
+        let marked = Self::MARKERS.iter().find(|it| stored.first() == Some(&it.1));
+        marked.map_or((Self::Basic, stored), |it| (it.0, &stored[1..]))
+    }
+
+    /// Returns the stored form of `attributes` in this layer.
+    pub fn mark(self, attributes: &[u8]) -> Arc<[u8]> {
+        let marker = Self::MARKERS.iter().find(|it| it.0 == self).map(|it| it.1);
+        marker.into_iter().chain(attributes.iter().copied()).collect()
+    }
+
+    /// Returns whether the carrier's schedule contains the legs of this layer.
+    pub fn is_effective(self) -> bool {
+        matches!(self, Self::Basic | Self::AdHoc)
+    }
+
+    /// Returns the name of the layer in event payloads. The basic layer has none.
+    pub(super) fn name(self) -> Option<&'static str> {
+        Self::MARKERS.iter().find(|it| it.0 == self).map(|it| it.2)
+    }
 }
 
 /// The encoded filing of a flight. It is empty if no imported file contained the flight.
@@ -92,6 +138,19 @@ impl Filing {
     /// Decodes the runs of legs.
     pub fn legs(&self) -> Result<Vec<FiledLegs>, DecodeError> {
         codec::filing::decode(self.stored())
+    }
+
+    /// Decodes the runs of legs that are in effect. Their attributes have no layer marker.
+    pub fn effective_legs(&self) -> Result<Vec<FiledLegs>, DecodeError> {
+        let mut runs = self.legs()?;
+        runs.retain_mut(|run| {
+            let (layer, attributes) = FilingLayer::split(&run.attributes);
+            if layer == FilingLayer::AdHoc {
+                run.attributes = attributes.into();
+            }
+            layer.is_effective()
+        });
+        Ok(runs)
     }
 
     /// Returns the CRC-32C of the encoded filing, which serves to detect a concurrent import.

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use super::{Event, FiledLegs, Leg};
+use super::{Event, FiledLegs, FilingLayer, Leg};
 
 /// Appends the payload of an event as a JSON object, in the form in which PostgreSQL prints `jsonb`.
 pub fn payload_json(event: &Event, out: &mut String) {
@@ -77,6 +77,9 @@ fn filed_legs(filed: &FiledLegs) -> String {
     let mut object = Object { fields: Vec::new() };
     leg_fields(&filed.leg, &mut object);
     object.optional("last_day_of_origin", filed.days.last());
+    if let Some(layer) = FilingLayer::split(&filed.attributes).0.name() {
+        object.text("layer", &layer);
+    }
     object.fields.push(("days", filed.days.len().to_string()));
     let mut out = String::new();
     object.write(&mut out);

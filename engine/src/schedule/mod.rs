@@ -29,7 +29,7 @@ pub use codec::event::{EVENT_TYPES, EventType, event_name, leg_of_event};
 pub use command::Command;
 pub use domain::{AggregateState, Schedule};
 pub use event::Event;
-pub use filing::{FiledLegs, Filing};
+pub use filing::{FiledLegs, Filing, FilingLayer};
 pub use flight::Flight;
 pub use json::payload_json;
 pub use leg::{FlightDesignator, Leg, OnwardFlight};

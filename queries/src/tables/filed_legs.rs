@@ -97,7 +97,7 @@ impl Projected for FiledLegsRelation {
 /// Expands a stored filing into its dated legs, ordered by day of origin.
 fn legs_of(key: &[u8], value: &[u8]) -> rows::Result<Vec<Leg>> {
     let (_, filing): (FlightId, _) = read_filing(key, value)?;
-    let runs = filing.legs().map_err(|error| corrupted(&error.to_string()))?;
+    let runs = filing.effective_legs().map_err(|error| corrupted(&error.to_string()))?;
     let mut legs: Vec<Leg> = runs.iter().flat_map(FiledLegs::dated).collect();
     legs.sort_by_key(|leg| (leg.designator.day_of_origin, leg.leg_sequence, leg.id));
     Ok(legs)

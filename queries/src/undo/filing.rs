@@ -4,18 +4,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{Filing, Leg, LegId};
+use rotabase_engine::schedule::{Filing, FilingLayer, Leg, LegId};
 
 use super::fields::Conflict;
 
 /// One leg of a filing, with its encoded SSIM attributes.
 type FiledLeg = (Leg, Arc<[u8]>);
 
-fn by_leg(filing: &Filing) -> BTreeMap<LegId, FiledLeg> {
+/// Indexes the legs of a filing. On an ad hoc day, a leg can appear in several layers.
+fn by_leg(filing: &Filing) -> BTreeMap<(LegId, FilingLayer), FiledLeg> {
     let runs = filing.legs().expect("validated during decoding");
     let dated =
         runs.iter().flat_map(|run| run.dated().map(|leg| (leg, Arc::clone(&run.attributes))));
-    dated.map(|said| (said.0.id, said)).collect()
+    dated.map(|filed| ((filed.0.id, FilingLayer::split(&filed.1).0), filed)).collect()
 }
 
 /// Undoes the change from `found` to `left` on the current filing `now`.
