@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{FlightId, FlightNumber, OnwardFlight};
 
-use super::record::{EQUIPMENT_VARIES, Line, Record};
+use super::record::{DEFAULT_CLASSES, EQUIPMENT_VARIES, Line, Record};
 use super::segment::Segment;
 use super::value;
 
@@ -66,6 +66,52 @@ impl SsimAttributes {
     /// Validates and wraps a stored encoding.
     pub fn from_stored(stored: &[u8]) -> Result<Self, NoSsimAttributes> {
         StoredParts::read(stored).map(|_| Self(stored.into())).ok_or(NoSsimAttributes)
+    }
+
+    /// Returns the attributes of a leg for which no file or message has specified any. They contain only the
+    /// default booking class.
+    pub fn blank() -> Self {
+        let mut stored = vec![VERSION, 0];
+        put_runs(DEFAULT_CLASSES.as_bytes(), 76, &mut stored);
+        Self(stored.into())
+    }
+
+    /// Returns a leg record that contains only the verbatim fields.
+    pub(super) fn fields(&self) -> Line {
+        let mut line = Line::new(b'3');
+        self.parts().runs().for_each(|(position, bytes)| line.put(position, bytes));
+        line
+    }
+
+    /// Returns the attributes after `edit` has changed the verbatim fields and the stored texts of the segment data.
+    pub(super) fn edited(&self, edit: impl FnOnce(&mut Line, &mut Vec<String>)) -> Self {
+        let (parts, mut line) = (self.parts(), self.fields());
+        let mut segments: Vec<String> = parts.segments().map(str::to_owned).collect();
+        edit(&mut line, &mut segments);
+        let mut stored = self.0[..parts.header_bytes()].to_vec();
+        for (first, last) in KEPT {
+            put_runs(line.bytes(first, last), first, &mut stored);
+        }
+        for (at, text) in segments.iter().enumerate() {
+            add_segment(text, at == 0, &mut stored);
+        }
+        Self::new(stored.into())
+    }
+
+    /// Returns the attributes with other passenger times, in minutes after the aircraft times.
+    pub(super) fn with_passenger_times(&self, departure: i32, arrival: i32) -> Self {
+        let parts = self.parts();
+        let spelling = Spelling {
+            departure: Some(departure),
+            arrival: Some(arrival),
+            midnight_starts: parts.marks & MIDNIGHT_STARTS != 0,
+            passenger_midnight_starts: false,
+            type_blank: parts.marks & TYPE_BLANK != 0,
+        };
+        let mut stored = Vec::new();
+        begin(Record { bytes: &Line::new(b'3').0, text: None }, spelling, &mut stored);
+        stored.extend_from_slice(&self.0[parts.header_bytes()..]);
+        Self::new(stored.into())
     }
 
     /// Wraps an encoding that the reader has just built.
@@ -276,6 +322,13 @@ impl<'a> StoredParts<'a> {
             texts = next;
         }
         Some(Self { marks: *marks, departure, arrival, runs, segments })
+    }
+
+    /// Returns the length of the version, the flags and the passenger times.
+    fn header_bytes(self) -> usize {
+        let times =
+            [DEPARTURE_DIFFERS, ARRIVAL_DIFFERS].into_iter().filter(|it| self.marks & it != 0);
+        2 + 2 * times.count()
     }
 
     fn runs(self) -> impl Iterator<Item = (usize, &'a [u8])> {

@@ -183,6 +183,12 @@ impl Shape {
         Some((departure, arrival))
     }
 
+    /// Returns the departure and arrival in UTC, with days counted from the day of origin.
+    pub(super) fn utc_moments(&self) -> Option<(Moment, Moment)> {
+        let arrival = moment(self.arrival_minutes - 1)?;
+        Some((moment(self.departure_minutes)?, Moment { minutes: arrival.minutes + 1, ..arrival }))
+    }
+
     fn departs_on_its_day(&self) -> bool {
         self.moments().is_some_and(|(departure, _)| departure.days == 0)
     }
@@ -194,7 +200,7 @@ fn moment(minutes: i64) -> Option<Moment> {
 }
 
 /// Converts a leg to its shape, or returns the reason why SSIM cannot represent it.
-fn shape(leg: &Leg, attributes: Option<&SsimAttributes>) -> Result<Shape, &'static str> {
+pub(super) fn shape(leg: &Leg, attributes: Option<&SsimAttributes>) -> Result<Shape, &'static str> {
     let (Some(departure), Some(arrival)) =
         (leg.block.departure().whole_minutes(), leg.block.arrival().whole_minutes())
     else {

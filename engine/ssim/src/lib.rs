@@ -35,10 +35,15 @@
 //!
 //! [`SsimWriter`] takes the legs of one flight at a time, each with its [`SsimAttributes`]. `chain` joins the legs that
 //! share a day of origin, `series` groups equal chains into periods and days of operation, and `writer` emits the
-//! records in local time. Imported legs survive a round trip with their ids, which are derived from the record
+//! records in local time or UTC. Imported legs survive a round trip with their ids, which are derived from the record
 //! ([`leg_id`]). A leg that SSIM cannot represent is omitted and reported.
 //!
 //! In both directions, the aircraft type `EQV` ("equipment varies") means a leg without an aircraft type.
+//!
+//! # Messages
+//!
+//! [`parse_messages`] reads SSM and ASM messages (chapters 4 and 5), [`MessageSchedule`] applies them to filed legs, and
+//! [`MessageWriter`] writes the difference between two schedules as messages.
 
 mod assembly;
 mod attributes;
@@ -53,6 +58,7 @@ mod leg_fields;
 mod leg_id;
 mod leg_record;
 mod line;
+mod message;
 mod operation;
 mod operator;
 mod reader;
@@ -69,5 +75,10 @@ pub use error::{ERRORS_MAX, SsimError, SsimRefused, SsimWarning};
 pub use expansion::{PERIOD_DAYS_MAX, SsimRecord};
 pub use grouping::{FlightSeries, flight_series};
 pub use leg_id::{is_from_ssim, leg_id, leg_id_bounds, named_leg_id};
+pub use message::{
+    FlightVersions, Instruction, LayeredLeg, MESSAGE_LEGS_MAX, MessageError, MessageErrorKind,
+    MessageOptions, MessageOutcome, MessageReport, MessageSchedule, MessageWriter, Messages,
+    MessagesRefused, SourceLeg, UtcOffsets, WrittenMessages, is_schedule_message, parse_messages,
+};
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
 pub use writer::{SsimExportError, SsimLeftOut, SsimWriter};

@@ -8,6 +8,10 @@ pub(super) const RECORD_BYTES: usize = 200;
 /// The code for a missing aircraft type.
 pub(super) const EQUIPMENT_VARIES: &str = "EQV";
 
+/// The booking class of a leg for which no file or message specifies one. The standard requires classes or a
+/// configuration.
+pub(super) const DEFAULT_CLASSES: &str = "Y";
+
 /// A record: 200 bytes of printable ASCII without lower case letters in coded fields.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Record<'a> {

@@ -63,6 +63,37 @@ impl<'a> Segment<'a> {
         &self.indicators_and_element[2..]
     }
 
+    /// Returns the board point and the off point, if they are valid, for a leg from `departure` to `arrival`.
+    pub(super) fn points(
+        &self,
+        departure: AirportCode,
+        arrival: AirportCode,
+    ) -> (Option<AirportCode>, Option<AirportCode>) {
+        let point = |station: &str| match station {
+            DEPARTURE => Some(departure),
+            ARRIVAL => Some(arrival),
+            other => other.parse().ok(),
+        };
+        (point(self.board), point(self.off))
+    }
+
+    /// Builds the stored text of a segment that starts with its leg. `stations` are the indexes of its board point and
+    /// off point in the flight. `off` is `None` for the leg's own arrival station.
+    pub(super) fn text(
+        stations: (usize, usize),
+        element: u32,
+        off: Option<AirportCode>,
+        data: &str,
+    ) -> String {
+        let indicator = |at: usize| ('A'..='Z').nth(at).unwrap_or('Z');
+        let off = off.as_ref().map_or(ARRIVAL, AirportCode::as_str);
+        format!(
+            "{}{}{element:03}{DEPARTURE}{off}{data}",
+            indicator(stations.0),
+            indicator(stations.1)
+        )
+    }
+
     /// Writes all fields except the key and the data into a record.
     pub(super) fn put(&self, line: &mut Line, departure: AirportCode, arrival: AirportCode) {
         line.put(15, self.spare.unwrap_or_default().as_bytes());

@@ -1,4 +1,4 @@
-//! Writes legs as an SSIM file in local time.
+//! Writes legs as an SSIM file in local time or UTC.
 //!
 //! Legs arrive in flight order. The writer groups an airline's legs into series, and writes them when the next airline
 //! begins. A combination of flight, itinerary variation and leg sequence may occur only once per carrier block. If its
@@ -7,16 +7,16 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use rotabase_engine::schedule::{Carrier, FlightId, Leg, UtcTime};
+use rotabase_engine::schedule::{Carrier, DAY_MINUTES, FlightId, Leg, UtcTime};
 
 use super::attributes::SsimAttributes;
 use super::chain::{self, Chain, Moment, Shape, Written};
 use super::error::ERRORS_MAX;
 use super::expansion::Period;
 use super::operator;
-use super::record::{EQUIPMENT_VARIES, Line, RECORD_BYTES};
+use super::record::{DEFAULT_CLASSES, EQUIPMENT_VARIES, Line, RECORD_BYTES};
 use super::series;
-use super::value;
+use super::value::{self, TimeMode};
 
 /// The airline designator for a file without legs, which still needs a carrier record.
 const NO_AIRLINE: &str = "XX";
@@ -69,6 +69,7 @@ impl SsimLeftOut {
 #[derive(Debug)]
 pub struct SsimWriter {
     created: UtcTime,
+    mode: TimeMode,
     flight: Option<FlightId>,
     legs: Vec<Written>,
     left_out: SsimLeftOut,
@@ -90,10 +91,15 @@ struct Series {
 }
 
 impl Series {
-    /// Returns the departure date variation of the first leg.
-    fn first_days(&self) -> i32 {
-        self.chain.legs[0].moments().map_or(0, |(departure, _)| departure.days)
+    /// Returns the days from the day of origin to the first departure.
+    fn first_days(&self, mode: TimeMode) -> i32 {
+        moments(&self.chain.legs[0], mode).0.days
     }
+}
+
+/// Returns a leg's departure and arrival, with days counted from the day of origin.
+fn moments(shape: &Shape, mode: TimeMode) -> (Moment, Moment) {
+    if mode == TimeMode::Utc { shape.utc_moments() } else { shape.moments() }.expect(CHECKED)
 }
 
 impl SsimWriter {
@@ -101,6 +107,7 @@ impl SsimWriter {
     pub fn new(created: UtcTime) -> Self {
         Self {
             created,
+            mode: TimeMode::Local,
             flight: None,
             legs: Vec::new(),
             left_out: SsimLeftOut::default(),
@@ -109,6 +116,12 @@ impl SsimWriter {
             serial: 0,
             trailer: None,
         }
+    }
+
+    /// Makes the writer use UTC instead of local time.
+    #[must_use]
+    pub fn in_utc(self) -> Self {
+        Self { mode: TimeMode::Utc, ..self }
     }
 
     /// Adds a leg without attributes, and appends any completed records to `out`. Legs must arrive in flight order. The
@@ -130,6 +143,12 @@ impl SsimWriter {
             }
         }
         self.flight = Some(flight);
+        // The flight's UTC date can precede its day of origin, which adds one to the date variations.
+        let latest = UtcTime::at_minute(leg.designator.day_of_origin, 7 * DAY_MINUTES);
+        if self.mode == TimeMode::Utc && latest.is_some_and(|it| leg.block.arrival() > it) {
+            let reason = "it arrives more than a week after its day of origin";
+            return self.left_out.add(SsimExportError::new(leg, reason));
+        }
         self.legs.push((*leg, attributes.cloned()));
     }
 
@@ -204,11 +223,11 @@ impl SsimWriter {
 
     fn write_carrier(&mut self, carrier: Carrier, series: &[Series], out: &mut Vec<u8>) {
         let (today, minutes) = self.today();
-        let from = series.iter().map(|it| it.period.from + it.first_days()).min();
-        let to = series.iter().map(|it| it.period.to + it.first_days()).max();
+        let from = series.iter().map(|it| it.period.from + it.first_days(self.mode)).min();
+        let to = series.iter().map(|it| it.period.to + it.first_days(self.mode)).max();
         let (from, to) = (from.unwrap_or(today), to.unwrap_or(today));
         let mut line = Line::new(b'2');
-        line.put(2, b"L");
+        line.put(2, if self.mode == TimeMode::Utc { b"U" } else { b"L" });
         line.put(3, carrier.as_str().as_bytes());
         line.put(15, &date(from));
         line.put(22, &date(to));
@@ -222,7 +241,7 @@ impl SsimWriter {
     }
 
     fn write_leg(&mut self, series: &Series, at: usize, shape: &Shape, out: &mut Vec<u8>) {
-        let mut leg = leg_line(series, at, shape);
+        let mut leg = leg_line(series, at, shape, self.mode);
         let segments = || shape.attributes.iter().flat_map(SsimAttributes::segments);
         let owner = leg.bytes(129, 131).try_into().expect("the value has three bytes");
         let named = segments()
@@ -291,9 +310,9 @@ impl SsimWriter {
 }
 
 /// Builds the record for the leg at index `at` of a series.
-fn leg_line(series: &Series, at: usize, shape: &Shape) -> Line {
+fn leg_line(series: &Series, at: usize, shape: &Shape, mode: TimeMode) -> Line {
     let Series { flight, chain, period } = series;
-    let (departure, arrival) = shape.moments().expect(CHECKED);
+    let (departure, arrival) = moments(shape, mode);
     let mut line = Line::new(b'3');
     line.put(2, flight.suffix.to_string().as_bytes());
     line.put(3, flight.carrier.as_str().as_bytes());
@@ -322,8 +341,12 @@ fn leg_line(series: &Series, at: usize, shape: &Shape) -> Line {
     );
     if let Some(attributes) = &shape.attributes {
         attributes.put(&mut line, departure.minutes, arrival.minutes);
+    } else {
+        line.put(76, DEFAULT_CLASSES.as_bytes());
     }
-    let days = [departure.days, arrival.days].map(value::date_variation_text);
+    // In UTC, date variations count from the flight's UTC date.
+    let shift = series.first_days(TimeMode::Local) - series.first_days(mode);
+    let days = [departure.days + shift, arrival.days + shift].map(value::date_variation_text);
     line.put(193, &days.map(|it| it.expect(CHECKED)));
     line
 }

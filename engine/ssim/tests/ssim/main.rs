@@ -6,5 +6,6 @@ mod attributes;
 mod deviations;
 mod faults;
 mod meaning;
+mod messages;
 mod round_trip;
 mod samples;

@@ -227,12 +227,12 @@ fn a_leg_may_arrive_where_it_departs() {
 }
 
 #[test]
-fn nothing_is_invented() {
+fn a_leg_without_attributes_gets_only_the_mandatory_class() {
     let file =
         String::from_utf8(write(&[leg(400, DAY, 480, 60, ("FRA", "MUC"))]).unwrap()).unwrap();
     let line = file.lines().find(|line| line.starts_with('3')).unwrap();
     assert_eq!(&line[36..75], "FRA08000800+0000  MUC09000900+0000  EQV");
-    assert_eq!(line[75..192].trim(), "");
+    assert_eq!(line[75..192].trim_end(), "Y");
 }
 
 fn any_leg() -> impl Strategy<Value = Leg> {

@@ -1,0 +1,482 @@
+//! Applies the action of one instruction to the layers of its flight.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{AggregateId, AirportCode, DayOfOrigin, FlightId};
+
+use super::clock::{local_date, utc_date};
+use super::dates::period_line;
+use super::days::{
+    DATE_DISTANCE_MAX, FlightDay, FlightDays, PlannedLeg, Selection, departures, first_leg,
+    inherit_sources, select,
+};
+use super::elements::set_segments;
+use super::error::{Cause, MessageErrorKind};
+use super::instruction::{Action, DatePeriod, Element, Kind, LegLine};
+use super::routing::Router;
+use crate::leg_id::leg_id;
+use crate::series;
+use crate::value::{self, TimeMode};
+
+/// A departure that an instruction refers to.
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    /// The flight's date in the message's time mode.
+    date: i32,
+    selection: Selection,
+    /// The elements of the period line.
+    elements: &'a [Element],
+}
+
+/// Applies one instruction to the flights that the messages refer to.
+pub(super) struct Editor<'a> {
+    pub(super) router: Router<'a>,
+    pub(super) flights: &'a mut BTreeMap<FlightId, FlightDays>,
+}
+
+impl<'a> Editor<'a> {
+    pub(super) fn apply(&mut self) -> Result<(), Cause> {
+        let it = self.router.instruction;
+        if it.action == Action::New {
+            return self.add_flight();
+        }
+        let (targets, mut absent, is_known) = self.targets()?;
+        let mut is_applied = is_known;
+        match it.action {
+            Action::Rev => self.revise(&targets)?,
+            Action::Flt => self.renumber(&targets)?,
+            _ => {
+                let mut moved = Vec::new();
+                for target in &targets {
+                    if self.change(*target, &mut moved)? {
+                        is_applied = true;
+                    } else {
+                        absent.push(target.date);
+                    }
+                }
+                for (day, legs) in moved {
+                    self.insert(it.flight, day, legs);
+                }
+            }
+        }
+        is_applied |= matches!(it.action, Action::Rev | Action::Flt) && !targets.is_empty();
+        let flight = AggregateId::Flight(it.flight);
+        let subject = match it.action {
+            Action::Rin => format!("flight {flight} has no such cancelled leg"),
+            _ if it.stations.is_empty() && it.action != Action::Tim => {
+                format!("flight {flight} does not operate")
+            }
+            _ => format!("flight {flight} does not operate these legs"),
+        };
+        let is_repeated = it.action == Action::Rin && !targets.is_empty();
+        if !(is_applied || is_repeated || matches!(it.action, Action::Cnl | Action::Skd)) {
+            let dates = if absent.is_empty() {
+                "any date of the period".to_owned()
+            } else {
+                describe(absent)
+            };
+            return Err(Cause(MessageErrorKind::NotOperating, format!("{subject} on {dates}")));
+        }
+        if !absent.is_empty() && it.action != Action::Skd {
+            self.router.report.remark(it, &format!("{subject} on {}", describe(absent)));
+        }
+        Ok(())
+    }
+
+    fn day(&mut self, flight: FlightId, day: i32) -> &mut FlightDay {
+        self.flights.entry(flight).or_default().entry(day).or_default()
+    }
+
+    /// Finds the instruction's departures, and applies `XASM` to them. Also returns the dates without a departure, and
+    /// whether one of them has an ad hoc flight.
+    fn targets(&mut self) -> Result<(Vec<Target<'a>>, Vec<i32>, bool), Cause> {
+        let it = self.router.instruction;
+        let days = self.flights.entry(it.flight).or_default();
+        let is_writable = |day: &i32| value::date_text(*day).is_some();
+        let first = days.keys().copied().find(is_writable).unwrap_or(0) - 2;
+        let last = days.keys().copied().rfind(is_writable).unwrap_or(0) + DATE_DISTANCE_MAX;
+        let (mut targets, mut absent, mut is_known) = (Vec::new(), Vec::new(), false);
+        for (date, period) in dates(&it.periods, first, last) {
+            let mut found = select(days, date, it.kind, it.mode);
+            if found.is_empty() && it.kind == Kind::Ssm {
+                let ad_hoc = select(days, date, Kind::Asm, it.mode);
+                is_known |= !ad_hoc.is_empty();
+                if it.withdraws_ad_hoc {
+                    found = ad_hoc;
+                }
+            }
+            let sets_times = matches!(it.action, Action::Tim | Action::Rpl | Action::Rev);
+            if found.iter().any(|other| other.day != found[0].day)
+                && (sets_times || it.kind == Kind::Asm)
+            {
+                let (flight, date) = (AggregateId::Flight(it.flight), DayOfOrigin(date));
+                return Err(Cause::unconfirmed(&format!(
+                    "choosing between two departures of flight {flight} on {date}"
+                )));
+            }
+            if found.is_empty() && period.from.is_some() && period.to.is_some() {
+                absent.push(date);
+            }
+            targets.extend(found.into_iter().map(|selection| Target {
+                date,
+                selection,
+                elements: &period.elements,
+            }));
+        }
+        for target in targets.iter().filter(|_| it.withdraws_ad_hoc) {
+            days.entry(target.selection.day).or_default().withdraw_ad_hoc();
+        }
+        Ok((targets, absent, is_known))
+    }
+
+    /// Removes the legs of a departure from the layer that the instruction changes, and returns them in flight order.
+    fn take(&mut self, selection: Selection) -> Vec<PlannedLeg> {
+        let it = self.router.instruction;
+        let day = self.day(it.flight, selection.day);
+        let is_whole =
+            matches!(it.action, Action::Cnl | Action::Skd | Action::Flt) && it.stations.is_empty();
+        let is_filed = |day: &FlightDay, airport| {
+            day.effective().iter().any(|it| it.leg.designator.departure_airport == airport)
+        };
+        let named =
+            it.legs.iter().map(|line| line.departure.airport).chain(it.stations.iter().copied());
+        let named: Vec<AirportCode> = named.filter(|airport| !is_filed(day, *airport)).collect();
+        day.adopt(it.kind, |airport| is_whole || named.contains(&airport));
+        let is_hidden = it.kind == Kind::Ssm && day.ad_hoc.is_some();
+        let mut legs: Vec<_> =
+            day.layer(it.kind).extract_if(.., |it| selection.contains(it)).collect();
+        legs.sort_by_key(|it| {
+            (it.leg.itinerary_variation, it.leg.leg_sequence, it.leg.block.departure())
+        });
+        if is_hidden {
+            self.router.report.superseded += u64::try_from(legs.len()).unwrap_or(0);
+        }
+        legs
+    }
+
+    /// Adds the legs of one departure to a day, under an itinerary variation that the day does not have yet.
+    fn insert(&mut self, flight: FlightId, day: i32, mut legs: Vec<PlannedLeg>) {
+        let kind = self.router.instruction.kind;
+        let layer = self.day(flight, day).layer(kind);
+        let taken = departures(&*layer);
+        let is_taken = legs.iter().any(|it| taken.contains_key(&it.leg.itinerary_variation));
+        let free = (1..=i32::MAX).find(|it| !taken.contains_key(it)).filter(|_| is_taken);
+        for PlannedLeg { leg, .. } in &mut legs {
+            let designator = leg.designator;
+            (leg.designator.flight, leg.designator.day_of_origin) = (flight, DayOfOrigin(day));
+            leg.itinerary_variation = free.unwrap_or(leg.itinerary_variation);
+            leg.operating_carrier = leg.operating_carrier.filter(|it| *it != flight.carrier);
+            if leg.id.0.is_nil() || designator != leg.designator || is_taken {
+                leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
+            }
+        }
+        layer.append(&mut legs);
+    }
+
+    /// Applies NEW. A date that already operates is replaced.
+    fn add_flight(&mut self) -> Result<(), Cause> {
+        let it = self.router.instruction;
+        let mut replaced = Vec::new();
+        for (date, period) in dates(&it.periods, 0, 0) {
+            let legs = self.router.legs(date, &period.elements, &[])?;
+            if self.put(date, legs) {
+                replaced.push(date);
+            }
+        }
+        if !replaced.is_empty() {
+            let (flight, dates) = (AggregateId::Flight(it.flight), describe(replaced));
+            self.router.report.remark(
+                it,
+                &format!("NEW replaces flight {flight}, which already operates on {dates}"),
+            );
+        }
+        Ok(())
+    }
+
+    /// Schedules a departure for the flight date `date`. Returns whether it replaces one.
+    fn put(&mut self, date: i32, mut legs: Vec<PlannedLeg>) -> bool {
+        let it = self.router.instruction;
+        let Some(first) = first_leg(&legs).copied() else { return false };
+        let is_utc = it.mode == TimeMode::Utc;
+        let day = if is_utc { date + local_date(&first) - utc_date(&first) } else { date };
+        let flight_day = self.day(it.flight, day);
+        if it.withdraws_ad_hoc {
+            flight_day.withdraw_ad_hoc();
+        }
+        // When clocks change, two UTC dates can have the same local date. Both departures then operate.
+        let existing = departures(flight_day.visible(it.kind));
+        let same = existing.iter().find(|(_, date)| **date == utc_date(&first)).map(|it| *it.0);
+        let is_beside = is_utc && same.is_none();
+        let variation = same.filter(|_| is_utc && existing.len() > 1);
+        let is_hidden = it.kind == Kind::Ssm && flight_day.ad_hoc.is_some();
+        if let Some(ad_hoc) = flight_day.ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm) {
+            ad_hoc.cancelled.clear();
+        }
+        let old = if is_beside { Vec::new() } else { self.take(Selection { day, variation }) };
+        if is_hidden && old.is_empty() {
+            self.router.report.superseded += u64::try_from(legs.len()).unwrap_or(0);
+        }
+        inherit_sources(&mut legs, &old);
+        for planned in &mut legs {
+            planned.leg.itinerary_variation =
+                old.first().map_or(1, |it| it.leg.itinerary_variation);
+        }
+        self.insert(it.flight, day, legs);
+        !old.is_empty()
+    }
+
+    /// Applies the action to one departure. Returns `false` if the departure lacks the legs that the action names.
+    /// A departure that moves to another day of origin is added to `moved`.
+    fn change(
+        &mut self,
+        target: Target<'_>,
+        moved: &mut Vec<(i32, Vec<PlannedLeg>)>,
+    ) -> Result<bool, Cause> {
+        let it = self.router.instruction;
+        let day = target.selection.day;
+        let was_basic = self.day(it.flight, day).ad_hoc.is_none();
+        let mut legs = self.take(target.selection);
+        let was_on_its_day = first_leg(&legs).is_some_and(|first| local_date(first) == day);
+        let is_applied = match it.action {
+            Action::Cnl | Action::Skd | Action::Rin => {
+                self.cancel_or_reinstate(target.selection, &mut legs)
+            }
+            Action::Rpl | Action::Rrt => {
+                legs = self.router.legs(target.date, target.elements, &legs)?;
+                if let Some(ad_hoc) =
+                    self.day(it.flight, day).ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm)
+                {
+                    ad_hoc.cancelled.clear();
+                }
+                true
+            }
+            Action::Tim => self.retime(target, &mut legs)?,
+            _ => self.set_details(target, &mut legs),
+        };
+        // In UTC, new times can put a series on other local dates. An ASM keeps the day of origin, as a delay does.
+        let may_move =
+            was_basic && was_on_its_day && (it.kind, it.mode) == (Kind::Ssm, TimeMode::Utc);
+        let first = first_leg(&legs).filter(|first| may_move && utc_date(first) == target.date);
+        match first.map(local_date).filter(|new_day| *new_day != day) {
+            Some(new_day) if self.day(it.flight, new_day).ad_hoc.is_none() => {
+                moved.push((new_day, legs))
+            }
+            _ => self.insert(it.flight, day, legs),
+        }
+        if was_basic && !is_applied {
+            self.day(it.flight, day).ad_hoc = None;
+        }
+        Ok(is_applied)
+    }
+
+    fn cancel_or_reinstate(&mut self, selection: Selection, legs: &mut Vec<PlannedLeg>) -> bool {
+        let it = self.router.instruction;
+        let is_listed = |planned: &mut PlannedLeg| {
+            selection.contains(planned)
+                && it.lists(planned.leg.designator.departure_airport, planned.leg.arrival_airport)
+        };
+        let mut discarded = Vec::new();
+        let ad_hoc =
+            self.day(it.flight, selection.day).ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm);
+        let cancelled = ad_hoc.map_or(&mut discarded, |it| &mut it.cancelled);
+        let (from, to) =
+            if it.action == Action::Rin { (cancelled, legs) } else { (legs, cancelled) };
+        let before = to.len();
+        to.extend(from.extract_if(.., is_listed).map(|it| PlannedLeg { is_named: true, ..it }));
+        to.len() > before || it.withdraws_ad_hoc
+    }
+
+    fn retime(&mut self, target: Target<'_>, legs: &mut [PlannedLeg]) -> Result<bool, Cause> {
+        let it = self.router.instruction;
+        let route = |line: &LegLine| (line.departure.airport, line.arrival.airport);
+        let flies = |planned: &PlannedLeg, line| {
+            (planned.leg.designator.departure_airport, planned.leg.arrival_airport) == route(line)
+        };
+        let mut indexes = Vec::with_capacity(it.legs.len());
+        for line in &it.legs {
+            let listed = it.legs.iter().filter(|other| route(other) == route(line)).count();
+            if legs.iter().filter(|planned| flies(planned, line)).count() > listed {
+                let ((from, to), date) = (route(line), DayOfOrigin(target.date));
+                return Err(Cause::unconfirmed(&format!(
+                    "choosing between two legs {from}-{to} on {date}"
+                )));
+            }
+            let Some(at) =
+                (0..legs.len()).find(|at| flies(&legs[*at], line) && !indexes.contains(at))
+            else {
+                return Ok(false);
+            };
+            indexes.push(at);
+        }
+        let times = self.router.times(&it.legs, target.date, legs)?;
+        set_segments(legs, &it.segments);
+        for ((at, line), times) in indexes.into_iter().zip(&it.legs).zip(times) {
+            let planned = &mut legs[at];
+            times.apply(&mut planned.leg);
+            planned.set_passenger_times(line);
+            planned.set_elements(it.elements.iter().chain(target.elements).chain(&line.elements));
+            planned.is_named = true;
+        }
+        Ok(true)
+    }
+
+    /// Applies EQT, CON or ADM.
+    fn set_details(&self, target: Target<'_>, legs: &mut [PlannedLeg]) -> bool {
+        let it = self.router.instruction;
+        let route = |planned: &PlannedLeg| {
+            (planned.leg.designator.departure_airport, planned.leg.arrival_airport)
+        };
+        let is_listed = |planned: &PlannedLeg| it.lists(route(planned).0, route(planned).1);
+        if !legs.iter().any(is_listed) {
+            return false;
+        }
+        set_segments(legs, &it.segments);
+        for planned in legs.iter_mut().filter(|planned| is_listed(planned)) {
+            match (it.action, &it.equipment) {
+                (Action::Eqt, Some(equipment)) => planned.set_equipment(equipment),
+                (Action::Con, Some(equipment)) => planned.set_cabin(equipment.cabin.as_ref()),
+                _ => {}
+            }
+            let own = route(planned);
+            let lines =
+                it.legs.iter().filter(|line| (line.departure.airport, line.arrival.airport) == own);
+            let of_equipment = it.equipment.iter().flat_map(|it| &it.elements);
+            let elements = it.elements.iter().chain(target.elements).chain(of_equipment);
+            planned.set_elements(elements.chain(lines.flat_map(|line| &line.elements)));
+            planned.is_named |= it.action != Action::Adm || it.segments.is_empty();
+        }
+        true
+    }
+
+    /// Applies FLT.
+    fn renumber(&mut self, targets: &[Target<'_>]) -> Result<(), Cause> {
+        let it = self.router.instruction;
+        let Some((flight, days)) = it.renumbered else { return Ok(()) };
+        let mut taken = Vec::with_capacity(targets.len());
+        for target in targets {
+            let legs = self.take(target.selection);
+            if let Some(ad_hoc) = self
+                .day(it.flight, target.selection.day)
+                .ad_hoc
+                .as_mut()
+                .filter(|_| it.kind == Kind::Asm)
+            {
+                // The cancelled legs keep the date ad hoc, even if a later SSM cancels its basic legs.
+                ad_hoc
+                    .cancelled
+                    .extend(legs.iter().map(|it| PlannedLeg { source: None, ..it.clone() }));
+            }
+            taken.push((target, legs));
+        }
+        for (target, _) in &taken {
+            let day = target.selection.day + days;
+            let other = self.day(flight, day);
+            if it.withdraws_ad_hoc {
+                other.withdraw_ad_hoc();
+            }
+            if !other.visible(it.kind).is_empty() {
+                let text = format!(
+                    "flight {} already operates on {}",
+                    AggregateId::Flight(flight),
+                    DayOfOrigin(day)
+                );
+                return Err(Cause(MessageErrorKind::FlightExists, text));
+            }
+        }
+        for (target, mut legs) in taken {
+            if days != 0 {
+                legs = self.copied(&legs, target.date, target.date + days)?;
+            }
+            for planned in &mut legs {
+                planned.set_elements(it.elements.iter().chain(target.elements));
+                planned.is_named = true;
+            }
+            let day = target.selection.day + days;
+            if let Some(ad_hoc) =
+                self.day(flight, day).ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm)
+            {
+                ad_hoc.cancelled.clear();
+            }
+            self.insert(flight, day, legs);
+        }
+        Ok(())
+    }
+
+    /// Returns the legs of the flight date `from` on the date `to`, at the same times in the message's time mode.
+    fn copied(
+        &mut self,
+        legs: &[PlannedLeg],
+        from: i32,
+        to: i32,
+    ) -> Result<Vec<PlannedLeg>, Cause> {
+        let mode = self.router.instruction.mode;
+        let lines: Vec<LegLine> = legs.iter().map(|it| it.as_line(from, mode)).collect();
+        let mut copies = legs.to_vec();
+        for (copy, times) in copies.iter_mut().zip(self.router.times(&lines, to, legs)?) {
+            times.apply(&mut copy.leg);
+            copy.is_named = true;
+        }
+        Ok(copies)
+    }
+
+    /// Applies REV.
+    fn revise(&mut self, targets: &[Target<'_>]) -> Result<(), Cause> {
+        let it = self.router.instruction;
+        let mut wanted = dates(&it.revised_periods, 0, 0);
+        let mut present = Vec::with_capacity(targets.len());
+        for target in targets {
+            let legs = self.take(target.selection);
+            if wanted.remove(&target.date).is_some() {
+                self.insert(it.flight, target.selection.day, legs.clone());
+            }
+            present.push((target.date, legs));
+        }
+        let Some((first_date, template)) = present.first().filter(|_| !wanted.is_empty()) else {
+            return Ok(());
+        };
+        let pattern = |date: i32, legs: &[PlannedLeg]| -> Vec<_> {
+            let of_leg = |planned: &PlannedLeg| {
+                let line = planned.as_line(date, it.mode);
+                (line.departure, line.arrival, planned.leg.service_type, planned.leg.aircraft_type)
+            };
+            legs.iter().map(of_leg).collect()
+        };
+        let first = pattern(*first_date, template);
+        if let Some((date, _)) = present.iter().find(|(date, legs)| pattern(*date, legs) != first) {
+            let (one, other) = (DayOfOrigin(*first_date), DayOfOrigin(*date));
+            let text =
+                format!("REV needs equal legs on all present dates, but {one} and {other} differ");
+            return Err(Cause(MessageErrorKind::NotOperating, text));
+        }
+        for date in wanted.into_keys() {
+            let mut legs = self.copied(template, *first_date, date)?;
+            legs.iter_mut().for_each(|it| it.source = None);
+            self.put(date, legs);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the dates of `periods`, each with its period. Open ends are replaced by `first` and `last`.
+fn dates(periods: &[DatePeriod], first: i32, last: i32) -> BTreeMap<i32, &DatePeriod> {
+    let mut dates = BTreeMap::new();
+    for period in periods {
+        dates.extend(period.closed(first, last).dates().map(|date| (date, period)));
+    }
+    dates
+}
+
+/// Describes dates as a list of periods.
+fn describe(mut dates: Vec<i32>) -> String {
+    /// The maximum number of dates that are listed one by one.
+    const LISTED_MAX: usize = 10;
+    dates.sort_unstable();
+    dates.dedup();
+    let text = |date: i32| DayOfOrigin(date).to_string();
+    let parts: Vec<String> = if dates.len() <= LISTED_MAX {
+        dates.into_iter().map(text).collect()
+    } else {
+        series::cover(&dates).iter().map(period_line).collect()
+    };
+    parts.join(", ")
+}

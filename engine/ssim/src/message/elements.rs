@@ -1,0 +1,208 @@
+//! Maps the equipment and the data elements of messages to the fields of SSIM records, and back.
+
+use rotabase_engine::schedule::{AirportCode, Carrier, FlightId, Leg};
+
+use super::days::PlannedLeg;
+use super::instruction::{Cabin, Element, Equipment, SegmentLine};
+use super::syntax;
+use crate::attributes::SsimAttributes;
+use crate::operator;
+use crate::record::{DEFAULT_CLASSES, Line};
+use crate::segment::Segment;
+
+/// The value that removes an element.
+pub(super) const NIL: &str = "NIL";
+
+/// The element that names the operating carrier of a codeshare.
+pub(super) const OPERATING_CARRIER: u32 = 2;
+const AIRCRAFT_OWNER: u32 = 3;
+const WET_LEASE_CARRIER: u32 = 9;
+const ARRIVAL_TERMINAL: u32 = 98;
+const DEPARTURE_TERMINAL: u32 = 99;
+
+/// The lowest element number that is stored as segment data.
+const SEGMENT_ELEMENT_MIN: u32 = 10;
+
+/// The first byte and the width of a field of the leg record.
+type Field = (usize, usize);
+
+const CLASSES: Field = (76, 20);
+const MODIFIERS: Field = (96, 5);
+const CONFIGURATION: Field = (173, 20);
+const TERMINALS: [(u32, Field); 2] = [(DEPARTURE_TERMINAL, (53, 2)), (ARRIVAL_TERMINAL, (71, 2))];
+
+/// Replaces a field. A value that is too long leaves it blank.
+fn put(line: &mut Line, (first, width): Field, value: &str) {
+    let value = if value.len() > width || value == NIL { "" } else { value };
+    line.put(first, format!("{value:width$}").as_bytes());
+}
+
+fn get(line: &Line, (first, width): Field) -> String {
+    String::from_utf8_lossy(line.bytes(first, first + width - 1)).replace(' ', "")
+}
+
+impl PlannedLeg {
+    /// Sets the service type, the aircraft type and the cabin.
+    pub(super) fn set_equipment(&mut self, equipment: &Equipment) {
+        self.leg.service_type = equipment.service_type;
+        self.leg.aircraft_type = equipment.aircraft_type;
+        self.set_cabin(equipment.cabin.as_ref());
+    }
+
+    pub(super) fn set_cabin(&mut self, cabin: Option<&Cabin>) {
+        let Some(cabin) = cabin else { return };
+        self.attributes = self.attributes.edited(|line, _| {
+            put(line, CLASSES, &cabin.classes);
+            put(line, MODIFIERS, &cabin.modifiers);
+            put(line, CONFIGURATION, &cabin.configuration);
+        });
+    }
+
+    /// Applies the elements of flight, period, equipment and leg lines. Of equal elements, the last one counts.
+    pub(super) fn set_elements<'e>(&mut self, elements: impl Iterator<Item = &'e Element>) {
+        let mut elements: Vec<&Element> = elements.collect();
+        // An explicit operating carrier takes precedence over the aircraft owner.
+        elements.sort_by_key(|element| element.number != AIRCRAFT_OWNER);
+        for Element { number, value } in elements {
+            let first = value.split('/').next().unwrap_or_default();
+            let names_operator =
+                matches!(*number, OPERATING_CARRIER | AIRCRAFT_OWNER | WET_LEASE_CARRIER);
+            let carrier: Option<Carrier> = first.parse().ok().filter(|_| first != NIL);
+            if names_operator && (carrier.is_some() || first == NIL) {
+                self.leg.operating_carrier = carrier.filter(|it| *it != self.leg.carrier());
+            }
+            self.attributes = self.attributes.edited(|line, _| match *number {
+                1 => put(line, (111, 9), &joint_operation(value)),
+                OPERATING_CARRIER if first == NIL || carrier.is_some() => {
+                    operator::put(line, carrier)
+                }
+                WET_LEASE_CARRIER if first == NIL || carrier.is_some() => {
+                    put(line, (129, 3), first);
+                    put(line, (149, 1), if carrier.is_some() { "S" } else { "" });
+                }
+                AIRCRAFT_OWNER => put(line, (129, 3), first),
+                4 => put(line, (132, 3), first),
+                5 => put(line, (135, 3), first),
+                6 => put(line, (138, 9), &onward_flight(value)),
+                _ => {}
+            });
+        }
+    }
+}
+
+fn joint_operation(value: &str) -> String {
+    let carriers = value.split('/').filter(|it| *it != NIL).map(|it| format!("{it:3}"));
+    carriers.collect::<Vec<_>>().concat()
+}
+
+/// Formats `X1101` or `X1101/1` as bytes 138 to 146 of a leg record.
+fn onward_flight(value: &str) -> String {
+    let (designator, layover) = value.split_once('/').unwrap_or((value, ""));
+    let layover = if layover.len() == 1 && syntax::is_digits(layover) { layover } else { " " };
+    let format = |flight: FlightId| {
+        format!("{:3}{:4}{layover}{}", flight.carrier, flight.number.get(), flight.suffix)
+    };
+    syntax::designator(designator).map(format).unwrap_or_default()
+}
+
+/// Applies segment lines to the legs of one departure. Each is stored with the leg on which its segment starts.
+/// Returns whether any line matches a segment.
+pub(super) fn set_segments(legs: &mut [PlannedLeg], lines: &[SegmentLine]) -> bool {
+    let mut is_matched = false;
+    for board in 0..legs.len() {
+        let leg = legs[board].leg;
+        let off = |line: &SegmentLine| {
+            let reaches =
+                |it: &PlannedLeg| line.off.is_none_or(|off| off == it.leg.arrival_airport);
+            let off = board + legs[board..].iter().position(reaches)?;
+            let boards = line.board.is_none_or(|it| it == leg.designator.departure_airport);
+            boards.then_some((off, legs[off].leg.arrival_airport))
+        };
+        let own: Vec<_> =
+            lines.iter().filter_map(|line| Some((off(line)?, &line.element))).collect();
+        if !own.is_empty() {
+            is_matched = true;
+            set_own_segments(&mut legs[board], board, &own);
+        }
+    }
+    is_matched
+}
+
+/// Replaces the segment data of one leg. Each element has the index and the airport of its last leg.
+fn set_own_segments(
+    planned: &mut PlannedLeg,
+    board: usize,
+    own: &[((usize, AirportCode), &Element)],
+) {
+    let leg = &mut planned.leg;
+    let (departure, arrival) = (leg.designator.departure_airport, leg.arrival_airport);
+    planned.is_named = true;
+    planned.attributes = planned.attributes.edited(|line, texts| {
+        texts.retain(|text| {
+            let Some(stored) = Segment::read(text) else { return false };
+            let is_replaced = |((_, off), element): &((usize, AirportCode), &Element)| {
+                stored.element() == format!("{:03}", element.number)
+                    && stored.points(departure, arrival).1 == Some(*off)
+            };
+            !own.iter().any(is_replaced)
+        });
+        for ((off, airport), Element { number, value }) in own {
+            if let Some((_, field)) = TERMINALS.iter().find(|it| it.0 == *number) {
+                put(line, *field, value);
+            } else if *number >= SEGMENT_ELEMENT_MIN && value != NIL {
+                let other = Some(*airport).filter(|it| *it != arrival);
+                texts.push(Segment::text((board, off + 1), *number, other, value));
+                let named = named_operator(*number, value)
+                    .map(|it| Some(it).filter(|it| *it != leg.carrier()));
+                leg.operating_carrier = named.unwrap_or(leg.operating_carrier);
+            }
+        }
+    });
+}
+
+fn named_operator(number: u32, value: &str) -> Option<Carrier> {
+    // The flight number may directly follow a two-character airline, unlike in a record.
+    let flight = syntax::designator(value).ok().filter(|_| number == 50);
+    flight
+        .map(|it| it.carrier)
+        .or_else(|| operator::of_segment(None, &format!("{number:03}"), value))
+}
+
+/// Returns the cabin of a leg. A leg without classes and configuration has [`DEFAULT_CLASSES`].
+pub(super) fn cabin(attributes: &SsimAttributes) -> Cabin {
+    let line = attributes.fields();
+    let code = |field| get(&line, field).replace(|it: char| !it.is_ascii_alphanumeric(), "");
+    let (classes, configuration) = (code(CLASSES), code(CONFIGURATION));
+    let is_blank = classes.is_empty() && configuration.is_empty();
+    let classes = if is_blank { DEFAULT_CLASSES.to_owned() } else { classes };
+    Cabin { classes, modifiers: code(MODIFIERS), configuration }
+}
+
+/// Returns the terminals and the segment data of a leg, as far as a message can represent them.
+pub(super) fn segment_lines(leg: &Leg, attributes: &SsimAttributes) -> Vec<SegmentLine> {
+    let (departure, arrival) = (leg.designator.departure_airport, leg.arrival_airport);
+    let line = |off, number, value| SegmentLine {
+        board: Some(departure),
+        off,
+        element: Element { number, value },
+    };
+    let fields = attributes.fields();
+    let terminals =
+        TERMINALS.iter().map(|(number, field)| line(Some(arrival), *number, get(&fields, *field)));
+    let mut lines: Vec<SegmentLine> = terminals.filter(|it| !it.element.value.is_empty()).collect();
+    for segment in attributes.segments() {
+        let (board, off) = segment.points(departure, arrival);
+        let number = segment.element().parse().unwrap_or(0);
+        let is_writable = board == Some(departure)
+            && off.is_some()
+            && number >= SEGMENT_ELEMENT_MIN
+            && number != syntax::UTC_OFFSET_ELEMENT
+            && segment.data.is_ascii();
+        // A planner may have changed the operating carrier since the data was filed.
+        let named = named_operator(number, segment.data);
+        if is_writable && named.is_none_or(|it| Some(it) == leg.operating_carrier) {
+            lines.push(line(off, number, segment.data.to_owned()));
+        }
+    }
+    lines
+}

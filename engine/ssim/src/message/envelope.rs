@@ -1,0 +1,108 @@
+//! Splits the input into messages, and removes the teletype envelopes around them.
+
+use super::instruction::Kind;
+
+/// A non-blank line of the input: upper-case ASCII words, separated by single blanks.
+#[derive(Clone, Debug)]
+pub(super) struct InputLine {
+    /// The 1-based line number.
+    pub(super) number: u64,
+    pub(super) text: String,
+}
+
+/// The lines of one message.
+#[derive(Debug)]
+pub(super) struct MessageText<'a> {
+    pub(super) kind: Kind,
+    /// The number of the line `SSM` or `ASM`.
+    pub(super) line: u64,
+    pub(super) body: &'a [InputLine],
+    /// The envelope lines between the body and the next message.
+    pub(super) trailer: &'a [InputLine],
+}
+
+/// Normalises line ends, blanks and case. Control characters count as blanks, and other non-ASCII bytes become `?`.
+pub(super) fn lines(input: &[u8]) -> Vec<InputLine> {
+    let input = input.strip_prefix(b"\xef\xbb\xbf").unwrap_or(input);
+    let line_end = if input.contains(&b'\n') { b'\n' } else { b'\r' };
+    let mut lines = Vec::new();
+    for (number, bytes) in (1..).zip(input.split(|byte| *byte == line_end)) {
+        let mut text = String::with_capacity(bytes.len());
+        for word in bytes.split(|byte| *byte <= b' ').filter(|word| !word.is_empty()) {
+            if !text.is_empty() {
+                text.push(' ');
+            }
+            let printable = |byte: &u8| if byte.is_ascii_graphic() { *byte } else { b'?' };
+            text.extend(word.iter().map(|byte| char::from(printable(byte).to_ascii_uppercase())));
+        }
+        // psql sends this marker after data that is part of a script.
+        if text == "\\." {
+            break;
+        }
+        if !text.is_empty() {
+            lines.push(InputLine { number, text });
+        }
+    }
+    lines
+}
+
+fn kind(line: &InputLine) -> Option<Kind> {
+    [Kind::Ssm, Kind::Asm].into_iter().find(|kind| kind.code() == line.text)
+}
+
+/// Returns whether the beginning of an input contains the first line of an SSM or ASM.
+pub fn is_schedule_message(head: &[u8]) -> bool {
+    lines(head).iter().any(|line| kind(line).is_some())
+}
+
+/// Returns the lines before the first message, and the messages.
+pub(super) fn messages(lines: &[InputLine]) -> (&[InputLine], Vec<MessageText<'_>>) {
+    let start = |lines: &[InputLine]| {
+        lines.iter().position(|line| kind(line).is_some()).unwrap_or(lines.len())
+    };
+    let (heading, mut rest) = lines.split_at(start(lines));
+    let mut messages = Vec::new();
+    while let Some((first, following)) = rest.split_first() {
+        let own;
+        (own, rest) = following.split_at(start(following));
+        let (body, trailer) = own.split_at(body_length(own));
+        messages.extend(kind(first).map(|kind| MessageText {
+            kind,
+            line: first.number,
+            body,
+            trailer,
+        }));
+    }
+    (heading, messages)
+}
+
+/// Returns the number of lines before the end of the envelope or the heading of the next one.
+fn body_length(lines: &[InputLine]) -> usize {
+    let is_envelope = |line: &InputLine| {
+        line.text == "NNNN" || line.text.starts_with(['=', '.']) || line.text.starts_with("ZCZC")
+    };
+    let Some(end) = lines.iter().position(is_envelope) else { return lines.len() };
+    if !lines[end].text.starts_with('.') {
+        return end;
+    }
+    // The receivers' addresses precede the line with the sender's address.
+    end - lines[..end].iter().rev().take_while(|line| is_address_line(&line.text)).count()
+}
+
+/// Returns whether a line consists of teletype addresses, after an optional priority such as `QD`.
+fn is_address_line(text: &str) -> bool {
+    let is_priority = |word: &&str| word.len() == 2 && word.starts_with('Q');
+    let is_address = |word: &str| {
+        word.len() == 7
+            && word.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            && word.bytes().take(4).all(|byte| byte.is_ascii_uppercase())
+    };
+    text.split(' ').skip_while(is_priority).all(is_address)
+}
+
+impl MessageText<'_> {
+    /// Returns whether the envelope marks the end of the message explicitly.
+    pub(super) fn is_terminated(&self) -> bool {
+        self.trailer.first().is_some_and(|line| line.text == "NNNN")
+    }
+}

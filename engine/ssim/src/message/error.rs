@@ -1,0 +1,80 @@
+//! The errors of schedule messages.
+
+use crate::error::ERRORS_MAX;
+
+/// The reason why a message cannot be read or applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageErrorKind {
+    /// A line is malformed, missing or misplaced.
+    Syntax,
+    /// A date has no year, and the day of sending is unknown.
+    NeedsSentOn,
+    /// A period that adds dates has no end, and no horizon is known.
+    NeedsHorizon,
+    /// The meaning of the form is not publicly documented.
+    Unconfirmed,
+    /// The message changes a flight that operates on none of its dates.
+    NotOperating,
+    /// The message renumbers a flight to one that already operates.
+    FlightExists,
+    /// The messages describe too many dated legs.
+    TooManyLegs,
+}
+
+/// An error in one line of a message.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("message {message}, line {line}: {cause}")]
+pub struct MessageError {
+    /// The 1-based number of the message in the input.
+    pub message: usize,
+    /// The 1-based number of the line in the input.
+    pub line: u64,
+    /// The class of the error.
+    pub kind: MessageErrorKind,
+    /// A description of the error.
+    pub cause: String,
+}
+
+/// The errors of a rejected input.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MessagesRefused {
+    /// The first [`ERRORS_MAX`] errors, in input order.
+    pub errors: Vec<MessageError>,
+    /// The number of all errors.
+    pub count: usize,
+}
+
+impl MessagesRefused {
+    /// Counts an error, and keeps it if it is among the first.
+    pub fn add(&mut self, error: MessageError) {
+        self.count += 1;
+        if self.errors.len() < ERRORS_MAX {
+            self.errors.push(error);
+        }
+    }
+}
+
+/// An error that is not yet attributed to a line.
+#[derive(Clone, Debug)]
+pub(super) struct Cause(pub(super) MessageErrorKind, pub(super) String);
+
+impl Cause {
+    pub(super) fn syntax(text: impl Into<String>) -> Self {
+        Self(MessageErrorKind::Syntax, text.into())
+    }
+
+    /// Describes a malformed field. `expected` describes the valid form.
+    pub(super) fn invalid(field: &str, text: &str, expected: &str) -> Self {
+        const QUOTED_MAX: usize = 70;
+        let quoted: String = text.chars().take(QUOTED_MAX).collect();
+        Self::syntax(format!("invalid {field} \"{quoted}\": expected {expected}"))
+    }
+
+    pub(super) fn unconfirmed(form: &str) -> Self {
+        Self(MessageErrorKind::Unconfirmed, format!("{form} is not supported"))
+    }
+
+    pub(super) fn at(self, message: usize, line: u64) -> MessageError {
+        MessageError { message, line, kind: self.0, cause: self.1 }
+    }
+}

@@ -1,0 +1,34 @@
+//! Reads, applies and writes schedule messages: SSM (SSIM chapter 4) and ASM (chapter 5).
+//!
+//! An SSM changes a flight over a period, and an ASM changes it on one date.
+//!
+//! - Reading: `envelope` finds the messages in the input, `syntax` parses single lines, and `parse` assembles them into
+//!   [`Instruction`]s.
+//! - Applying: `days` holds the basic and the ad hoc layer of a flight, `actions` applies an instruction to them, and
+//!   `schedule` traces each resulting leg to the leg that it continues.
+//! - Writing: `difference` chooses the action for one flight and day, and `writer` groups equal actions into series.
+
+mod actions;
+mod clock;
+mod dates;
+mod days;
+mod difference;
+mod elements;
+mod envelope;
+mod error;
+mod instruction;
+mod parse;
+mod routing;
+mod schedule;
+mod syntax;
+mod writer;
+
+pub use clock::UtcOffsets;
+pub use dates::MessageOptions;
+pub use envelope::is_schedule_message;
+pub use error::{MessageError, MessageErrorKind, MessagesRefused};
+pub use instruction::Instruction;
+pub use parse::{Messages, parse_messages};
+pub use routing::MessageReport;
+pub use schedule::{LayeredLeg, MESSAGE_LEGS_MAX, MessageOutcome, MessageSchedule, SourceLeg};
+pub use writer::{FlightVersions, MessageWriter, WrittenMessages};

@@ -1,0 +1,281 @@
+//! Converts the leg lines of a message into dated legs.
+
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::{
+    AirportCode, BlockTime, DAY_MINUTES, DayOfOrigin, FlightDesignator, Leg, LegId,
+};
+
+use super::clock::{self, UtcOffsets};
+use super::days::{PlannedLeg, inherit_sources};
+use super::elements::{cabin, set_segments};
+use super::error::Cause;
+use super::instruction::{Action, Call, CallDay, Element, Instruction, LegLine};
+use crate::attributes::SsimAttributes;
+use crate::error::ERRORS_MAX;
+use crate::value::TimeMode;
+
+/// The days from a flight's date in which the day of the month of an ASM is looked up. No day occurs twice in them.
+const DAYS_OF_MONTH: std::ops::RangeInclusive<i32> = -2..=25;
+
+/// The maximum number of days that are added to a time without a date variation.
+const INFERRED_DAYS_MAX: i32 = 9;
+
+/// The findings of applying messages, other than errors.
+#[derive(Clone, Debug, Default)]
+pub struct MessageReport {
+    /// The airports whose time zone is needed and unknown. The result is invalid unless this is empty.
+    pub missing_zones: BTreeSet<AirportCode>,
+    /// The registrations that the messages name.
+    pub registrations: BTreeSet<String>,
+    /// The number of dated legs that SSMs changed beneath ad hoc changes.
+    pub superseded: u64,
+    /// The first [`ERRORS_MAX`] differences between the messages' assumptions and the schedule.
+    pub remarks: Vec<String>,
+    /// The number of all such differences.
+    pub remark_count: usize,
+}
+
+impl MessageReport {
+    pub(super) fn remark(&mut self, instruction: &Instruction, text: &str) {
+        self.remark_count += 1;
+        if self.remarks.len() < ERRORS_MAX {
+            self.remarks.push(format!(
+                "message {}, line {}: {text}",
+                instruction.message, instruction.line
+            ));
+        }
+    }
+}
+
+/// A departure or arrival in minutes since 2000-01-01 00:00 UTC, with the airport's UTC offset.
+#[derive(Clone, Copy, Debug)]
+struct ResolvedCall {
+    minutes: i64,
+    offset: i32,
+}
+
+/// The times of one leg.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LegTimes {
+    block: BlockTime,
+    offsets: (i32, i32),
+}
+
+impl LegTimes {
+    pub(super) fn apply(self, leg: &mut Leg) {
+        leg.block = self.block;
+        (leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes) = self.offsets;
+    }
+}
+
+/// Resolves the leg lines of one instruction.
+pub(super) struct Router<'a> {
+    pub(super) instruction: &'a Instruction,
+    pub(super) offsets: UtcOffsets<'a>,
+    pub(super) report: &'a mut MessageReport,
+}
+
+impl Router<'_> {
+    /// Resolves a call on the flight date `date`. In UTC, an airport without a time zone keeps its offset in `known`.
+    fn resolve(
+        &mut self,
+        call: &Call,
+        date: i32,
+        known: &[PlannedLeg],
+    ) -> Result<ResolvedCall, Cause> {
+        let days = match call.day {
+            CallDay::Unspecified => 0,
+            CallDay::Variation(days) => days,
+            CallDay::OfMonth(day) => {
+                let found =
+                    DAYS_OF_MONTH.into_iter().find(|it| DayOfOrigin(date + it).calendar().2 == day);
+                found.ok_or_else(|| {
+                    Cause::syntax(format!("day {day} of the month is not near the flight's date"))
+                })?
+            }
+        };
+        let written = clock::midnight(date + days) + i64::from(call.minutes);
+        let is_utc = self.instruction.mode == TimeMode::Utc;
+        let minutes =
+            if is_utc { Some(written) } else { clock::to_utc(self.offsets, call.airport, written) };
+        let minutes = minutes.unwrap_or(written);
+        let stored = |PlannedLeg { leg, .. }: &PlannedLeg| {
+            let departure = (leg.designator.departure_airport, leg.departure_utc_offset_minutes);
+            let ends = [departure, (leg.arrival_airport, leg.arrival_utc_offset_minutes)];
+            ends.into_iter().find(|it| is_utc && it.0 == call.airport).map(|it| it.1)
+        };
+        let offset = (self.offsets)(call.airport, clock::timestamp(minutes));
+        let offset = offset.or_else(|| known.iter().find_map(stored));
+        if offset.is_none() {
+            self.report.missing_zones.insert(call.airport);
+        }
+        Ok(ResolvedCall { minutes, offset: offset.unwrap_or(0) })
+    }
+
+    /// Resolves a call. One without a day moves to the first day on which it is not before `earliest`.
+    fn resolve_from(
+        &mut self,
+        call: &Call,
+        date: i32,
+        earliest: Option<i64>,
+        known: &[PlannedLeg],
+    ) -> Result<ResolvedCall, Cause> {
+        let mut resolved = self.resolve(call, date, known)?;
+        for days in 1..=INFERRED_DAYS_MAX {
+            if call.day != CallDay::Unspecified || earliest.is_none_or(|it| resolved.minutes >= it)
+            {
+                break;
+            }
+            resolved = self.resolve(call, date + days, known)?;
+        }
+        Ok(resolved)
+    }
+
+    /// Returns the times of `lines` on the flight date `date`.
+    pub(super) fn times(
+        &mut self,
+        lines: &[LegLine],
+        date: i32,
+        known: &[PlannedLeg],
+    ) -> Result<Vec<LegTimes>, Cause> {
+        // Some senders never specify days. Their legs follow each other as closely as possible.
+        let has_no_days =
+            lines.iter().all(|it| [it.departure.day, it.arrival.day] == [CallDay::Unspecified; 2]);
+        let mut previous = None;
+        let mut times = Vec::with_capacity(lines.len());
+        for line in lines {
+            let departure =
+                self.resolve_from(&line.departure, date, previous.filter(|_| has_no_days), known)?;
+            let arrival =
+                self.resolve_from(&line.arrival, date, Some(departure.minutes + 1), known)?;
+            previous = Some(arrival.minutes);
+            let minutes = arrival.minutes - departure.minutes;
+            // Without the time zones the block time is unknown. The input is then rejected for that reason.
+            let minutes = if self.report.missing_zones.is_empty() {
+                minutes
+            } else {
+                minutes.clamp(1, DAY_MINUTES)
+            };
+            let block = BlockTime::new(
+                clock::timestamp(departure.minutes),
+                clock::timestamp(departure.minutes + minutes),
+            );
+            let block = block.filter(|_| minutes <= DAY_MINUTES).ok_or_else(|| {
+                let (from, to) = (line.departure.airport, line.arrival.airport);
+                Cause::syntax(format!(
+                    "leg {from}-{to} would take {minutes} minutes on {}",
+                    DayOfOrigin(date)
+                ))
+            })?;
+            times.push(LegTimes { block, offsets: (departure.offset, arrival.offset) });
+        }
+        Ok(times)
+    }
+
+    /// Builds the legs of NEW, RPL or RRT for one date. They continue the `replaced` legs. The caller sets their day
+    /// of origin.
+    pub(super) fn legs(
+        &mut self,
+        date: i32,
+        of_period: &[Element],
+        replaced: &[PlannedLeg],
+    ) -> Result<Vec<PlannedLeg>, Cause> {
+        let it = self.instruction;
+        let times = self.times(&it.legs, date, replaced)?;
+        let mut legs = Vec::with_capacity(times.len());
+        for ((leg_sequence, line), times) in (1..).zip(&it.legs).zip(times) {
+            let departure_airport = line.departure.airport;
+            let leg = Leg {
+                id: LegId(uuid::Uuid::nil()),
+                designator: FlightDesignator {
+                    flight: it.flight,
+                    departure_airport,
+                    day_of_origin: DayOfOrigin(date),
+                },
+                arrival_airport: line.arrival.airport,
+                block: times.block,
+                departure_utc_offset_minutes: times.offsets.0,
+                arrival_utc_offset_minutes: times.offsets.1,
+                leg_sequence,
+                itinerary_variation: replaced.first().map_or(1, |it| it.leg.itinerary_variation),
+                service_type: "J".parse().expect("a letter is a service type"),
+                aircraft_type: None,
+                operating_carrier: None,
+                revision: 1,
+            };
+            let mut planned = PlannedLeg {
+                leg,
+                attributes: SsimAttributes::blank(),
+                source: None,
+                is_named: true,
+            };
+            if it.action == Action::Rrt {
+                keep_equipment(&mut planned, replaced);
+            }
+            if let Some(equipment) = &line.equipment {
+                planned.set_equipment(equipment);
+            }
+            planned.set_passenger_times(line);
+            legs.push(planned);
+        }
+        set_segments(&mut legs, &it.segments);
+        for (planned, line) in legs.iter_mut().zip(&it.legs) {
+            let of_equipment = line.equipment.iter().flat_map(|it| &it.elements);
+            planned.set_elements(
+                it.elements.iter().chain(of_period).chain(of_equipment).chain(&line.elements),
+            );
+        }
+        inherit_sources(&mut legs, replaced);
+        Ok(legs)
+    }
+}
+
+/// Gives a rerouted leg the equipment of the leg that it replaces, and all attributes if its route is unchanged.
+fn keep_equipment(planned: &mut PlannedLeg, replaced: &[PlannedLeg]) {
+    let airport = planned.leg.designator.departure_airport;
+    let same = replaced.iter().find(|it| it.leg.designator.departure_airport == airport);
+    let Some(old) = same.or(replaced.first()) else { return };
+    planned.leg.service_type = old.leg.service_type;
+    planned.leg.aircraft_type = old.leg.aircraft_type;
+    planned.leg.operating_carrier = old.leg.operating_carrier;
+    if same.is_some() && old.leg.arrival_airport == planned.leg.arrival_airport {
+        planned.attributes = old.attributes.clone();
+    } else {
+        planned.set_cabin(Some(&cabin(&old.attributes)));
+    }
+}
+
+impl PlannedLeg {
+    /// Stores the passenger times of a leg line, if it has any.
+    pub(super) fn set_passenger_times(&mut self, line: &LegLine) {
+        let difference = |call: &Call| call.passenger_minutes.map(|it| it - call.minutes);
+        let (departure, arrival) = (difference(&line.departure), difference(&line.arrival));
+        if departure.or(arrival).is_some() {
+            self.attributes =
+                self.attributes.with_passenger_times(departure.unwrap_or(0), arrival.unwrap_or(0));
+        }
+    }
+
+    /// Returns the leg line that describes the leg on the flight date `date`.
+    pub(super) fn as_line(&self, date: i32, mode: TimeMode) -> LegLine {
+        let call = |airport, time, offset: i32| {
+            let offset = if mode == TimeMode::Local { offset } else { 0 };
+            let minutes = clock::minutes(time) + i64::from(offset);
+            let day = CallDay::Variation(clock::date(minutes) - date);
+            let minutes = i32::try_from(minutes.rem_euclid(DAY_MINUTES)).unwrap_or_default();
+            Call { airport, day, minutes, passenger_minutes: None }
+        };
+        let leg = &self.leg;
+        LegLine {
+            departure: call(
+                leg.designator.departure_airport,
+                leg.block.departure(),
+                leg.departure_utc_offset_minutes,
+            ),
+            arrival: call(leg.arrival_airport, leg.block.arrival(), leg.arrival_utc_offset_minutes),
+            equipment: None,
+            elements: Vec::new(),
+        }
+    }
+}

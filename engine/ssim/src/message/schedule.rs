@@ -1,0 +1,209 @@
+//! Applies messages to the filed legs of their flights, and traces each resulting leg to the leg that it continues.
+//!
+//! Only the states before and after all messages are compared. A leg that SKD removes and NEW brings back therefore
+//! stays the same leg.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{FilingLayer, FlightId, Leg};
+
+use super::actions::Editor;
+use super::clock::{UtcOffsets, utc_date};
+use super::days::{FlightDay, FlightDays, PlannedLeg, first_leg, inherit_sources};
+use super::error::{Cause, MessageError, MessageErrorKind};
+use super::instruction::{Action, Instruction, Kind};
+use super::routing::{MessageReport, Router};
+use crate::attributes::SsimAttributes;
+
+/// The maximum number of dated legs that the messages of one input describe. All of them are kept in memory.
+pub const MESSAGE_LEGS_MAX: u64 = 2_000_000;
+
+/// A leg of a flight's filing.
+#[derive(Clone, Debug)]
+pub struct LayeredLeg {
+    /// The filed values. After the messages, the id is only a proposal.
+    pub leg: Leg,
+    /// The fields that a leg has no column for.
+    pub attributes: SsimAttributes,
+    /// The layer that holds the leg.
+    pub layer: FilingLayer,
+    /// For a leg in effect, the index in [`MessageOutcome::sources`] of the leg that it continues.
+    pub source: Option<usize>,
+    /// Whether a message has specified values for the leg.
+    pub is_named: bool,
+}
+
+/// A leg that was in effect before the messages.
+#[derive(Clone, Debug)]
+pub struct SourceLeg {
+    /// The filed values, or the stored ones of a leg that was never filed.
+    pub leg: Leg,
+    /// The fields that a leg has no column for.
+    pub attributes: SsimAttributes,
+    /// Whether the leg is still in effect after the messages.
+    pub is_continued: bool,
+}
+
+/// The result of all messages.
+#[derive(Debug)]
+pub struct MessageOutcome {
+    /// The new filing of each flight, ordered by day of origin.
+    pub filings: BTreeMap<FlightId, Vec<LayeredLeg>>,
+    /// The legs that were in effect before the messages.
+    pub sources: Vec<SourceLeg>,
+    /// The findings for the client.
+    pub report: MessageReport,
+}
+
+/// The flights that messages refer to, as their carriers have specified them.
+#[derive(Debug, Default)]
+pub struct MessageSchedule {
+    flights: BTreeMap<FlightId, FlightDays>,
+    sources: Vec<SourceLeg>,
+    report: MessageReport,
+    /// The number of dated legs that the instructions so far describe.
+    described: u64,
+}
+
+impl MessageSchedule {
+    /// Adds a leg of a flight's filing, or with `layer` `None` a stored leg that was never filed. All legs must be
+    /// added before the first instruction.
+    pub fn add(&mut self, leg: Leg, attributes: SsimAttributes, layer: Option<FilingLayer>) {
+        let source = layer.is_none_or(FilingLayer::is_effective).then_some(self.sources.len());
+        if source.is_some() {
+            self.sources.push(SourceLeg {
+                leg,
+                attributes: attributes.clone(),
+                is_continued: false,
+            });
+        }
+        let days = self.flights.entry(leg.designator.flight).or_default();
+        let day = days.entry(leg.designator.day_of_origin.0).or_default();
+        let legs = match layer {
+            None => &mut day.manual,
+            Some(FilingLayer::Basic | FilingLayer::Superseded) => &mut day.basic,
+            Some(FilingLayer::AdHoc) => &mut day.ad_hoc.get_or_insert_default().operating,
+            Some(FilingLayer::Cancelled) => &mut day.ad_hoc.get_or_insert_default().cancelled,
+        };
+        legs.push(PlannedLeg { leg, attributes, source, is_named: false });
+        day.original_date = first_leg(day.visible(Kind::Asm)).map(utc_date);
+    }
+
+    /// Applies one instruction. After an error the schedule only serves to find further errors.
+    pub fn apply(
+        &mut self,
+        instruction: &Instruction,
+        offsets: UtcOffsets<'_>,
+    ) -> Result<(), MessageError> {
+        let located = |cause: Cause| cause.at(instruction.message, instruction.line);
+        let periods = instruction.periods.iter().chain(&instruction.revised_periods);
+        let closed = periods.filter(|it| it.from.is_some() && it.to.is_some());
+        let dates: u64 = closed.map(|it| it.closed(0, 0).count()).sum();
+        self.described += dates * u64::try_from(instruction.legs.len().max(1)).unwrap_or(1);
+        if self.described > MESSAGE_LEGS_MAX {
+            let text = format!("the messages describe more than {MESSAGE_LEGS_MAX} dated legs");
+            return Err(located(Cause(MessageErrorKind::TooManyLegs, text)));
+        }
+        let equipment =
+            instruction.legs.iter().map(|it| &it.equipment).chain([&instruction.equipment]);
+        self.report
+            .registrations
+            .extend(equipment.flatten().filter_map(|it| it.registration.clone()));
+        if instruction.action != Action::Tim
+            && instruction
+                .legs
+                .windows(2)
+                .any(|it| it[0].arrival.airport != it[1].departure.airport)
+        {
+            self.report.remark(
+                instruction,
+                "a leg does not depart from the arrival station of the previous leg",
+            );
+        }
+        let router = Router { instruction, offsets, report: &mut self.report };
+        Editor { router, flights: &mut self.flights }.apply().map_err(located)
+    }
+
+    /// Returns the new filings.
+    pub fn finish(mut self) -> MessageOutcome {
+        self.claim_sources();
+        self.match_by_date(|leg| leg.designator.day_of_origin.0);
+        // A UTC message can move a flight to another day of origin.
+        self.match_by_date(utc_date);
+        let mut filings = BTreeMap::new();
+        for (flight, days) in self.flights {
+            let mut legs = Vec::new();
+            for day in days.into_values() {
+                let layers = match day.ad_hoc {
+                    None => vec![(FilingLayer::Basic, day.basic)],
+                    Some(ad_hoc) => vec![
+                        (FilingLayer::AdHoc, ad_hoc.operating),
+                        (FilingLayer::Cancelled, ad_hoc.cancelled),
+                        (FilingLayer::Superseded, day.basic),
+                    ],
+                };
+                for (layer, planned) in layers {
+                    legs.extend(planned.into_iter().map(|it| {
+                        let PlannedLeg { leg, attributes, source, is_named } = it;
+                        LayeredLeg {
+                            leg,
+                            attributes,
+                            layer,
+                            source: source.filter(|_| layer.is_effective()),
+                            is_named,
+                        }
+                    }));
+                }
+            }
+            filings.insert(flight, legs);
+        }
+        MessageOutcome { filings, sources: self.sources, report: self.report }
+    }
+
+    /// Marks the sources that legs in effect continue. Only the first of several legs continues a source.
+    fn claim_sources(&mut self) {
+        for day in self.flights.values_mut().flat_map(BTreeMap::values_mut) {
+            for source in day.manual.iter().filter_map(|it| it.source) {
+                self.sources[source].is_continued = true;
+            }
+            for planned in day.effective_mut() {
+                planned
+                    .source
+                    .take_if(|it| std::mem::replace(&mut self.sources[*it].is_continued, true));
+            }
+        }
+    }
+
+    /// Lets new legs continue the removed legs of their flight that have the same `date`.
+    fn match_by_date(&mut self, date: fn(&Leg) -> i32) {
+        let mut removed: BTreeMap<(FlightId, i32), Vec<PlannedLeg>> = BTreeMap::new();
+        for (at, SourceLeg { leg, attributes, .. }) in
+            self.sources.iter().enumerate().filter(|it| !it.1.is_continued)
+        {
+            let planned = PlannedLeg {
+                leg: *leg,
+                attributes: attributes.clone(),
+                source: Some(at),
+                is_named: false,
+            };
+            removed.entry((leg.designator.flight, date(leg))).or_default().push(planned);
+        }
+        for (flight, days) in &mut self.flights {
+            for legs in days.values_mut().map(FlightDay::effective_mut) {
+                let dates: BTreeSet<i32> =
+                    legs.iter().filter(|it| it.source.is_none()).map(|it| date(&it.leg)).collect();
+                let mut old: Vec<PlannedLeg> = dates
+                    .iter()
+                    .filter_map(|date| removed.get(&(*flight, *date)))
+                    .flatten()
+                    .cloned()
+                    .collect();
+                old.retain(|it| it.source.is_some_and(|it| !self.sources[it].is_continued));
+                inherit_sources(legs, &old);
+                for source in legs.iter().filter_map(|it| it.source) {
+                    self.sources[source].is_continued = true;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Feeds mutated SSM and ASM messages to the parser, and applies those that it accepts.
+
+use rotabase_engine::schedule::{AirportCode, DayOfOrigin, UtcTime};
+use rotabase_ssim::{ERRORS_MAX, MessageOptions, MessageSchedule, parse_messages};
+
+const FLIGHT: &str =
+    "SSM\nUTC\nNEW\nRB100\n02NOV26 09NOV26 1234567\nJ 320 CY\nFRA0800 MUC0900\nMUC1000 FCO1130\n";
+
+const SAMPLES: [&str; 8] = [
+    "QD FRAXXRB\n.HDQXXRB 011200\nSSM\nLT\n01OCT00017E001/A\nNEW XASM\nRB200 3/ZZ 6/RB201/1\n02NOV 00XXX 1/W2\nJ 359 CY/N.C12Y150\nFRA2230/2220 DEL1030/1\nDEL1200/1 BKK1730/1 2/ZZ\nFRABKK 10/ZZ900\nQQQQQQ 99/1\nSI TEXT\nNNNN\n",
+    "SSM\nTIM\nRB100\n02NOV26 09NOV26 135\nMUC1015 FCO2400\n//\nEQT\nRB100\n02NOV26 00XXX00 2\nJ 321 Y\nFRA/MUC\n",
+    "SSM\nREV\nRB100 02NOV26 09NOV26 1234567\n09NOV26 13NOV26 12345\n//\nFLT\nRB100\n09NOV26 10NOV26 12\nRB101D\n",
+    "SSM\nSKD XASM\nRB100\n04NOV26\n//\nRPL\nRB100\n02NOV26 02NOV26 1\nJ 321 CY\nFRA0800 FCO0950\n03NOV26 03NOV26 2\nFRA0000 FCO2300/M1\n",
+    "ASM\nCNL TECH\nRB100/04NOV26 MUC/FCO\n//\nRIN\nRB100/04NOV\n//\nFLT\nRB100/05NOV26 RB102/06NOV26\n",
+    "=TEXT\nASM\nLT\nRRT\nRB100/03\nC 359 Y300 DXAAB\nFRA032300 JNB040930/0940\n",
+    "ASM\nADM\nRB100/02NOV26 FRA/MUC/FCO 1/RB/ZZ 9/ZZ\nFRAMUC 50/ZZ123\nMUCFCO 127/NIL\n//\nCON\nRB100/02NOV26\nJ 320 .Y180\n",
+    "SSM\nNAC\n\n004 REASON\nSSM\nCNL\nRB100\n02NOV26 09NOV26 1\nSSM\nACK\nSSM\nRSD\nRB100\n02NOV26\n",
+];
+
+/// A linear congruential generator.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: usize) -> usize {
+        self.0 =
+            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(self.0 >> 33).unwrap() % bound
+    }
+}
+
+fn mutate(input: &mut Vec<u8>, random: &mut Random) {
+    const BYTES: &[u8] = b"0123456789//  \n\n.=AMQWXZa\r\0\xc3\xff";
+    let at = random.below(input.len() + 1);
+    let end = (at + 1 + random.below(8)).min(input.len());
+    let byte = BYTES[random.below(BYTES.len())];
+    let other = SAMPLES[random.below(SAMPLES.len())];
+    match random.below(6) {
+        0 => input.insert(at, byte),
+        1 => drop(input.drain(at..end)),
+        2 => input.truncate(at),
+        3 => {
+            let lines: Vec<&str> = other.split_inclusive('\n').collect();
+            let start = input[..at].iter().rposition(|it| *it == b'\n').map_or(0, |it| it + 1);
+            input.splice(start..start, lines[random.below(lines.len())].bytes());
+        }
+        _ => input.iter_mut().skip(at).take(1).for_each(|it| *it = byte),
+    }
+}
+
+#[test]
+fn mutated_messages_are_applied_or_rejected_without_a_panic() {
+    let options = MessageOptions {
+        sent_on: DayOfOrigin::from_calendar(2026, 11, 1),
+        horizon: DayOfOrigin::from_calendar(2026, 12, 1),
+    };
+    let offsets = |airport: AirportCode, _: UtcTime| (airport.as_str() < "X").then_some(60);
+    for sample in SAMPLES {
+        assert_eq!(parse_messages(sample.as_bytes(), options).err(), None, "{sample}");
+    }
+    let flight = parse_messages(FLIGHT.as_bytes(), options).unwrap().instructions;
+    let (mut accepted, mut rejected) = (0, 0);
+    for seed in 0..20_000 {
+        let mut random = Random(seed);
+        let mut input = SAMPLES[random.below(SAMPLES.len())].as_bytes().to_vec();
+        for _ in 0..=random.below(3) {
+            mutate(&mut input, &mut random);
+        }
+        match parse_messages(&input, options) {
+            Ok(messages) => {
+                accepted += 1;
+                let mut schedule = MessageSchedule::default();
+                for instruction in flight.iter().chain(&messages.instructions) {
+                    let _ = schedule.apply(instruction, &offsets);
+                }
+                schedule.finish();
+            }
+            Err(refused) => {
+                rejected += 1;
+                assert!((1..=ERRORS_MAX).contains(&refused.errors.len()), "seed {seed}");
+                assert!(
+                    refused.errors.iter().all(|it| it.line > 0 && !it.cause.is_empty()),
+                    "seed {seed}"
+                );
+            }
+        }
+    }
+    assert!(accepted > 1000 && rejected > 10_000, "{accepted} accepted, {rejected} rejected");
+}
