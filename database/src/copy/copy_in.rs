@@ -87,6 +87,10 @@ pub(crate) fn copy_from(access: &Access, copy: &CopyFrom) -> Result<(CopyIn, Cop
             access.names.check_privilege(Privilege::Insert, PUBLIC, "legs")?;
             ("ssim", 1)
         }
+        CopyTarget::Messages => {
+            access.names.check_privilege(Privilege::Insert, PUBLIC, "legs")?;
+            ("schedule_messages", 1)
+        }
         CopyTarget::LegRotations(columns) => {
             access.names.check_privilege(Privilege::Update, PUBLIC, "legs")?;
             ("leg_rotations", columns.len())
@@ -218,7 +222,7 @@ impl CommandStream {
 fn table_of(target: &CopyTarget) -> &'static str {
     match target {
         CopyTarget::Table { table, .. } => table.schema().name,
-        CopyTarget::Ssim | CopyTarget::LegRotations(_) => "legs",
+        CopyTarget::Ssim | CopyTarget::Messages | CopyTarget::LegRotations(_) => "legs",
     }
 }
 
@@ -228,6 +232,7 @@ fn kinds_read(copy: &CopyFrom) -> &'static [AggregateKind] {
     match (&copy.target, table_of(&copy.target)) {
         (_, "airplane_rotations") => &[Airplane, Rotation],
         (CopyTarget::Table { .. }, _) if copy.options.on_conflict == CopyConflict::Refuse => &[],
+        (CopyTarget::Messages, _) => &[Airport, Rotation, Flight],
         (_, "airports") => &[Airport],
         (_, "airplanes") => &[Airplane],
         (_, "rotations") => &[Rotation],

@@ -19,9 +19,9 @@ use rotabase_queries::sql::{
 use rotabase_queries::tables::command::Target;
 use rotabase_queries::types::binary::recode;
 use rotabase_queries::types::datetime::DateOrder;
-use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_queries::types::{Datum, Encoding, PgType, text};
 use rotabase_raft::{Request, WriteError};
-use rotabase_ssim::SsimOptions;
+use rotabase_ssim::{Instruction, MessageOptions, SsimOptions};
 use tokio::sync::mpsc;
 
 use super::binary::BinaryRecords;
@@ -78,6 +78,8 @@ pub(crate) struct CopyConverter {
     pub(crate) existing: Option<ExecContext>,
     /// `Ok` if all nodes support airplanes with several rotations, and otherwise the error to report.
     pub(crate) several_rotations: Result<()>,
+    /// `Ok` if all nodes can read the ad hoc layer of filings, and otherwise the error to report.
+    ad_hoc_layer: Result<()>,
     /// Ambiguous dates that were read month first.
     dates: RefCell<SuspiciousValues>,
     cancel: Cancel,
@@ -252,6 +254,7 @@ impl CopyConverter {
             filter,
             existing,
             several_rotations: access.require_planning(SEVERAL_ROTATIONS_FEATURE),
+            ad_hoc_layer: super::messages::require_ad_hoc_layer(access),
             dates: RefCell::default(),
             cancel: statement.cancel(),
         })
@@ -265,6 +268,7 @@ impl CopyConverter {
                 let Self { snapshot, output, cancel, .. } = &mut self;
                 ssim_merge::load(reader, &options, snapshot, output, entry, cancel)?
             }
+            CopyTarget::Messages => self.load_messages(reader)?,
             CopyTarget::Table { table, columns } => {
                 let name = table.schema().name;
                 let target = Target::of_table(name)
@@ -307,13 +311,29 @@ impl CopyConverter {
     /// Returns the statement's options for an SSIM import.
     fn load_options(&self) -> Result<LoadOptions> {
         let SsimLoad { horizon, overwrite, replace, strict } = &self.copy.options.ssim;
-        let horizon =
-            match horizon.as_deref().map(|text| self.parse(PgType::Date, text)).transpose()? {
-                Some(Datum::Date(day)) => Some(DayOfOrigin(day)),
-                _ => None,
-            };
+        let horizon = self.date_option(horizon.as_deref())?;
         let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
         Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace })
+    }
+
+    fn date_option(&self, text: Option<&str>) -> Result<Option<DayOfOrigin>> {
+        Ok(match text.map(|text| self.parse(PgType::Date, text)).transpose()? {
+            Some(Datum::Date(day)) => Some(DayOfOrigin(day)),
+            _ => None,
+        })
+    }
+
+    /// Applies SSM and ASM messages, and returns the number of affected legs.
+    fn load_messages(&mut self, reader: Input) -> Result<u64> {
+        let options = MessageOptions {
+            sent_on: self.date_option(self.copy.options.messages.sent_on.as_deref())?,
+            horizon: self.date_option(self.copy.options.ssim.horizon.as_deref())?,
+        };
+        let messages = ssim_merge::read_messages(utf8(reader, Encoding::UTF8)?, options)?;
+        if messages.instructions.iter().any(Instruction::is_ad_hoc) {
+            self.ad_hoc_layer.clone()?;
+        }
+        ssim_merge::apply_messages(&messages, &self.snapshot, &mut self.output, &self.cancel)
     }
 
     /// Detects the encoding and determines the columns from the first line.

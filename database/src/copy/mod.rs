@@ -19,6 +19,7 @@ mod header;
 pub(crate) mod input;
 mod leg_rotations;
 mod leg_warnings;
+mod messages;
 mod on_conflict;
 pub(crate) mod output;
 pub(crate) mod progress;

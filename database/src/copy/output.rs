@@ -17,6 +17,7 @@ use rotabase_queries::types::{
 };
 
 use super::binary::SIGNATURE;
+use super::messages::copy_messages_out;
 use super::progress::Entry;
 use super::ssim::copy_ssim_out;
 use crate::read::{Stream, reading};
@@ -30,7 +31,7 @@ use crate::subscriptions::entries::copy_entries;
 use crate::subscriptions::events::copy_subscription;
 use crate::subscriptions::legs::copy_leg_changes;
 
-/// Starts a COPY TO STDOUT for a query, an SSIM export or a subscription.
+/// Starts a COPY TO STDOUT for a query, an SSIM export, schedule messages or a subscription.
 pub(crate) async fn copy_to(
     access: &mut Access,
     copy: &CopyTo,
@@ -39,8 +40,14 @@ pub(crate) async fn copy_to(
 ) -> Result<Execution> {
     let pid = access.settings.shared().backend_pid;
     match &copy.source {
-        sql::CopySource::Ssim(filter) => {
-            return copy_ssim_out(access, filter.as_ref(), statement).await;
+        sql::CopySource::Ssim(_) => {
+            let plan = bound.rows.as_ref().map(|rows| Arc::clone(&rows.plan));
+            let utc = copy.options.messages.utc == Some(true);
+            return copy_ssim_out(access, plan, utc, statement).await;
+        }
+        sql::CopySource::Messages(filter) => {
+            let options = &copy.options.messages;
+            return Box::pin(copy_messages_out(access, filter.as_ref(), options, statement)).await;
         }
         sql::CopySource::Subscribe(subscribe) => {
             return match &subscribe.followed {

@@ -8,8 +8,9 @@ use futures::future::BoxFuture;
 use rotabase_engine::schedule::{FlightId, Leg, LegId, UtcTime};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
-use rotabase_queries::plan::Expr;
+use rotabase_queries::exec::{AggregateKind, Cursor, ExecContext};
+use rotabase_queries::plan::Plan;
+use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation::{self, Bound, Relation};
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
@@ -31,10 +32,11 @@ const SCAN_ROWS: usize = 4096;
 /// The maximum number of output chunks queued for the client.
 const PIECES_WAITING_MAX: usize = 4;
 
-/// Starts an SSIM export of the legs that match `filter`.
+/// Starts an SSIM export of the legs that the plan `selection` returns, or of all legs.
 pub(crate) async fn copy_ssim_out(
     access: &mut Access,
-    filter: Option<&Expr>,
+    selection: Option<Arc<Plan>>,
+    utc: bool,
     statement: running::Statement,
 ) -> Result<Execution> {
     access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
@@ -46,15 +48,25 @@ pub(crate) async fn copy_ssim_out(
         "ssim",
         "COPY TO",
     );
-    let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &context));
-    let filter = filter.transpose()?;
-    let (pieces, waiting) = mpsc::channel(PIECES_WAITING_MAX);
     let created = UtcTime(access.now());
-    let writing =
-        blocking(move || write(&legs, filter.as_ref(), &context, created, &pieces, &entry));
-    let writing = tokio::spawn(writing);
-    let source = SsimExport { waiting, writing: Some(writing), notices: Vec::new(), statement };
-    Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) }))
+    Ok(stream(statement, move |pieces| {
+        let writer = SsimWriter::new(created);
+        let writer = if utc { writer.in_utc() } else { writer };
+        write(&legs, selection, &context, writer, pieces, &entry)
+    }))
+}
+
+/// Returns the attributes that files and messages have given the legs of a flight.
+pub(super) fn filed_attributes(
+    snapshot: &Snapshot,
+    flight: FlightId,
+) -> Result<FxHashMap<LegId, SsimAttributes>> {
+    let mut attributes = FxHashMap::default();
+    for run in snapshot.filing(flight)?.effective_legs().map_err(filing::malformed)? {
+        let of_run = SsimAttributes::from_stored(&run.attributes).map_err(filing::malformed)?;
+        attributes.extend(run.dated().map(|leg| (leg.id, of_run.clone())));
+    }
+    Ok(attributes)
 }
 
 /// The filed SSIM attributes of the legs of one flight.
@@ -65,35 +77,33 @@ struct FiledAttributes {
 }
 
 impl FiledAttributes {
-    /// Returns the attributes that the last SSIM file gave a leg, if any. Legs arrive in flight order, so only one
-    /// flight is cached.
+    /// Returns the filed attributes of a leg, if any. Legs arrive in flight order, so only one flight is cached.
     fn of(&mut self, leg: &Leg, context: &ExecContext) -> Result<Option<&SsimAttributes>> {
         let flight = leg.designator.flight;
         if self.flight.replace(flight) != Some(flight) {
-            self.attributes.clear();
-            for filed in filing::dated(&context.snapshot.filing(flight)?)? {
-                let attributes = SsimAttributes::from_stored(&filed.attributes);
-                let attributes =
-                    attributes.map_err(|error| SqlError::internal(error.to_string()))?;
-                self.attributes.insert(filed.leg.id, attributes);
-            }
+            self.attributes = filed_attributes(&context.snapshot, flight)?;
         }
         Ok(self.attributes.get(&leg.id))
     }
 }
 
 /// The number of legs written, and a warning about those that could not be written.
-type Written = (u64, Option<Notice>);
+pub(super) type Written = (u64, Option<Notice>);
 
-/// Writes the schedule as SSIM and sends it to `pieces` in chunks.
-fn write(
+/// Calls `visit` with each batch of the exported rows of `legs`, in flight order.
+fn each_batch(
     legs: &Arc<dyn Relation>,
-    filter: Option<&Evaluator>,
+    selection: Option<Arc<Plan>>,
     context: &ExecContext,
-    created: UtcTime,
-    pieces: &mpsc::Sender<Vec<u8>>,
-    entry: &Entry,
-) -> Result<Written> {
+    visit: &mut dyn FnMut(&mut dyn Iterator<Item = &[Datum]>) -> Result<()>,
+) -> Result<()> {
+    if let Some(plan) = selection {
+        let mut cursor = Cursor::open(plan, context.clone())?;
+        while let Some(batch) = cursor.next()? {
+            visit(&mut batch.iter())?;
+        }
+        return Ok(());
+    }
     let schema = legs.schema();
     let index =
         schema.indexes.iter().position(|index| index.columns.first() == Some(&legs::CARRIER));
@@ -105,43 +115,47 @@ fn write(
         upper: Bound::Open,
         backward: false,
     };
-    // Scan all columns in table order. Unless a filter may need it, skip the version, which costs a lookup and is not
-    // part of SSIM.
+    // Scan all columns in table order, except the version, which costs a lookup and is not part of SSIM.
     let mut columns: Vec<usize> = (0..schema.columns.len()).collect();
-    if filter.is_none() {
-        columns[legs::VERSION] = legs::ID;
-    }
+    columns[legs::VERSION] = legs::ID;
     let mut scan = legs.scan(context, &access, &columns)?;
-    let mut writer = SsimWriter::new(created);
-    let (mut rows, mut out, mut count) = (Vec::new(), Vec::new(), 0);
-    let mut filed = FiledAttributes::default();
-    let gone =
-        || SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request");
-    let mut more = true;
+    let (mut rows, mut more) = (Vec::new(), true);
     while more {
         context.eval.cancel.check()?;
         rows.clear();
         more = scan.next(SCAN_ROWS, &mut rows)?;
-        for row in rows.chunks_exact(columns.len()) {
-            if !is_wanted(filter, row)? {
-                continue;
-            }
+        visit(&mut rows.chunks_exact(columns.len()))?;
+    }
+    Ok(())
+}
+
+/// Writes the schedule as SSIM and sends it to `pieces` in chunks.
+fn write(
+    legs: &Arc<dyn Relation>,
+    selection: Option<Arc<Plan>>,
+    context: &ExecContext,
+    mut writer: SsimWriter,
+    pieces: &Pieces,
+    entry: &Entry,
+) -> Result<Written> {
+    let (mut out, mut count) = (Vec::new(), 0);
+    let mut filed = FiledAttributes::default();
+    each_batch(legs, selection, context, &mut |rows| {
+        for row in rows {
             let (leg, _) = legs::read_leg(row)?;
             writer.leg_with(&leg, filed.of(&leg, context)?, &mut out);
             count += 1;
         }
         entry.rows(count);
-        if !out.is_empty() {
-            pieces.blocking_send(std::mem::take(&mut out)).map_err(|_| gone())?;
-        }
-    }
+        pieces.send(std::mem::take(&mut out))
+    })?;
     let left_out = writer.finish_with(&mut out);
-    pieces.blocking_send(out).map_err(|_| gone())?;
+    pieces.send(out)?;
     Ok((count - left_out.count, warning(&left_out)))
 }
 
 /// Returns a warning about the legs that could not be written as SSIM, if there are any.
-fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
+pub(super) fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
     let first = left_out.first.first()?;
     let message = match left_out.count {
         1 => first.to_string(),
@@ -152,12 +166,30 @@ fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
     Some(Notice { severity: Severity::Warning, error })
 }
 
-/// Returns whether a leg passes the WHERE clause, if there is one.
-fn is_wanted(filter: Option<&Evaluator>, row: &[Datum]) -> Result<bool> {
-    let Some(filter) = filter else { return Ok(true) };
-    let mut held = Vec::with_capacity(1);
-    filter.evaluate(row, &mut held)?;
-    Ok(matches!(held.first(), Some(Datum::Bool(true))))
+/// The queue of output chunks of an export. Each chunk consists of whole lines.
+pub(super) struct Pieces(mpsc::Sender<Vec<u8>>);
+
+impl Pieces {
+    /// Queues a chunk, and blocks while the queue is full.
+    pub(super) fn send(&self, bytes: Vec<u8>) -> Result<()> {
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        self.0.blocking_send(bytes).map_err(|_| {
+            SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+        })
+    }
+}
+
+/// Runs `write` on a blocking thread, and streams its lines to the client.
+pub(super) fn stream(
+    statement: running::Statement,
+    write: impl FnOnce(&Pieces) -> Result<Written> + Send + 'static,
+) -> Execution {
+    let (pieces, waiting) = mpsc::channel(PIECES_WAITING_MAX);
+    let writing = tokio::spawn(blocking(move || write(&Pieces(pieces))));
+    let source = SsimExport { waiting, writing: Some(writing), notices: Vec::new(), statement };
+    Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) })
 }
 
 /// The output stream of an SSIM export, which a blocking thread fills.

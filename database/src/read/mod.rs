@@ -11,7 +11,7 @@ mod snapshot;
 
 pub(crate) use blocking::{blocking, permit};
 pub(crate) use cursor::declare_cursor;
-pub(crate) use past::{check_present, load_past_snapshots};
+pub(crate) use past::{check_present, load_past_snapshots, snapshot_as_of};
 pub(crate) use query::{Stream, collect, query};
 pub(crate) use row_locks::{
     LockedRows, lock_rows, lock_wait_ended, lock_written, locks_written, query_locking,

@@ -64,7 +64,7 @@ async fn snapshots_at(
 }
 
 /// Returns the snapshot of the schedule at the timestamp `at`.
-pub(super) async fn snapshot_as_of(
+pub(crate) async fn snapshot_as_of(
     access: &Access,
     at: Timestamp,
     statement: &running::Statement,

@@ -204,7 +204,8 @@ fn plan_of(bound: &Bound) -> Option<&Plan> {
         Bound::Delete(delete) => Some(&delete.source),
         Bound::CopyTo(copy) => match &copy.source {
             sql::CopySource::Plan(plan) => Some(plan),
-            sql::CopySource::Ssim(_) | sql::CopySource::Subscribe(_) => None,
+            sql::CopySource::Ssim(plan) => plan.as_ref(),
+            sql::CopySource::Messages(_) | sql::CopySource::Subscribe(_) => None,
         },
         Bound::Explain(explain) => plan_of(&explain.statement),
         Bound::DeclareCursor(declare) => Some(&declare.query.plan),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::projection::LegRow;
+use rotabase_queries::tables::overruled_edits::overruled_fields;
 
 use super::flight::{LegChange, designated};
 use crate::sqlstate::describe;
@@ -27,6 +28,10 @@ pub(super) struct ImportCounts {
     pub(super) same: u64,
     /// Legs for which a planner's edit or cancellation was kept.
     pub(super) kept: u64,
+    /// Legs in which the import replaced a planner's edit, or that it cancelled although a planner had edited them.
+    pub(super) overruled: u64,
+    /// Legs that changed only in the basic schedule, because an ASM takes precedence.
+    pub(super) superseded: u64,
     /// Changed legs without an earlier filing, for which a planner's edit may have been overwritten.
     pub(super) unknown: u64,
     /// Legs from earlier files that this file lacks and that were kept.
@@ -56,6 +61,11 @@ impl ImportCounts {
         }
         self.kept += u64::from(difference(after, file) != Difference::None);
         self.unknown += u64::from(!was_filed && difference(before, after) != Difference::None);
+    }
+
+    /// Counts a leg if changing it from `before` to `after` overrules a planner's edit of the `filed` leg.
+    pub(super) fn count_overruled(&mut self, filed: &Leg, before: &Leg, after: Option<&Leg>) {
+        self.overruled += u64::from(overruled_fields(filed, before, after).next().is_some());
     }
 
     /// Counts a leg that had to leave its rotation.
@@ -106,6 +116,8 @@ impl ImportCounts {
         self.cancelled += other.cancelled;
         self.same += other.same;
         self.kept += other.kept;
+        self.overruled += other.overruled;
+        self.superseded += other.superseded;
         self.unknown += other.unknown;
         self.absent += other.absent;
         self.appeared += other.appeared;
@@ -137,6 +149,8 @@ impl ImportCounts {
         );
         for (number, what) in [
             (self.kept, "with planners' edits kept"),
+            (self.overruled, "with planners' edits overruled"),
+            (self.superseded, "superseded by ad hoc messages"),
             (self.unknown, "changed with no earlier filing to compare against"),
             (self.absent, "from earlier imports kept although not in the file"),
             (self.released_count, "removed from their rotations because of overlaps"),
@@ -146,7 +160,12 @@ impl ImportCounts {
                 message.push_str(&count(number, what));
             }
         }
-        let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+        let mut notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+        if self.overruled > 0 {
+            notice = notice.with_hint(
+                "To list the overruled edits, pass the id of this change to overruled_edits().",
+            );
+        }
         if self.released.is_empty() {
             return notice;
         }
@@ -171,7 +190,7 @@ fn difference(one: &Leg, other: &Leg) -> Difference {
     let route = |leg: &Leg| (leg.designator.departure_airport, leg.arrival_airport, leg.block);
     let others = |leg: &Leg| {
         let offsets = (leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes);
-        (offsets, leg.service_type, leg.aircraft_type, leg.operating_carrier)
+        (leg.designator.flight, offsets, leg.service_type, leg.aircraft_type, leg.operating_carrier)
     };
     if route(one) != route(other) {
         Difference::Times

@@ -8,11 +8,15 @@ use rotabase_queries::error::{Result, SqlError};
 
 use super::flight::FileLeg;
 
-/// Expands a filing into dated legs, ordered by day.
+/// Converts a decoding error of a filing or its attributes.
+pub(crate) fn malformed(reason: impl std::fmt::Display) -> SqlError {
+    SqlError::internal(format!("malformed filing: {reason}"))
+}
+
+/// Expands all layers of a filing into dated legs, ordered by day.
 pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
-    let malformed = |reason: &str| SqlError::internal(format!("malformed filing: {reason}"));
     let mut legs = Vec::new();
-    for run in filing.legs().map_err(|error| malformed(&error.to_string()))? {
+    for run in filing.legs().map_err(malformed)? {
         let leg = |leg| FileLeg { leg, attributes: Arc::clone(&run.attributes), record: 0 };
         legs.extend(run.dated().map(leg));
     }

@@ -299,6 +299,9 @@ impl FlightMerge {
                 let leg = merged(filed.map(|filed| &filed.leg), &file.leg, &now.leg);
                 self.tally.merge_matched(&now.leg, &leg, &file.leg, known.filed.is_some());
                 if leg != now.leg {
+                    if let Some(filed) = known.filed {
+                        self.tally.count_overruled(&filed.leg, &now.leg, Some(&leg));
+                    }
                     self.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
                 }
             }
@@ -339,13 +342,16 @@ impl FlightMerge {
     fn cancel(&mut self, known: &KnownLeg<'_>) {
         if let Some(now) = known.now {
             self.tally.cancelled += 1;
+            if let Some(filed) = known.filed {
+                self.tally.count_overruled(&filed.leg, &now.leg, None);
+            }
             self.changes.push((0, LegChange::Cancelled(*now)));
         }
     }
 }
 
 /// Returns an id for a new leg: its derived id or, if that is taken, the id of another itinerary variation.
-fn free_id(leg: &Leg, ids: &mut FxHashSet<LegId>) -> LegId {
+pub(super) fn free_id(leg: &Leg, ids: &mut FxHashSet<LegId>) -> LegId {
     if ids.insert(leg.id) {
         return leg.id;
     }
@@ -359,7 +365,7 @@ fn free_id(leg: &Leg, ids: &mut FxHashSet<LegId>) -> LegId {
 
 /// Merges one leg field by field. A field keeps its current value unless `file` differs from `filed` in it; the route
 /// and times merge as one unit. Without a filed leg, the file wins.
-fn merged(filed: Option<&Leg>, file: &Leg, now: &Leg) -> Leg {
+pub(super) fn merged(filed: Option<&Leg>, file: &Leg, now: &Leg) -> Leg {
     let Some(filed) = filed else { return Leg { revision: now.revision, ..*file } };
     let mut leg = *now;
     let route = |leg: &Leg| (leg.arrival_airport, leg.block, offsets(leg));

@@ -11,11 +11,16 @@
 //! anywhere in it. [`mod@flight`] then merges each flight, and [`mod@rotation`] applies the changes to legs in
 //! rotations.
 //!
+//! [`mod@messages`] merges SSM and ASM messages by the same rules.
+//!
 //! The crate `rotabase_ssim` parses the file, and [`crate::copy`] stores the commands.
 
+mod ad_hoc;
 mod counts;
 pub(crate) mod filing;
 mod flight;
+mod message_input;
+mod messages;
 mod rotation;
 #[cfg(test)]
 mod tests;
@@ -36,7 +41,8 @@ use rotabase_queries::projection::{
 };
 use rotabase_raft::Request;
 use rotabase_ssim::{
-    SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary, leg_id_bounds,
+    SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary,
+    is_schedule_message, leg_id_bounds,
 };
 use rustc_hash::FxHashMap;
 
@@ -46,11 +52,17 @@ use crate::copy::progress::Entry;
 use crate::copy::spool::disk_error;
 use crate::leg_ids::LegIdSource;
 use crate::session::api::Severity;
+use ad_hoc::AdHocDays;
 use counts::ImportCounts;
 use flight::{FileLeg, FlightMerge, LegChange, MergeOptions, Period, compare};
+pub(crate) use message_input::{missing_zones, read_messages};
+pub(crate) use messages::{apply_messages, with_offsets};
 use rotation::{RotationLegChange, replan};
 
 const READ_BYTES: usize = 256 << 10;
+
+/// The number of leading bytes in which a schedule message is recognised.
+const HEAD_BYTES: usize = 16 << 10;
 
 /// The number of flights that a thread compares before their commands are sent.
 const FLIGHTS_TOGETHER: usize = if cfg!(test) { 3 } else { 64 };
@@ -120,21 +132,29 @@ fn read(
     let mut records = Vec::new();
     let mut sink = |record| records.push(record);
     let mut buffer = vec![0; READ_BYTES];
+    let mut head = Vec::new();
     loop {
         cancel.check()?;
         let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
         if read == 0 {
             break;
         }
+        head.extend(buffer[..read].iter().take(HEAD_BYTES - head.len()));
         ssim.feed_records(&buffer[..read], &mut sink);
         entry.rows(ssim.legs());
     }
-    let summary = ssim.finish_records(&mut sink).map_err(|refused| refusal(&refused))?;
+    let summary = ssim.finish_records(&mut sink).map_err(|refused| refusal(&refused, &head))?;
     Ok((records, summary))
 }
 
 /// Converts parse errors into one SQL error, with the first bad record in the message and a list in the detail.
-fn refusal(refused: &SsimRefused) -> SqlError {
+/// `head` is the beginning of the input.
+fn refusal(refused: &SsimRefused, head: &[u8]) -> SqlError {
+    if is_schedule_message(head) {
+        let message = "the input is an SSM or ASM message, not an SSIM file";
+        return SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message)
+            .with_hint("Use COPY schedule_messages FROM STDIN.");
+    }
     let mut error = SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, refused.to_string());
     if refused.errors.iter().any(|error| error.code == "E326") {
         error = error.with_hint(
@@ -314,24 +334,31 @@ impl Import<'_> {
             };
             filed.retain(|leg| !is_covered(leg));
         }
+        let file = legs_of(records);
+        let (ad_hoc, file) = AdHocDays::set_apart(terms, &mut filed, file);
         // First compare only the stored legs in the flight's id range, which came from files. If designators change,
         // compare again with all legs of the flight, because legs outside the range may have the same designators.
         let (first, last) = leg_id_bounds(&flight);
         let mut stored = self.snapshot.legs_between(first, last)?;
         let renumbered = stored.extract_if(.., |row| row.leg.designator.flight != flight);
-        let taken: Vec<LegId> = renumbered.map(|row| row.leg.id).collect();
-        let mut compared = compare(terms, legs_of(records), &filed, &stored, &taken);
+        let mut taken: Vec<LegId> = renumbered.map(|row| row.leg.id).collect();
+        ad_hoc.reserve_ids(&mut taken);
+        ad_hoc.exclude(&mut stored);
+        let mut compared = compare(terms, file.clone(), &filed, &stored, &taken);
         let is_elsewhere = |filed: &FileLeg| !(first..=last).contains(&filed.leg.id);
         if self.may_be_named || compared.changes_designators() || filed.iter().any(is_elsewhere) {
-            let stored = self.snapshot.legs_of_flight(flight)?;
-            compared = compare(terms, legs_of(records), &filed, &stored, &taken);
+            let mut stored = self.snapshot.legs_of_flight(flight)?;
+            ad_hoc.exclude(&mut stored);
+            compared = compare(terms, file, &filed, &stored, &taken);
         }
+        let has_ad_hoc_days = ad_hoc.restore(&mut compared);
         let same = |(one, other): (&FileLeg, &FileLeg)| {
             one.leg == other.leg && one.attributes == other.attributes
         };
         let is_same = filed.len() == compared.filed.len()
             && compared.filed.iter().zip(&filed).all(same)
-            && !terms.in_full;
+            && !terms.in_full
+            && !has_ad_hoc_days;
         let filing = (!is_same).then(|| filing::of(&compared.filed));
         Ok(MergedFlight { compared, filing: filing.filter(|it| *it != before), before })
     }
@@ -420,7 +447,13 @@ impl ImportState {
                 self.in_rotations.entry(rotation).or_default().push(changed);
                 continue;
             }
-            output.send(record, [Request::new(id, open_leg(row.leg, after))])?;
+            let renumbered = after.filter(|leg| leg.flight() != row.leg.flight());
+            let command = open_leg(row.leg, after.filter(|_| renumbered.is_none()));
+            output.send(record, [Request::new(row.leg.flight(), command)])?;
+            if let Some(leg) = renumbered {
+                let leg = Box::new(Leg { revision: row.leg.next_revision(), ..leg });
+                output.send(record, [Request::new(leg.flight(), Command::ScheduleOpenLeg(leg))])?;
+            }
         }
         if let Some(filing) = filing {
             let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };

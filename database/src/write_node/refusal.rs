@@ -75,7 +75,7 @@ fn reason_to_refuse(bound: &Bound) -> Option<&'static str> {
         | Bound::Call(_) => Some("The statement computes its changes from stored rows."),
         Bound::CopyTo(copy) => match copy.source {
             CopySource::Plan(_) => None,
-            CopySource::Ssim(_) => Some("A write node stores no tables."),
+            CopySource::Ssim(_) | CopySource::Messages(_) => Some("A write node stores no tables."),
             CopySource::Subscribe(_) => Some("A write node stores only a part of the log."),
         },
         Bound::Subscribe(_) => Some("A write node stores only a part of the log."),

@@ -230,6 +230,8 @@ pub enum CopyTarget {
     },
     /// An SSIM Chapter 7 file.
     Ssim,
+    /// SSM and ASM messages.
+    Messages,
     /// Assignments of legs, identified by designator, to rotations. Holds the input's columns as positions in
     /// [`LEG_ROTATIONS_COLUMNS`].
     LegRotations(Vec<usize>),
@@ -253,8 +255,10 @@ pub struct CopyTo {
 pub enum CopySource {
     /// A table or a query.
     Plan(Plan),
-    /// The schedule as an SSIM file, optionally filtered by a condition over the columns of `legs`.
-    Ssim(Option<Expr>),
+    /// The schedule as an SSIM file. With a condition, the plan returns the matching rows of `legs` in flight order.
+    Ssim(Option<Plan>),
+    /// Recent changes as SSM and ASM messages, optionally filtered by a condition over the columns of `legs`.
+    Messages(Option<Expr>),
     /// A subscription.
     Subscribe(Subscribe),
 }

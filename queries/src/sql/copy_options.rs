@@ -75,6 +75,19 @@ pub struct CopyOptions {
     pub on_conflict: CopyConflict,
     /// The options for importing an SSIM file.
     pub ssim: SsimLoad,
+    /// The options for schedule messages, and the time mode of an SSIM export.
+    pub messages: MessageCopy,
+}
+
+/// The options of `COPY schedule_messages`. `COPY ssim TO` shares the time mode.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MessageCopy {
+    /// The day on which the input was sent, as unparsed text.
+    pub sent_on: Option<String>,
+    /// The point in time from which changes are written, as unparsed text.
+    pub since: Option<String>,
+    /// Whether `TIME_MODE` is `utc` rather than `local`, if it is specified.
+    pub utc: Option<bool>,
 }
 
 /// The options of `COPY ssim FROM`.
@@ -104,6 +117,7 @@ impl Default for CopyOptions {
             force_null: CopyColumns::None,
             encoding: None,
             ssim: SsimLoad::default(),
+            messages: MessageCopy::default(),
             on_conflict: CopyConflict::Refuse,
         }
     }

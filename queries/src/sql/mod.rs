@@ -29,7 +29,9 @@ pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
 pub use bind::{bind, bind_arguments, bind_arguments_within, bind_with_privileges};
 pub use bound::*;
-pub use copy_options::{CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, SsimLoad};
+pub use copy_options::{
+    CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, SsimLoad,
+};
 pub(crate) use named_relations::{named_relations, qualified};
 pub use parse::lex::{NAME_BYTES_MAX, STATEMENT_BYTES_MAX};
 pub use parse::limits::{

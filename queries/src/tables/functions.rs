@@ -1,4 +1,5 @@
-//! Table functions over the schedule's history: `violations_of_change`, `violation_causes` and `changes_since`.
+//! Table functions over the schedule's history: `violations_of_change`, `violation_causes`, `changes_since` and
+//! `overruled_edits`.
 //!
 //! A call in FROM is planned as a scan of a relation whose first column is the argument. The function therefore reads
 //! the statement's snapshot, supports time travel and requires table privileges.
@@ -11,6 +12,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::schedule::{Leg, LegId, RotationId, leg_of_event};
 
 use super::history::leg_jsonb;
+use super::overruled_edits;
 use super::schedule_violations::findings_of;
 use crate::error::{Result, SqlError};
 use crate::exec::{Budget, Cancel, ExecContext, Reservation};
@@ -76,6 +78,7 @@ static SETS: &[SetFunction] = &[
     rows(16901, "violation_causes", &[Uuid], CAUSES, |_, _| only_in_from()),
     rows(16902, "violation_causes", &[], CAUSES, |_, _| only_in_from()),
     rows(16903, "changes_since", &[TimestampTz], SINCE, |_, _| only_in_from()),
+    rows(16909, "overruled_edits", &[Uuid], overruled_edits::COLUMNS, |_, _| only_in_from()),
 ];
 
 fn only_in_from() -> Result<RowIterator> {
@@ -87,7 +90,7 @@ type Read = fn(&ExecContext, Option<&Datum>, Limits) -> Result<RowIterator>;
 
 /// Returns the relation that implements `function`, if it is one of these table functions.
 pub(crate) fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
-    static RELATIONS: LazyLock<[(&str, Arc<FunctionRelation>); 3]> = LazyLock::new(|| {
+    static RELATIONS: LazyLock<[(&str, Arc<FunctionRelation>); 4]> = LazyLock::new(|| {
         let of = |name, argument, columns, read| {
             (name, FunctionRelation::of(name, argument, columns, read))
         };
@@ -95,6 +98,7 @@ pub(crate) fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relati
             of("violations_of_change", Uuid, EFFECTS, effects),
             of("violation_causes", Uuid, CAUSES, causes_of),
             of("changes_since", TimestampTz, SINCE, since),
+            of("overruled_edits", Uuid, overruled_edits::COLUMNS, overruled),
         ]
     });
     let known = RELATIONS.iter().find(|(name, _)| *name == function.name)?;
@@ -284,6 +288,15 @@ fn with_causes(
         }
         Ok(row)
     }))))
+}
+
+fn overruled(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<RowIterator> {
+    let Some(Datum::Uuid(id)) = id else { return Ok(Box::new(std::iter::empty())) };
+    let mut scan = overruled_edits::OverruledScan::new(context, *id, limits.reservation())?;
+    Ok(batches(move || {
+        let rows = scan.next_batch()?;
+        Ok(rows.map(|rows| -> RowIterator { Box::new(rows.into_iter().map(Ok)) }))
+    }))
 }
 
 fn since(context: &ExecContext, instant: Option<&Datum>, limits: Limits) -> Result<RowIterator> {

@@ -140,8 +140,8 @@ pub const ID: usize = place(&COLUMNS, "id");
 pub(super) const ROTATION_ID: usize = place(&COLUMNS, "rotation_id");
 /// The position of the `carrier` column.
 pub const CARRIER: usize = place(&COLUMNS, "carrier");
-const FLIGHT_NUMBER: usize = place(&COLUMNS, "flight_number");
-const SUFFIX: usize = place(&COLUMNS, "suffix");
+pub(crate) const FLIGHT_NUMBER: usize = place(&COLUMNS, "flight_number");
+pub(crate) const SUFFIX: usize = place(&COLUMNS, "suffix");
 const DAY_OF_ORIGIN: usize = place(&COLUMNS, "day_of_origin");
 pub(super) const DEPARTURE_AIRPORT: usize = place(&COLUMNS, "departure_airport");
 pub(super) const ARRIVAL_AIRPORT: usize = place(&COLUMNS, "arrival_airport");

@@ -23,6 +23,7 @@ mod history_walk;
 pub mod legs;
 mod local_time;
 pub mod order;
+pub mod overruled_edits;
 pub mod references;
 pub mod rotations;
 mod schedule_violations;

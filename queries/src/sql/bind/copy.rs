@@ -5,6 +5,7 @@ use std::sync::Arc;
 use sqlparser::ast;
 
 use super::binder::{Binder, unsupported};
+use super::copy_schedule::ScheduleFormat;
 use super::parameters::Parameters;
 use super::query::from::scan;
 use super::query::with_queries::WithContext;
@@ -18,7 +19,7 @@ use crate::relation::Relation;
 use crate::sql::bound::{
     Bound, CopyFilter, CopyFrom, CopySource, CopyTarget, CopyTo, LEG_ROTATIONS_COLUMNS,
 };
-use crate::sql::copy_options::{CopyColumns, CopyConflict, CopyOptions, SsimLoad};
+use crate::sql::copy_options::{CopyColumns, CopyConflict, CopyOptions, MessageCopy, SsimLoad};
 use crate::sql::statement::{CopyNode, CopySubject, ForceColumns, Node};
 use crate::tables::Target;
 
@@ -26,6 +27,7 @@ use crate::tables::Target;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PseudoTable {
     Ssim,
+    Messages,
     LegRotations,
 }
 
@@ -33,13 +35,17 @@ impl Binder<'_> {
     pub(crate) fn bind_copy(&mut self, node: &CopyNode) -> Result<Bound> {
         self.parameters = Parameters::forbidden();
         let mut options = node.options.clone();
-        let is_ssim = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name) == Some(PseudoTable::Ssim));
-        if !is_ssim && !node.from && node.predicate.is_some() {
+        let is_schedule = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name).is_some_and(|it| it != PseudoTable::LegRotations));
+        if !is_schedule && !node.from && node.predicate.is_some() {
             let message = "WHERE clause not allowed with COPY TO";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
-        if !is_ssim && options.ssim != SsimLoad::default() {
+        if !is_schedule && options.ssim != SsimLoad::default() {
             let message = "HORIZON, REPLACE, OVERWRITE and STRICT can only be used with COPY ssim";
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        if !is_schedule && options.messages != MessageCopy::default() {
+            let message = "SENT_ON, SINCE and TIME_MODE can only be used with COPY schedule_messages or COPY ssim";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         match &node.subject {
@@ -90,6 +96,7 @@ impl Binder<'_> {
         let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else { return None };
         let special = match ident.value.as_str() {
             "ssim" => PseudoTable::Ssim,
+            "schedule_messages" => PseudoTable::Messages,
             "leg_rotations" => PseudoTable::LegRotations,
             _ => return None,
         };
@@ -112,32 +119,13 @@ impl Binder<'_> {
             return Err(SqlError::unsupported(message).at(self.text.at_name(name)));
         }
         let all: &[&str] = match special {
-            PseudoTable::Ssim => {
-                let ssim = std::mem::take(&mut options.ssim);
-                if !columns.is_empty() || options != CopyOptions::default() {
-                    let message =
-                        "COPY ssim does not accept a column list or options of other formats";
-                    return Err(SqlError::unsupported(message)
-                        .with_hint("Valid options are HORIZON, REPLACE, OVERWRITE and STRICT.")
-                        .at(self.text.at_name(name)));
-                }
-                if !node.from && ssim != SsimLoad::default() {
-                    let message = "COPY ssim TO does not accept options";
-                    return Err(SqlError::unsupported(message).at(self.text.at_name(name)));
-                }
-                options.ssim = ssim;
-                return Ok(if node.from {
-                    Bound::CopyFrom(CopyFrom {
-                        target: CopyTarget::Ssim,
-                        named: false,
-                        filter: None,
-                        options,
-                    })
+            PseudoTable::Ssim | PseudoTable::Messages => {
+                let format = if special == PseudoTable::Ssim {
+                    ScheduleFormat::Ssim
                 } else {
-                    let filter = node.predicate.as_ref();
-                    let filter = filter.map(|it| self.bind_ssim_filter(it)).transpose()?;
-                    Bound::CopyTo(CopyTo { source: CopySource::Ssim(filter), options })
-                });
+                    ScheduleFormat::Messages
+                };
+                return self.bind_schedule_copy(format, node, name, columns, options);
             }
             PseudoTable::LegRotations => &LEG_ROTATIONS_COLUMNS,
         };
@@ -209,22 +197,6 @@ impl Binder<'_> {
             filter,
             options,
         }))
-    }
-
-    /// Binds the `WHERE` condition of `COPY ssim TO`, which selects the legs to export.
-    fn bind_ssim_filter(&mut self, predicate: &ast::Expr) -> Result<Expr> {
-        let legs = self.catalog.find(None, "legs", &self.settings.search_path);
-        let Some(Entry::Relation(legs)) = legs else {
-            return Err(SqlError::internal("table legs is missing from the catalog"));
-        };
-        let level = Level::new(Namespace::of(NamedRelation::of_relation(legs)), Clause::CopyWhere);
-        let (bound, _) =
-            self.with_level(level, |binder| binder.bind_boolean(predicate, "WHERE"))?;
-        if has_subquery(&bound) {
-            let message = "cannot use subquery in COPY ssim TO WHERE condition";
-            return Err(SqlError::unsupported(message).at(self.text.at_expr(predicate)));
-        }
-        Ok(bound)
     }
 
     /// Rejects options that the target table does not support.

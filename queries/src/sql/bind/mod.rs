@@ -6,6 +6,7 @@
 mod alter_view;
 mod binder;
 mod copy;
+mod copy_schedule;
 mod definition;
 mod equality;
 mod expression;

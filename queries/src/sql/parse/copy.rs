@@ -7,7 +7,9 @@ use super::explain::boolean;
 use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_statement};
 use crate::error::{Result, SqlError, SqlState};
-use crate::sql::copy_options::{CopyConflict, CopyFormat, CopyHeader, CopyOptions, SsimLoad};
+use crate::sql::copy_options::{
+    CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, SsimLoad,
+};
 use crate::sql::statement::{CopyNode, CopySubject, ForceColumns, Node, Source, SubscribeNode};
 use crate::types::Encoding;
 
@@ -28,6 +30,7 @@ struct RawOptions {
     overwrite: Option<bool>,
     replace: Option<bool>,
     strict: Option<bool>,
+    messages: MessageCopy,
 }
 
 const FORCE_QUOTE: usize = 0;
@@ -169,6 +172,9 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
         "force_not_null" => force(cursor, raw, FORCE_NOT_NULL, name)?,
         "force_null" => force(cursor, raw, FORCE_NULL, name)?,
         "horizon" => raw.horizon.replace(text(cursor, name)?).is_some(),
+        "sent_on" => raw.messages.sent_on.replace(text(cursor, name)?).is_some(),
+        "since" => raw.messages.since.replace(text(cursor, name)?).is_some(),
+        "time_mode" => raw.messages.utc.replace(is_utc(cursor)?).is_some(),
         "overwrite" => raw.overwrite.replace(boolean(cursor, name)?).is_some(),
         "replace" => raw.replace.replace(boolean(cursor, name)?).is_some(),
         "strict" => raw.strict.replace(boolean(cursor, name)?).is_some(),
@@ -226,6 +232,19 @@ fn on_conflict(cursor: &mut TokenCursor<'_>) -> Result<CopyConflict> {
         "ignore" => Ok(CopyConflict::Ignore),
         _ => Err(invalid(format!("COPY ON_CONFLICT \"{action}\" not recognized"))
             .with_hint("Valid values are update and ignore.")
+            .at(position)),
+    }
+}
+
+/// Parses the value of `TIME_MODE`.
+fn is_utc(cursor: &mut TokenCursor<'_>) -> Result<bool> {
+    let position = cursor.position();
+    let mode = text(cursor, "time_mode")?;
+    match mode.to_ascii_lowercase().as_str() {
+        "utc" => Ok(true),
+        "local" => Ok(false),
+        _ => Err(invalid(format!("COPY TIME_MODE \"{mode}\" not recognized"))
+            .with_hint("Valid values are utc and local.")
             .at(position)),
     }
 }
@@ -393,6 +412,7 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
             replace: raw.replace.unwrap_or_default(),
             strict: raw.strict.unwrap_or_default(),
         },
+        messages: raw.messages,
         on_conflict,
         ..CopyOptions::default()
     };

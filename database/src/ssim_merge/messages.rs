@@ -1,0 +1,289 @@
+//! `COPY schedule_messages FROM STDIN`: merges SSM and ASM messages into a schedule that planners may have edited.
+//!
+//! The messages are applied to the filings of their flights. The difference between the old and the new filing is then
+//! merged into the stored legs by the rules of a file import.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{Carrier, Filing, FilingLayer, FlightId, Leg, LegId};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::projection::{LegRow, Snapshot};
+use rotabase_ssim::{
+    ERRORS_MAX, Instruction, LayeredLeg, MessageErrorKind, MessageOutcome, MessageReport,
+    MessageSchedule, Messages, MessagesRefused, SourceLeg, SsimAttributes, UtcOffsets, leg_id,
+    leg_id_bounds,
+};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::counts::ImportCounts;
+use super::flight::{FileLeg, FlightMerge, LegChange, free_id, merged};
+use super::message_input::{listed, missing_zones, refusal};
+use super::{Import, ImportState, LoadOptions, MergedFlight, filing};
+use crate::copy::input::CommandSink;
+use crate::leg_ids::LegIdSource;
+use crate::session::api::Severity;
+
+/// Calls `run` with the UTC offsets of the airports in `snapshot`.
+pub(crate) fn with_offsets<T>(
+    snapshot: &Snapshot,
+    run: impl FnOnce(UtcOffsets<'_>) -> Result<T>,
+) -> Result<T> {
+    let (zones, failure) = (snapshot.time_zones()?, Cell::new(None));
+    let result = run(&|airport, at| {
+        zones.offset(airport, at).unwrap_or_else(|error| {
+            failure.set(Some(error));
+            None
+        })
+    });
+    failure.take().map_or(result, |error| Err(error.into()))
+}
+
+/// Sends the commands that apply `messages`. Returns the number of dated legs that they add, change or cancel.
+pub(crate) fn apply_messages(
+    messages: &Messages,
+    snapshot: &Snapshot,
+    output: &mut CommandSink,
+    cancel: &Cancel,
+) -> Result<u64> {
+    let instructions = &messages.instructions;
+    let mut merge =
+        MessageMerge { snapshot, filings: BTreeMap::new(), stored: FxHashMap::default() };
+    let mut schedule = MessageSchedule::default();
+    let wiped = wiped_periods(instructions, snapshot)?;
+    for flight in instructions.iter().flat_map(Instruction::flights).collect::<BTreeSet<_>>() {
+        cancel.check()?;
+        merge.load(flight, wiped.get(&flight.carrier), &mut schedule)?;
+    }
+    let MessageOutcome { mut filings, sources, report } =
+        run(instructions, schedule, snapshot, cancel)?;
+    output.leg_ids = LegIdSource::FoundFree;
+    let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
+    for source in sources.iter().filter(|it| !it.is_continued) {
+        merge.cancel(source, flights.entry(source.leg.designator.flight).or_default());
+    }
+    for flight in merge.filings.keys() {
+        cancel.check()?;
+        let legs = filings.remove(flight).unwrap_or_default();
+        merge.flight(*flight, legs, &sources, flights.entry(*flight).or_default())?;
+    }
+    let mut state = ImportState::default();
+    let changes: Vec<_> = flights.values().flat_map(|it| it.changes.iter().cloned()).collect();
+    state.tally.count_designators(&merge.stored.values().copied().collect::<Vec<_>>(), &changes);
+    for (flight, compared) in flights {
+        let before = merge.filings.remove(&flight).unwrap_or_default();
+        let filing = Some(filing::of(&compared.filed)).filter(|it| *it != before);
+        state.take(flight, MergedFlight { compared, before, filing }, output)?;
+    }
+    let options = &LoadOptions::default();
+    Import { options, snapshot, is_empty: false, may_be_named: false, cancel }
+        .rotations(&mut state, output)?;
+    state.tally.superseded = report.superseded;
+    let ImportCounts { scheduled, retimed, changed, cancelled, .. } = state.tally;
+    let affected = scheduled + retimed + changed + cancelled;
+    notify(state.tally.notice(affected), &report, messages, output);
+    Ok(affected)
+}
+
+/// Returns the dates of each carrier's NEW actions, if the carrier has no stored leg between them. As in a file import,
+/// its filed legs then do not count as cancelled by planners.
+fn wiped_periods(
+    instructions: &[Instruction],
+    snapshot: &Snapshot,
+) -> Result<BTreeMap<Carrier, (i32, i32)>> {
+    let mut periods: BTreeMap<Carrier, (i32, i32)> = BTreeMap::new();
+    for (flight, first, last) in instructions.iter().filter_map(Instruction::added_dates) {
+        // A UTC date can differ from the day of origin by one.
+        let period = periods.entry(flight.carrier).or_insert((first, last));
+        *period = (period.0.min(first - 1), period.1.max(last + 1));
+    }
+    let mut wiped = BTreeMap::new();
+    for (carrier, (first, last)) in periods {
+        if !snapshot.has_legs_between(carrier, first, last)? {
+            wiped.insert(carrier, (first, last));
+        }
+    }
+    Ok(wiped)
+}
+
+/// Applies all instructions to the filings.
+fn run(
+    instructions: &[Instruction],
+    mut schedule: MessageSchedule,
+    snapshot: &Snapshot,
+    cancel: &Cancel,
+) -> Result<MessageOutcome> {
+    let mut refused = MessagesRefused::default();
+    with_offsets(snapshot, |offsets| {
+        for instruction in instructions {
+            cancel.check()?;
+            let Err(error) = schedule.apply(instruction, offsets) else { continue };
+            let is_final = error.kind == MessageErrorKind::TooManyLegs;
+            refused.add(error);
+            if is_final {
+                break;
+            }
+        }
+        Ok(())
+    })?;
+    let outcome = schedule.finish();
+    // Other errors may only result from the missing zones.
+    if !outcome.report.missing_zones.is_empty() {
+        return Err(missing_zones(&outcome.report.missing_zones));
+    }
+    if refused.count > 0 { Err(refusal(&refused)) } else { Ok(outcome) }
+}
+
+/// Sends the summary, and notices about the parts of the messages that had no effect.
+fn notify(
+    mut summary: SqlError,
+    report: &MessageReport,
+    messages: &Messages,
+    output: &mut CommandSink,
+) {
+    let count = report.registrations.len();
+    if count > 0 {
+        let names =
+            listed(report.registrations.iter().take(ERRORS_MAX).cloned().collect(), count, " ");
+        let noun = if count == 1 { "registration" } else { "registrations" };
+        summary.message = format!("{}; {count} {noun} not assigned ({names})", summary.message);
+    }
+    output.notice(Severity::Notice, summary);
+    let mut notice = |message: String| {
+        output.notice(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    };
+    let ignored = messages.ignored.iter().take(ERRORS_MAX);
+    let ignored = ignored.map(|(number, code)| format!("message {number}: {code} changes nothing"));
+    report.remarks.iter().cloned().chain(ignored).for_each(&mut notice);
+    let omitted = report.remark_count.saturating_sub(ERRORS_MAX)
+        + messages.ignored.len().saturating_sub(ERRORS_MAX);
+    if omitted > 0 {
+        notice(format!("{omitted} more notices about single messages are omitted"));
+    }
+}
+
+/// The stored state of the flights that messages refer to.
+struct MessageMerge<'a> {
+    snapshot: &'a Snapshot,
+    filings: BTreeMap<FlightId, Filing>,
+    stored: FxHashMap<LegId, LegRow>,
+}
+
+impl MessageMerge<'_> {
+    /// Reads a flight, and adds its filed and its manually entered legs to `schedule`.
+    fn load(
+        &mut self,
+        flight: FlightId,
+        wiped: Option<&(i32, i32)>,
+        schedule: &mut MessageSchedule,
+    ) -> Result<()> {
+        let before = self.snapshot.filing(flight)?;
+        let stored = self.snapshot.legs_of_flight(flight)?;
+        let stored_ids: FxHashSet<LegId> = stored.iter().map(|row| row.leg.id).collect();
+        let filed = filing::dated(&before)?;
+        let mut filed_ids = FxHashSet::default();
+        for day in filed.chunk_by(|one, next| one.day() == next.day()) {
+            let is_effective = |it: &&FileLeg| FilingLayer::split(&it.attributes).0.is_effective();
+            let ids: Vec<LegId> = day.iter().filter(is_effective).map(|it| it.leg.id).collect();
+            let is_deleted = !ids.is_empty() && !ids.iter().any(|id| stored_ids.contains(id));
+            if is_deleted
+                && wiped.is_some_and(|(first, last)| (*first..=*last).contains(&day[0].day()))
+            {
+                continue;
+            }
+            filed_ids.extend(ids);
+            for FileLeg { leg, attributes, .. } in day {
+                let (layer, attributes) = FilingLayer::split(attributes);
+                schedule.add(
+                    *leg,
+                    SsimAttributes::from_stored(attributes).map_err(filing::malformed)?,
+                    Some(layer),
+                );
+            }
+        }
+        for row in stored {
+            if !filed_ids.contains(&row.leg.id) {
+                schedule.add(Leg { revision: 1, ..row.leg }, SsimAttributes::blank(), None);
+            }
+            self.stored.insert(row.leg.id, row);
+        }
+        self.filings.insert(flight, before);
+        Ok(())
+    }
+
+    /// Returns the stored leg of a source, unless a planner has cancelled or renumbered it.
+    fn stored(&self, source: &SourceLeg) -> Option<&LegRow> {
+        self.stored.get(&source.leg.id).filter(|row| row.leg.flight() == source.leg.flight())
+    }
+
+    fn cancel(&self, source: &SourceLeg, merge: &mut FlightMerge) {
+        let Some(now) = self.stored(source) else { return };
+        merge.tally.cancelled += 1;
+        merge.tally.count_overruled(&source.leg, &now.leg, None);
+        merge.changes.push((0, LegChange::Cancelled(*now)));
+    }
+
+    /// Merges the new filing of one flight into its stored legs.
+    fn flight(
+        &self,
+        flight: FlightId,
+        legs: Vec<LayeredLeg>,
+        sources: &[SourceLeg],
+        merge: &mut FlightMerge,
+    ) -> Result<()> {
+        let (first, last) = leg_id_bounds(&flight);
+        let mut taken: FxHashSet<LegId> = FxHashSet::default();
+        if legs.iter().any(|it| it.layer.is_effective() && it.source.is_none()) {
+            taken.extend(self.snapshot.legs_between(first, last)?.iter().map(|row| row.leg.id));
+            taken.extend(legs.iter().filter_map(|it| it.source).map(|it| sources[it].leg.id));
+        }
+        for LayeredLeg { mut leg, attributes, layer, source, is_named } in legs {
+            if let Some(source) = source.map(|it| &sources[it]) {
+                leg.id = source.leg.id;
+                if is_named || leg != source.leg {
+                    self.continue_leg(source, &leg, attributes != source.attributes, merge);
+                }
+            } else if layer.is_effective() {
+                if !(first..=last).contains(&leg.id) {
+                    leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
+                }
+                leg.id = free_id(&leg, &mut taken);
+                merge.tally.scheduled += 1;
+                merge.changes.push((0, LegChange::Scheduled(leg)));
+            }
+            merge.filed.push(FileLeg {
+                leg,
+                attributes: layer.mark(attributes.stored()),
+                record: 0,
+            });
+        }
+        Ok(())
+    }
+
+    /// Merges the new filed values `leg` of a leg that was in effect before the messages.
+    fn continue_leg(
+        &self,
+        source: &SourceLeg,
+        leg: &Leg,
+        has_new_attributes: bool,
+        merge: &mut FlightMerge,
+    ) {
+        let Some(now) = self.stored(source) else { return merge.tally.kept_cancelled() };
+        // Another flight number alone does not overrule a planner's times.
+        let mut base = source.leg;
+        base.designator.flight = leg.designator.flight;
+        let mut result = merged(Some(&base), leg, &now.leg);
+        result.designator.flight = leg.designator.flight;
+        let unchanged = merge.tally.same;
+        merge.tally.merge_matched(&now.leg, &result, leg, true);
+        if has_new_attributes && merge.tally.same > unchanged {
+            merge.tally.same = unchanged;
+            merge.tally.changed += 1;
+        }
+        if result != now.leg {
+            merge.tally.count_overruled(&source.leg, &now.leg, Some(&result));
+            merge.changes.push((0, LegChange::Rescheduled(*now, result)));
+        }
+    }
+}
