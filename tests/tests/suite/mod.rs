@@ -49,6 +49,7 @@ mod long_assignments;
 mod lost_disk;
 mod main_workflow;
 mod manual;
+mod messages;
 mod model;
 mod monitoring;
 mod moved_leaders;

@@ -1,0 +1,148 @@
+//! The defining property of exported messages: the SSIM export of one point in time, plus the messages since then,
+//! equals the current schedule. Random flights cross the date line and clock changes, and get random edits.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use rotabase_tests::random::SplitMix;
+
+use super::{copy_in, copy_out, load_file, mark, query, schedule, with_airports};
+
+const AIRPORTS: [&str; 8] = ["FRA", "MUC", "LHR", "DEL", "JFK", "AKL", "HNL", "SYD"];
+const TYPES: [&str; 4] = ["'320'", "'359'", "'789'", "NULL"];
+const FLIGHTS: u64 = 24;
+const DAYS: u64 = 16;
+
+/// First days of periods that contain a clock change in Europe, America or the Pacific.
+const STARTS: [&str; 4] = ["2026-10-20", "2027-03-20", "2026-09-22", "2027-03-08"];
+
+/// Returns a statement that inserts a flight of up to three legs, at a fixed local time.
+fn insert(random: &SplitMix, flight: u64, start: &str) -> String {
+    let days = if random.chance(200) { 1 } else { DAYS };
+    let step = *random.pick(&[1, 1, 1, 2, 7]);
+    // Most departures are near midnight or the hour of the clock change, in local time or UTC.
+    let hour =
+        if random.chance(600) { *random.pick(&[0, 1, 2, 13, 19, 23]) } else { random.below(24) };
+    let local = hour * 60 + random.below(4) * 15;
+    let mut from = random.index(AIRPORTS.len());
+    let (origin, mut elapsed, mut legs) = (AIRPORTS[from], 0, Vec::new());
+    for sequence in 1..=1 + random.below(3) {
+        let to = (from + 1 + random.index(AIRPORTS.len() - 1)) % AIRPORTS.len();
+        let arrival = elapsed + 45 + random.below(48) * 15;
+        legs.push(format!(
+            "({sequence}, '{}', '{}', {elapsed}, {arrival})",
+            AIRPORTS[from], AIRPORTS[to]
+        ));
+        (from, elapsed) = (to, arrival + 60);
+    }
+    format!(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, leg_sequence, departure_airport, arrival_airport,
+             departure_time, arrival_time, aircraft_type)
+         SELECT 'RB', {flight}, day, sequence, board, off, first + leaves * interval '1 minute',
+             first + lands * interval '1 minute', {}
+         FROM (SELECT day, (day + interval '{local} minutes') AT TIME ZONE time_zone
+               FROM (SELECT date '{start}' + n FROM generate_series(0, {days} - 1, {step}) n) days (day), airports
+               WHERE code = '{origin}') departures (day, first),
+             (VALUES {}) route (sequence, board, off, leaves, lands);\n",
+        random.pick(&TYPES),
+        legs.join(", ")
+    )
+}
+
+/// Returns a statement that edits some dates and legs of one flight.
+fn edit(random: &SplitMix, start: &str) -> String {
+    let flight = 1 + random.below(FLIGHTS);
+    let first = format!("date '{start}' + {}", random.below(DAYS));
+    let dates = match random.below(4) {
+        0 => "true".to_owned(),
+        1 => format!("day_of_origin >= {first}"),
+        2 => format!(
+            "extract(isodow FROM day_of_origin) IN ({}, {})",
+            1 + random.below(7),
+            1 + random.below(7)
+        ),
+        _ => format!("day_of_origin = {first}"),
+    };
+    let legs = if random.chance(400) {
+        format!("leg_sequence = {}", 1 + random.below(2))
+    } else {
+        "true".to_owned()
+    };
+    let shift =
+        format!("interval '{} minutes'", random.pick(&[-200, -60, -15, 5, 30, 60, 90, 600]));
+    let assignment = match random.below(12) {
+        0 => {
+            return format!(
+                "DELETE FROM legs WHERE flight_number = {flight} AND {dates} AND {legs};\n"
+            );
+        }
+        1 => return insert(random, 1 + random.below(2 * FLIGHTS), start),
+        2 => format!("aircraft_type = {}", random.pick(&TYPES)),
+        3 => format!("service_type = '{}'", random.pick(&["J", "C", "F"])),
+        4 => format!("operating_carrier = {}", random.pick(&["'ZZ'", "NULL"])),
+        5 => format!("flight_number = {}", 1 + random.below(3 * FLIGHTS)),
+        6 => format!(
+            "{} = '{}'",
+            random.pick(&["departure_airport", "arrival_airport"]),
+            random.pick(&AIRPORTS)
+        ),
+        7 => format!("suffix = '{}'", random.pick(&["", "D"])),
+        _ => format!(
+            "departure_time = departure_time + {shift}, arrival_time = arrival_time + {shift}"
+        ),
+    };
+    // SSIM cannot represent a departure more than a day before the day of origin.
+    format!(
+        "UPDATE legs SET {assignment} WHERE flight_number = {flight} AND {dates} AND {legs}
+         AND departure_time > day_of_origin - interval '8 hours';\n"
+    )
+}
+
+fn check_round_trip(seed: u64) {
+    let random = SplitMix::new(seed);
+    let start = STARTS[usize::try_from(seed).unwrap() % STARTS.len()];
+    let sender = with_airports();
+    let flights: String = (1..=FLIGHTS).map(|flight| insert(&random, flight, start)).collect();
+    query(&sender, &flights);
+    let mut actions = BTreeSet::new();
+    // The second round starts from a schedule that the edits of the first have made irregular.
+    for (file_mode, mode) in [("local", "utc"), ("utc", "local"), ("utc", "utc")] {
+        let file = copy_out(&sender, &format!("COPY ssim TO STDOUT (TIME_MODE {file_mode})"));
+        let since = mark(&sender);
+        let edits: String = (0..30).map(|_| edit(&random, start)).collect();
+        query(&sender, &edits);
+        let export =
+            format!("COPY schedule_messages TO STDOUT (SINCE '{since}', TIME_MODE {mode})");
+        let messages = copy_out(&sender, &export);
+        let receiver = with_airports();
+        load_file(&receiver, &file, "");
+        let applied = receiver.psql(&copy_in(&messages, ""));
+        assert!(applied.success, "seed {seed}, {mode}: {}\n{messages}", applied.err);
+        let (sent, received) = (schedule(&sender), schedule(&receiver));
+        assert!(
+            sent == received,
+            "seed {seed}, {mode}:\n{}\n{messages}",
+            differences(&sent, &received)
+        );
+        actions
+            .extend(messages.split("\n\n").filter_map(|it| it.lines().nth(2)).map(str::to_owned));
+    }
+    assert!(actions.len() >= 5, "seed {seed} exercises only {actions:?}");
+}
+
+fn differences(sent: &str, received: &str) -> String {
+    let (sent, received): (BTreeSet<&str>, BTreeSet<&str>) =
+        (sent.lines().collect(), received.lines().collect());
+    let mut text = String::new();
+    for leg in sent.symmetric_difference(&received) {
+        writeln!(text, "{}: {leg}", if sent.contains(leg) { "sent" } else { "received" }).unwrap();
+    }
+    text
+}
+
+/// Set `ROTABASE_MESSAGE_SEEDS` to run more seeds.
+#[test]
+fn an_export_plus_the_messages_since_equals_the_schedule() {
+    let seeds = std::env::var("ROTABASE_MESSAGE_SEEDS").map_or(4, |count| count.parse().unwrap());
+    (0..seeds).for_each(check_round_trip);
+}
