@@ -140,9 +140,9 @@ fn differences(sent: &str, received: &str) -> String {
     text
 }
 
-/// Set `ROTABASE_MESSAGE_SEEDS` to run more seeds.
+/// Set `MESSAGE_SEEDS` to run more seeds.
 #[test]
 fn an_export_plus_the_messages_since_equals_the_schedule() {
-    let seeds = std::env::var("ROTABASE_MESSAGE_SEEDS").map_or(4, |count| count.parse().unwrap());
+    let seeds = std::env::var("MESSAGE_SEEDS").map_or(4, |count| count.parse().unwrap());
     (0..seeds).for_each(check_round_trip);
 }
