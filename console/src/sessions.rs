@@ -4,6 +4,7 @@
 //! Statements therefore run in their own task, and are cancelled when the request is dropped.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use axum::Json;
 use axum::body::{Body, Bytes};
@@ -11,6 +12,7 @@ use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use rotabase_database::session::{CancelHandle, CopyStep, Notice, Reply, Session, SessionApi as _};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
@@ -87,12 +89,15 @@ fn with_position(position: &str, mut response: Response) -> Response {
     response
 }
 
-/// Cancels the session's running statement on drop, unless the handle was cleared.
-struct CancelOnDrop(Option<CancelHandle>);
+/// Cancels the session's running statement on drop, unless the handle was cleared. The statements' task clears it
+/// before it releases the session, so that an aborted request cannot cancel a statement of the next one.
+struct CancelOnDrop(Arc<Mutex<Option<CancelHandle>>>);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
-        if let Some(cancel) = self.0.take() {
+        // Hold the lock during the call, so that the task cannot release the session in between.
+        let handle = self.0.lock();
+        if let Some(cancel) = handle.as_ref() {
             cancel();
         }
     }
@@ -112,14 +117,16 @@ impl AuthenticatedRequest {
         let mut session = self.login.take(&self.console, self.peer.address)?;
         let mut settings: Vec<(String, String)> = settings.into_iter().collect();
         settings.extend(self.position.clone().map(|at| ("rotabase.read_after".to_owned(), at)));
-        let mut cancel = CancelOnDrop(Some(session.cancel_handle()));
-        let login = std::sync::Arc::clone(&self.login);
+        let handle = Arc::new(Mutex::new(Some(session.cancel_handle())));
+        let _cancel = CancelOnDrop(Arc::clone(&handle));
+        let login = Arc::clone(&self.login);
         let task = tokio::spawn(async move {
             session.client_waits(true);
             let result = match set(&mut session, &settings).await {
                 Ok(()) => work(&mut session).await,
                 Err(error) => Err(error),
             };
+            *handle.lock() = None;
             let notices = session.take_notices();
             session.client_waits(false);
             let position = position(&mut session).await;
@@ -136,7 +143,6 @@ impl AuthenticatedRequest {
             let message = format!("could not execute the request: {error}");
             HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
         })?;
-        cancel.0 = None;
         Ok(told?)
     }
 
