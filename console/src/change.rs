@@ -7,6 +7,7 @@ use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::effects::{self, Counts, Effects};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
 use crate::parameter::Parameter;
@@ -23,6 +24,11 @@ pub(crate) struct ChangeRequest {
     /// Whether to roll the transaction back instead of committing it.
     #[serde(default)]
     preview: bool,
+    /// Whether to report everything that the statements change.
+    #[serde(default)]
+    effects: bool,
+    /// The counts of the preview. If the statements now have other counts, the transaction is rolled back.
+    previewed: Option<Counts>,
     /// The rotations whose violations are reported before and after the change.
     #[serde(default)]
     rotations: Vec<String>,
@@ -53,8 +59,9 @@ struct ChangeResult {
     /// The id of the committed change, for `undo`.
     change: Option<String>,
     /// The index of the first statement that affected an unexpected number of rows. If set, the transaction was rolled
-    /// back.
+    /// back. It equals the number of statements if the effects differ from the preview.
     outdated: Option<usize>,
+    effects: Option<Effects>,
 }
 
 /// Previews or commits a change.
@@ -78,6 +85,7 @@ pub(crate) async fn answer(
             "after": violations(made.after),
             "change": made.change,
             "outdated": made.outdated,
+            "effects": made.effects,
             "notices": notices,
         })
     }))
@@ -122,6 +130,8 @@ async fn make(
                 if error.state == SqlState::SERIALIZATION_FAILURE && attempt < ATTEMPTS_MAX =>
             {
                 session.run_text("ROLLBACK", &[], 0).await?;
+                // The next attempt repeats the notices.
+                session.take_notices();
                 attempt += 1;
             }
             Err(error) if error.constraint.as_deref() == Some("changes_idempotency_key") => {
@@ -129,6 +139,12 @@ async fn make(
                     session.run_text("ROLLBACK", &[], 0).await?;
                 }
                 return find_committed(session, change.key).await;
+            }
+            // If an earlier request committed this change, the rows differ from those that the client expects.
+            Ok(made) if made.outdated.is_some() && change.key.is_some() && !change.preview => {
+                session.run_text("SET rotabase.consistency = 'strong'", &[], 0).await?;
+                let committed = find_committed(session, change.key).await?;
+                return Ok(if committed.change.is_some() { committed } else { made });
             }
             made => return made,
         }
@@ -157,6 +173,14 @@ fn attempt_at<'s>(
                 }
             }
             if made.outdated.is_some() {
+                session.run_text("ROLLBACK", &[], 0).await?;
+                return Ok(made);
+            }
+        }
+        if change.effects || change.previewed.is_some() {
+            let effects = made.effects.insert(effects::of_transaction(session).await?);
+            if change.previewed.as_ref().is_some_and(|counts| *counts != effects.counts) {
+                made.outdated = Some(change.statements.len());
                 session.run_text("ROLLBACK", &[], 0).await?;
                 return Ok(made);
             }

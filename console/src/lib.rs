@@ -12,6 +12,7 @@
 //! 4. `pages` renders the rows as HTML. The routes under `/api/` serve the board, a JavaScript application.
 
 mod change;
+mod effects;
 mod error;
 mod files;
 mod filter;

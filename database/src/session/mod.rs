@@ -15,6 +15,8 @@ mod connect;
 pub(crate) mod cursor;
 pub mod embedded;
 pub(crate) mod explain;
+#[doc(hidden)]
+pub mod inspection;
 pub(crate) mod listing;
 pub(crate) mod log;
 pub(crate) mod notices;

@@ -18,6 +18,7 @@
 mod aggregate;
 mod conflicts;
 mod draft;
+mod inspection;
 mod memory;
 mod references;
 mod view;
@@ -37,6 +38,7 @@ use uuid::Uuid;
 pub(crate) use aggregate::{command_of, stored_state};
 pub(crate) use conflicts::Conflict;
 pub(crate) use draft::PendingEvent;
+pub use inspection::{Side, WrittenRows};
 pub(crate) use memory::BlockMemory;
 pub(crate) use references::References;
 
@@ -81,6 +83,8 @@ pub(crate) struct OpenTransaction {
     /// The approximate memory use of `deferred` in bytes.
     deferred_bytes: usize,
     view: View,
+    /// The state that the current statement inspects, if it is an inspection.
+    pub(crate) inspected: Option<Side>,
     /// The recorded reads. They are created on first use, because their form depends on the isolation level, which can
     /// change until then.
     reads: OnceLock<Arc<Reads>>,
@@ -161,6 +165,7 @@ impl OpenTransaction {
             deferred: Vec::new(),
             deferred_bytes: 0,
             view: View::default(),
+            inspected: None,
             reads: OnceLock::new(),
             savepoints: Vec::new(),
             charge: MemoryCharge::new(memory),
@@ -168,11 +173,11 @@ impl OpenTransaction {
     }
 
     /// Returns the set in which statements record their reads. Returns `None` if reads are not validated: in a
-    /// read-only transaction, and in an implicit one below SERIALIZABLE, whose statements were sent before the client
-    /// saw any result.
+    /// read-only transaction, during an inspection, and in an implicit transaction below SERIALIZABLE, whose statements
+    /// were sent before the client saw any result.
     pub(crate) fn reads(&self) -> Option<Arc<Reads>> {
         let cannot_write = self.modes.read_only && !self.has_written();
-        if cannot_write || (self.implicit && !self.is_serializable()) {
+        if cannot_write || self.inspected.is_some() || (self.implicit && !self.is_serializable()) {
             return None;
         }
         Some(Arc::clone(self.checked_reads()))
@@ -265,7 +270,7 @@ impl OpenTransaction {
 
     /// Moves the transaction to the snapshot `newest`, if its isolation level and its writes allow that.
     pub(crate) fn advance(&mut self, newest: &Snapshot) -> Result<()> {
-        let fixed = self.is_fixed();
+        let fixed = self.is_fixed() || self.inspected.is_some();
         for (id, before) in self.view.advance(newest, fixed, &mut self.draft)? {
             self.clamp(&id, before);
         }
@@ -288,6 +293,9 @@ impl OpenTransaction {
 
     /// Returns the snapshot for the next statement: the base plus the transaction's own events.
     pub(crate) fn snapshot(&mut self, now: i64) -> Result<Snapshot> {
+        if let (Some(Side::Before), Some(base)) = (self.inspected, self.view.base()) {
+            return Ok(base.clone());
+        }
         let (written, charge) = (self.draft.bytes(), &mut self.charge);
         self.view.snapshot(&self.draft, now, &mut |bytes| charge.set(written + bytes))
     }

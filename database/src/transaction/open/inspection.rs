@@ -1,0 +1,58 @@
+//! Lists the rows that an open transaction has written, so that a preview can compare their two states.
+
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::{AggregateId, Event};
+use uuid::Uuid;
+
+use super::OpenTransaction;
+
+/// One of the two states of an open transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// The transaction's snapshot without its writes.
+    Before,
+    /// The same snapshot with its writes.
+    After,
+}
+
+/// The keys of the rows that a transaction has written. A written row can still have its original values.
+#[derive(Clone, Debug, Default)]
+pub struct WrittenRows {
+    /// The inserted, updated and deleted legs.
+    pub legs: BTreeSet<Uuid>,
+    /// The rotations whose own row, legs or airplanes were written.
+    pub rotations: BTreeSet<Uuid>,
+    /// The registrations of the airplanes whose own row was written.
+    pub airplanes: BTreeSet<String>,
+    /// The codes of the written airports.
+    pub airports: BTreeSet<String>,
+}
+
+impl OpenTransaction {
+    /// Returns the keys of the rows that the uncommitted events write.
+    pub(crate) fn written_rows(&self) -> WrittenRows {
+        let mut rows = WrittenRows::default();
+        for (aggregate, _, event) in self.draft.events() {
+            rows.legs.extend(event.leg_id().map(|leg| leg.0));
+            match (aggregate, event) {
+                (AggregateId::Flight(_), _) | (_, Event::Revised { .. }) => {}
+                (AggregateId::Rotation(rotation), _)
+                | (
+                    _,
+                    Event::RotationAssigned { rotation, .. }
+                    | Event::RotationUnassigned { rotation },
+                ) => {
+                    rows.rotations.insert(rotation.0);
+                }
+                (AggregateId::Airplane(registration), _) => {
+                    rows.airplanes.insert(registration.to_string());
+                }
+                (AggregateId::Airport(code), _) => {
+                    rows.airports.insert(code.to_string());
+                }
+            }
+        }
+        rows
+    }
+}
