@@ -3,6 +3,7 @@
 import { said } from '../pages/times.js';
 import { KINDS } from './marks.js';
 import { button, make } from './page.js';
+import { dayName } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
@@ -14,16 +15,14 @@ WHERE h.leg_id = $1 ORDER BY h.changed_at DESC LIMIT 50`;
 const CAUSES = `SELECT kind, detail, changed_at, changed_by, note FROM violation_causes($1)
 WHERE $2 IN (leg_id, other_leg_id)`;
 
-/** The maximum number of legs in a change that can be undone here. The Changes page previews larger ones first. */
-const TOGETHER_MAX = 50;
-
 /**
  * Display names of the fields in a history entry.
  * @type {Record<string, string>}
  */
 const FIELDS = {
-    departure_time: 'departure', arrival_time: 'arrival', rotation_id: 'rotation', aircraft_type: 'type',
-    service_type: 'service', departure_airport: 'from', arrival_airport: 'to', day_of_origin: 'day', flight_number: 'number',
+    departure_time: 'STD', arrival_time: 'STA', rotation_id: 'Rotation', aircraft_type: 'Aircraft type',
+    service_type: 'Service type', departure_airport: 'From', arrival_airport: 'To', day_of_origin: 'Day of origin',
+    carrier: 'Carrier', flight_number: 'Flight number', suffix: 'Suffix',
 };
 
 /** @param {string} sql @param {string[]} parameters */
@@ -40,6 +39,7 @@ export class History {
     /** @param {Board} board */
     constructor(board) {
         this.board = board;
+        board.addEventListener('saved', () => this.#isOpen && this.#leg && this.#read(this.#leg));
     }
 
     /**
@@ -98,53 +98,44 @@ export class History {
         const place = this.#place;
         try {
             const rows = await this.board.remote.rows(HISTORY, [leg.id]);
-            place.replaceChildren(make('ol', {}, ...rows.map(row => this.#entry(leg, row))));
+            place.replaceChildren(make('ol', {}, ...rows.map(row => this.#entry(row))));
         } catch (error) {
             this.board.fail(/** @type {import('./fetch.js').ApiError} */ (error));
         }
     }
 
-    /** @param {Leg} leg @param {(string|null)[]} row */
-    #entry(leg, [at, by, event, change, id, note, undoneBy, legs]) {
+    /** @param {(string|null)[]} row */
+    #entry([at, by, event, change, id, note, undoneBy, legs]) {
         const time = make('time', { datetime: at ?? '', title: at ?? '' }, said(new Date(at ?? '')));
         const item = make('li', {}, make('p', {}, time, ` · ${by}`));
         const names = Object.keys(FIELDS);
         const fields = Object.entries(JSON.parse(change ?? '{}') ?? {}).sort(([a], [b]) => names.indexOf(a) - names.indexOf(b));
-        const isFirst = fields.length > 6;
-        if (isFirst || !fields.length) item.append(make('p', {}, wordsOf(event ?? '')));
-        else for (const [name, value] of fields) item.append(make('p', {}, this.#field(name, /** @type {any} */ (value))));
+        if (!fields.length) item.append(make('p', {}, /Removed|Cancelled/.test(event ?? '') ? 'Leg cancelled' : 'Leg added'));
+        for (const [name, value] of fields) item.append(make('p', {}, this.#field(name, /** @type {any} */ (value))));
         if (note) item.append(make('p', { class: 'quiet' }, note));
-        if (undoneBy) item.append(make('p', { class: 'quiet' }, 'undone'));
-        else if (Number(legs) > TOGETHER_MAX) {
-            item.append(make('p', { class: 'quiet' }, `part of a change of ${Number(legs).toLocaleString('en')} legs`));
-        } else if (id && !isFirst && this.board.me?.grants?.update) {
-            item.append(button('Undo this change', () => this.#undo(leg, id)));
+        if (Number(legs) > 1) item.append(make('p', { class: 'quiet' }, `Part of a change of ${Number(legs).toLocaleString('en')} legs`));
+        if (undoneBy) item.append(make('p', { class: 'quiet' }, 'Undone'));
+        else if (id && this.board.me?.grants?.update && !this.board.me.read_only && !this.board.remote.asOf) {
+            // Planning handles the event: it previews the undo and asks for confirmation.
+            const undo = button('Undo this change…', () => this.board.dispatchEvent(new CustomEvent('undo', { detail: id })));
+            undo.className = 'undo';
+            item.append(make('p', {}, undo));
         }
         return item;
     }
 
     /** @param {string} name @param {{ from: unknown, to: unknown }} value */
     #field(name, { from, to }) {
+        const isOneDay = String(from).slice(0, 10) === String(to).slice(0, 10);
         /** @param {unknown} it */
         const text = it => {
             if (it === null || it === undefined || it === '') return 'none';
             if (name === 'rotation_id') return this.board.schedule.rotations.get(String(it))?.name ?? 'another rotation';
-            const time = /^(\d{4}-\d\d-\d\d)T(\d\d:\d\d)/.exec(String(it));
-            return time ? `${time[2]}` : String(it);
+            const [, day, time] = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d))?/.exec(String(it)) ?? [];
+            if (!day) return String(it);
+            return time && isOneDay ? time : `${dayName(Date.parse(day) / 86400e3)} ${time ?? ''}`.trim();
         };
         return `${FIELDS[name] ?? name.replaceAll('_', ' ')} ${text(from)} → ${text(to)}`;
-    }
-
-    /** @param {Leg} leg @param {string} id */
-    async #undo(leg, id) {
-        try {
-            await this.board.api('change', { statements: [{ sql: 'CALL undo($1)', parameters: [id] }] });
-            this.board.say('Undone.');
-            await this.board.refresh();
-            this.board.pick([leg.id]);
-        } catch (error) {
-            this.board.fail(/** @type {import('./fetch.js').ApiError} */ (error));
-        }
     }
 
     /** @param {Leg} leg */
@@ -156,12 +147,6 @@ export class History {
         this.#place.replaceChildren(code, copyButton(text, code));
     }
 }
-
-/**
- * Converts an event name to words: `LegRescheduled` becomes `leg rescheduled`.
- * @param {string} event
- */
-const wordsOf = event => event.replace(/(?<=[a-z])[A-Z]/g, letter => ` ${letter}`).toLowerCase();
 
 /**
  * Creates a button that copies a text, or selects it if the browser denies clipboard access.

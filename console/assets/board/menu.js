@@ -52,3 +52,59 @@ export function toggle(label, isOn, set) {
     box.addEventListener('change', () => set(box.checked));
     return make('label', { class: 'toggle' }, box, label);
 }
+
+/** @typedef {{ label: string, key: string, run: () => void, isDestructive?: boolean }} Item */
+
+/**
+ * Opens a menu of commands at a point of the window. The arrow keys move through it, and an item's key runs the item.
+ * @param {Item[][]} groups
+ * @param {number} x
+ * @param {number} y
+ * @param {HTMLElement} owner the element that gets the focus back
+ */
+export function contextMenu(groups, x, y, owner) {
+    // An automatic popover would close when the mouse button that opened it is released.
+    const box = /** @type {Popover} */ (/** @type {HTMLElement} */ (make('div', { class: 'context-menu', role: 'menu', 'aria-label': 'Edit', popover: 'manual' })));
+    const listening = new AbortController();
+    const close = () => {
+        listening.abort();
+        owner.focus({ preventScroll: true });
+        box.remove();
+    };
+    /** @type {HTMLButtonElement[]} */
+    const buttons = [];
+    for (const group of groups.filter(it => it.length)) {
+        if (buttons.length) box.append(make('hr'));
+        for (const { label, key, run, isDestructive } of group) {
+            const item = make('button', { type: 'button', role: 'menuitem', class: isDestructive ? 'danger' : '', 'data-key': key }, make('span', {}, label));
+            item.addEventListener('click', () => {
+                close();
+                run();
+            });
+            item.addEventListener('pointermove', () => item.focus());
+            buttons.push(item);
+            box.append(item);
+        }
+    }
+    box.addEventListener('contextmenu', event => event.preventDefault());
+    box.addEventListener('keydown', event => {
+        event.stopPropagation();
+        if (event.key === 'Enter' || event.key === ' ' || event.ctrlKey || event.metaKey) return;
+        event.preventDefault();
+        const at = buttons.indexOf(/** @type {HTMLButtonElement} */ (document.activeElement));
+        const next = { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: -1 }[event.key];
+        if (next !== undefined) buttons.at(next % buttons.length)?.focus();
+        else if (event.key === 'Escape' || event.key === 'Tab') close();
+        else buttons.find(it => it.dataset.key?.toUpperCase() === event.key.replace('Delete', 'Del').toUpperCase())?.click();
+    });
+    for (const name of ['pointerdown', 'wheel', 'contextmenu', 'resize']) {
+        addEventListener(name, event => {
+            if (!(event.target instanceof Node && box.contains(event.target))) close();
+        }, { capture: true, passive: true, signal: listening.signal });
+    }
+    document.body.append(box);
+    box.showPopover();
+    box.style.left = `${Math.max(4, Math.min(x + 2, innerWidth - box.offsetWidth - 8))}px`;
+    box.style.top = `${Math.max(4, Math.min(y + 2, innerHeight - box.offsetHeight - 8))}px`;
+    buttons[0]?.focus();
+}

@@ -1,6 +1,7 @@
 // Determines whether the user may edit the schedule, and the reason if not.
 
 import { ApiError } from '../board/fetch.js';
+import { report } from './messages.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 
@@ -28,7 +29,7 @@ export class Access {
     /** Returns whether editing is allowed. If not, shows the reason. */
     check() {
         const { refusal } = this;
-        if (refusal) this.board.say(refusal);
+        if (refusal) report(this.board, 'warning', refusal);
         if (this.board.me?.read_only && !this.#ofNode) void this.#ask();
         return !refusal;
     }
@@ -41,7 +42,7 @@ export class Access {
         } catch (error) {
             if (!(error instanceof ApiError) || error.sqlstate !== READ_ONLY) return;
             this.#ofNode = error.hint ?? error.message;
-            this.board.say(this.#ofNode);
+            report(this.board, 'warning', this.#ofNode);
         }
     }
 }

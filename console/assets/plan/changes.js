@@ -3,20 +3,21 @@
 
 import { ApiError } from '../board/fetch.js';
 import { MINUTE } from '../board/time.js';
-import { showStatements } from './form.js';
-import { effectsOf } from './effects.js';
+import { hasWarnings, outcomeOf } from './effects.js';
+import { withDialogs } from './lazy.js';
+import { report } from './messages.js';
 import { subject } from './rules.js';
 import { newId, place, push } from './statements.js';
-import { effectOf, now } from './words.js';
+import { now, worded } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./hand.js').Change} Change */
 /** @typedef {import('./draft.js').Placed} Placed */
-/** @typedef {import('./words.js').ViolationRow} ViolationRow */
 /**
- * The response of `/api/change`.
- * @typedef {{ results: { columns: { name: string }[], rows: (string|null)[][], tag: string }[], before: ViolationRow[], after: ViolationRow[],
- *    change: string|null, outdated: number|null, position?: string|null, notices: { message: string, detail: string|null }[] }} Answer
+ * The response of `/api/change`. `outdated` is the index of a statement that matched other rows than expected, or the
+ * number of statements if the effects differ from the preview. `effects` is null if an earlier request saved the change.
+ * @typedef {{ results: { tag: string }[], effects: import('./effects.js').Effects|null, change: string|null,
+ *    outdated: number|null, position?: string|null, notices: { message: string, detail: string|null }[] }} Answer
  */
 /**
  * The current state of a moved leg, or undefined if it was deleted.
@@ -44,11 +45,18 @@ const isLost = error => error.status === 0 || error.status === 502 || error.sqls
 export class Changes {
     /** The note saved with every change until the user edits it. */
     reason = '';
+    /** The number of submitted changes whose outcome is not known yet. */
+    inFlight = 0;
     /**
-     * Called when a change conflicts with a concurrent one.
-     * @type {((change: Change, states: State[]) => Promise<void>)|null}
+     * Called with the data that is reloaded after a change, and its log position.
+     * @type {((read: import('./others.js').Read) => void)|null}
      */
-    onConflict = null;
+    onRead = null;
+    /**
+     * Called when the user asks to revert the saved change with this id.
+     * @type {((id: string) => void)|null}
+     */
+    onRevert = null;
 
     /**
      * @param {Board} board
@@ -67,8 +75,8 @@ export class Changes {
      * @param {AbortSignal} [signal]
      * @returns {Promise<Answer>}
      */
-    preview({ statements, rotations, legs = [] }, signal) {
-        return this.board.remote.json('change', { statements, rotations, legs, preview: true }, signal);
+    preview({ statements }, signal) {
+        return this.board.remote.json('change', { statements, effects: true, preview: true }, signal);
     }
 
     /**
@@ -79,13 +87,15 @@ export class Changes {
     async make(change, key = newId()) {
         if (!change.statements.length) return false;
         this.draft.put(change.moves, 'pending');
+        this.board.say(`${change.title} · saving…`);
         try {
-            const answer = await this.#send(change, key);
+            this.inFlight++;
+            const answer = await this.#send(change, key).finally(() => this.inFlight--);
             if (answer) await this.#stored(change, answer);
             return answer !== null;
         } catch (error) {
             if (!isRefusal(error)) throw error;
-            this.#refused(change, key, error);
+            if (!change.onRefused?.(error)) this.#refused(change, key, error);
             return false;
         } finally {
             this.draft.drop(change.moves);
@@ -106,18 +116,18 @@ export class Changes {
         // For an overlap, the detail names the legs and the times.
         const said = isOverlap ? [error.detail ?? error.message, actions.length ? null : error.hint] : [error.message, error.detail, error.hint];
         const why = said.filter(Boolean).join(' · ');
-        this.board.say(`${change.title} · ${isOpen ? 'possibly ' : ''}not saved: ${why}`, actions);
+        report(this.board, 'error', `${change.title} · ${isOpen ? 'possibly ' : ''}not saved: ${why}`, actions);
     }
 
     /**
      * Offers to propagate the delay if the change delays a single leg into the next one.
      * @param {Change} change
      */
-    #pushing({ title, rotations, moves }) {
+    #pushing({ title, moves }) {
         const [move] = moves;
         if (!move || moves.length > 1 || move.rotation !== move.leg.rotation || move.departure <= move.leg.departure) return [];
         const statements = push(move.leg, Math.round((move.departure - move.leg.departure) / MINUTE));
-        const run = () => void this.make({ title: `${title}, delay propagated`, statements, rotations, moves: [] });
+        const run = () => void this.make({ title: `${title}, delay propagated`, statements, moves: [] });
         return [{ name: 'Propagate the delay', run }];
     }
 
@@ -128,23 +138,23 @@ export class Changes {
      * @returns {Promise<Answer|null>}
      */
     async #send(change, key) {
-        const { statements, rotations, legs = [] } = change;
-        const note = change.note ?? this.reason;
-        const body = { key, statements, rotations, legs, ...(note ? { note } : {}) };
+        const { statements, previewed } = change;
+        const body = { key, statements, previewed, effects: true, ...(this.reason && !change.reverts ? { note: this.reason } : {}) };
         const until = Date.now() + SENT_FOR;
-        let [isLostOnce, hasConflict] = [false, false];
+        let [isLostOnce, hasConflict, isDifferent] = [false, false, false];
         for (;;) {
-            const waiting = setTimeout(() => this.board.say(`${change.title} · not saved yet: the server has not responded.`), ANSWERED_WITHIN);
+            const waiting = setTimeout(() => report(this.board, 'warning', `${change.title} · not saved yet: waiting for the server…`), ANSWERED_WITHIN);
             try {
                 const said = await this.board.remote.ask('change', body).finally(() => clearTimeout(waiting));
                 /** @type {Answer} */
                 const answer = await said.json().catch(() => Promise.reject(new ApiError(0, {})));
                 if (answer.outdated === null) return { ...answer, position: said.headers.get('Rotabase-Position') };
+                isDifferent = answer.outdated === statements.length;
             } catch (error) {
                 if (!isRefusal(error)) throw error;
                 if (isLost(error) && Date.now() < until) {
                     isLostOnce = true;
-                    this.board.say(`${change.title} · not saved yet: ${error.message}`);
+                    report(this.board, 'warning', `${change.title} · not saved yet: ${error.message}`);
                     await new Promise(done => setTimeout(done, SENT_EVERY));
                     continue;
                 }
@@ -156,15 +166,26 @@ export class Changes {
             const states = await this.#states(change.moves);
             // If the lost attempt committed, the retry finds the legs already moved.
             if (isLostOnce && isAsWanted(change.moves, states)) return this.#found(change);
-            if (!hasConflict && isAsSeen(change.moves, states)) {
+            if (!hasConflict && !isDifferent && isAsSeen(change.moves, states)) {
                 hasConflict = true;
                 continue;
             }
-            await this.board.refresh({ rotations, kinds: ['open'] });
+            await this.board.refresh();
             this.draft.drop(change.moves);
-            if (this.onConflict) await this.onConflict(change, states);
+            this.#conflict(change, states);
             return null;
         }
+    }
+
+    /**
+     * Reports that a concurrent change prevented saving, and lets the user review it.
+     * @param {Change} change
+     * @param {State[]} states
+     */
+    #conflict(change, states) {
+        report(this.board, 'error', `${change.title} · not saved: another change has affected these legs.`);
+        if (!change.moves.length || isAsSeen(change.moves, states)) change.onOutdated?.();
+        else withDialogs(this.board, dialogs => dialogs.showConflict(this.board, this, change, states));
     }
 
     /**
@@ -190,7 +211,7 @@ export class Changes {
     async #found(change) {
         const sql = 'SELECT transaction_id FROM leg_history WHERE leg_id = $1 ORDER BY changed_at DESC LIMIT 1';
         const [row] = await this.board.remote.rows(sql, [change.moves[0]?.leg.id]);
-        return { results: [], before: [], after: [], change: row?.[0] ?? null, outdated: null, notices: [] };
+        return { results: [], effects: null, change: row?.[0] ?? null, outdated: null, notices: [] };
     }
 
     /**
@@ -198,24 +219,40 @@ export class Changes {
      * @param {Answer} answer
      */
     async #stored(change, answer) {
-        const { title, rotations, moves } = change;
-        const kinds = change.kinds ?? [];
-        if (answer.change) this.journal.add({ id: answer.change, title, rotations, kinds });
+        const { title, moves, expected } = change;
+        const { effects } = answer;
+        if (answer.change) this.journal.record(answer.change, change);
         this.draft.put(moves, 'stored');
-        const { appeared, ended } = effectsOf(change, answer);
-        const effect = appeared.length || ended.length ? ` · ${effectOf(appeared, ended)}` : '';
         // The moved leg was up to date, but a neighbour may have changed since the preview.
-        const surprise = change.expected && appeared.find(it => !change.expected?.includes(subject(it)));
-        const more = surprise ? `, not shown in the preview: ${surprise.detail}` : '';
-        const actions = [
-            { name: 'Undo', run: () => void this.journal.undo() }, ...change.actions ?? [],
-            { name: 'SQL', run: () => showStatements(this.board, change) },
-        ];
-        this.board.say(`${title} · saved ${now()}${effect}${more}`, actions);
-        const read = { rotations, kinds };
+        const surprise = expected && effects?.violations.find(it => !expected.includes(subject(it)));
+        const result = change.reverts ? (change.reverts.undone ? 'redone' : 'undone') : `saved ${now()}`;
+        const parts = [title, result, ...effects ? outcomeOf(effects) : []];
+        if (surprise) parts.push(`not shown in the preview: ${worded(surprise.detail)}`);
+        report(this.board, effects && hasWarnings(effects.counts) ? 'warning' : 'success', parts.join(' · '), [
+            ...answer.change ? [{ name: result === 'undone' ? 'Redo' : 'Undo', run: () => this.onRevert?.(answer.change ?? '') }] : [],
+            ...(change.actions ?? []).map(({ name, run }) => ({ name, run: () => run(answer) })),
+            { name: 'SQL', run: () => withDialogs(this.board, dialogs => dialogs.showStatements(this.board, change)) },
+        ]);
+        await this.#reload(answer);
+        change.onSaved?.(answer);
+    }
+
+    /**
+     * Reloads the data that a saved change affects.
+     * @param {Answer} answer
+     */
+    async #reload({ effects, position }) {
+        const read = effects?.reload ? { rotations: effects.reload, kinds: ['open'] } : undefined;
         // Prevent the live notification of this change from reloading the same data.
-        if (answer.position) this.journal.onRead?.({ ...read, position: answer.position });
-        await this.board.refresh(read);
+        if (read && position) this.onRead?.({ ...read, position });
+        try {
+            await this.board.refresh(read);
+        } catch (error) {
+            if (!isRefusal(error)) throw error;
+            const reload = { name: 'Reload', run: () => location.reload() };
+            report(this.board, 'warning', `The change is saved, but the board is out of date: ${error.message}`, [reload]);
+        }
+        this.board.dispatchEvent(new Event('saved'));
     }
 
     /**
@@ -227,7 +264,8 @@ export class Changes {
             const leg = this.board.leg(move.leg.id);
             return leg ? [{ ...move, leg }] : [];
         });
-        return this.make({ ...change, moves, statements: place(moves) });
+        const { title, prelude = [], actions = [] } = change;
+        return this.make({ title, prelude, actions, moves, statements: [...prelude, ...place(moves)] });
     }
 }
 

@@ -38,9 +38,8 @@ function change(board, changes, ids) {
     if (!first) return;
     const day = dayOf(first.departure, first.departureOffset);
     const legs = wholeFlights(board, late).filter(leg => leg.day === first.day);
-    const rotations = [...new Set(legs.flatMap(leg => leg.rotation ?? []))];
     return changes.make({
         title: `${flightOf(first)} day of origin changed from ${dayName(first.day)} to ${dayName(day)}`,
-        statements: changeDate(legs, day - first.day), rotations, legs: legs.map(leg => leg.id), moves: [],
+        statements: changeDate(legs, day - first.day), moves: [],
     });
 }

@@ -1,5 +1,5 @@
 // Dragging legs. The initial direction locks a drag to either time or line, so that reassigning a leg does not
-// accidentally re-time it. Holding Ctrl allows both.
+// accidentally retime it. Holding Ctrl allows both.
 
 import { MINUTE } from '../board/time.js';
 

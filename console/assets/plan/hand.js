@@ -10,14 +10,19 @@ import { newId, newRotation, place } from './statements.js';
 /** @typedef {import('../board/board.js').Line} Line */
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./draft.js').Placed} Placed */
+/** @typedef {import('./statements.js').Statement} Statement */
+/** @typedef {import('./changes.js').Answer} Answer */
 /** @typedef {import('./draft.js').Evaluation} Evaluation */
 /**
- * A change to submit. The response reports the violations of `rotations` and the duplicate designators of `legs`.
- * `kinds` lists other affected data, using the names of `/api/live`. `expected` holds the violations shown in the
- * preview, and `actions` are offered after saving.
- * @typedef {{ title: string, statements: import('./statements.js').Statement[], rotations: string[], legs?: string[],
- *    moves: Placed[], kinds?: string[], note?: string, expected?: string[],
- *    actions?: { name: string, run: () => void }[] }} Change
+ * A change to submit. `moves` are drawn as pending until it is saved, and `prelude` holds the first statements, which
+ * create the rotations that the moves need. `expected` holds the violations shown while dragging, and `previewed` the
+ * counts shown in a dialog. `onOutdated` runs if the change is not saved because it no longer matches its preview.
+ * `onSaved` runs once the board shows the change. `onRefused` returns true if it has handled an error.
+ * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
+ * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
+ *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onSaved?: (answer: Answer) => void,
+ *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry,
+ *    actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**
  * How well the moved legs fit on a line.
@@ -61,21 +66,21 @@ export function wholeFlights(board, legs) {
 }
 
 /**
- * Returns the rotations whose violations the moves can change: their own and the aircraft's adjacent ones.
- * @param {Board} board
- * @param {readonly Placed[]} moves
+ * Returns whether a leg is planned for another type than that of a line's aircraft. Surface transport has no aircraft.
+ * @param {Leg} leg
+ * @param {Line|null} line
  */
-export function rotationsAround(board, moves) {
-    const rotations = new Set(moves.flatMap(it => [it.leg.rotation, it.rotation]).flatMap(it => it ?? []));
-    for (const { leg, line } of moves) {
-        for (const there of [line, leg.rotation === null ? null : board.lineOf(leg)]) {
-            there?.rotations.forEach((it, at) => {
-                const isNext = [at - 1, at + 1].some(next => rotations.has(there.rotations[next]?.id ?? ''));
-                if (isNext) rotations.add(it.id);
-            });
-        }
-    }
-    return [...rotations];
+export const isMismatch = (leg, line) => Boolean(leg.type && line?.type && leg.type !== line.type && !'UV'.includes(leg.service));
+
+/**
+ * Returns the ids of the aircraft's rotations that follow the leg's rotation.
+ * @param {Board} board
+ * @param {Leg} leg
+ */
+export function laterRotations(board, leg) {
+    const line = board.lineOf(leg);
+    const own = line?.rotations.findIndex(it => it.id === leg.rotation) ?? -1;
+    return line?.registration && own >= 0 ? line.rotations.slice(own + 1).map(it => it.id) : [];
 }
 
 export class Hand {
@@ -182,7 +187,7 @@ export class Hand {
         for (const kind of /** @type {const} */ (['continuity', 'airplane', 'ground_time'])) {
             if (appeared.some(it => it.kind === kind)) return kind;
         }
-        return this.legs.some(leg => leg.type && line.type && leg.type !== line.type) ? 'type' : 'fits';
+        return this.legs.some(leg => isMismatch(leg, line)) ? 'type' : 'fits';
     }
 
     /** A short description of the move. */
@@ -191,10 +196,10 @@ export class Hand {
         if (!first) return '';
         const what = this.legs.length === 1 ? flightOf(first.leg) : `${this.legs.length} legs`;
         const parts = [];
-        if (this.shift) parts.push(shiftName(Math.round(this.shift / MINUTE)));
+        if (this.shift) parts.push(`retimed ${shiftName(Math.round(this.shift / MINUTE))}`);
         if (this.moves.some(it => it.rotation !== it.leg.rotation)) {
-            const names = new Set(this.moves.map(({ line }) => (line ? nameOf(line) : 'unassigned legs')));
-            parts.push(names.size === 1 ? `to ${[...names][0]}` : 'to other aircraft');
+            const names = new Set(this.moves.map(({ line }) => (line ? `assigned to ${nameOf(line)}` : 'unassigned')));
+            parts.push(names.size === 1 ? [...names][0] : 'assigned to other aircraft');
         }
         return `${what} ${parts.join(', ') || 'unchanged'}`;
     }
@@ -206,17 +211,13 @@ export class Hand {
     get change() {
         const moves = this.moves.filter(it => it.departure !== it.leg.departure || it.rotation !== it.leg.rotation);
         const made = [...this.#made].filter(([, id]) => moves.some(it => it.rotation === id));
-        const isOpen = moves.some(it => it.leg.rotation === null || it.rotation === null);
-        const statements = made.flatMap(([, id]) => {
+        const prelude = made.flatMap(([, id]) => {
             const { leg: first, line } = moves.find(it => it.rotation === id) ?? {};
             // Use the same naming scheme as `chain_open_legs`.
             const name = first ? `${flightOf(first)} ${first.from} ${isoDay(first.day)}` : '';
             return newRotation(id, name, line?.registration ?? null);
         });
-        return {
-            title: this.title, statements: [...statements, ...place(moves)], rotations: rotationsAround(this.board, moves),
-            moves, kinds: [...made.length ? ['airplanes'] : [], ...isOpen ? ['open'] : []],
-        };
+        return { title: this.title, statements: [...prelude, ...place(moves)], prelude, moves };
     }
 }
 

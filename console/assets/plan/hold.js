@@ -7,22 +7,25 @@ import { ApiError } from '../board/fetch.js';
 import { dayName } from '../board/time.js';
 import { moved } from './draft.js';
 import { isRead } from './fits.js';
-import { Hand, wholeFlights } from './hand.js';
+import { Hand, isMismatch, wholeFlights } from './hand.js';
 import { dateActions, overMidnight } from './dates.js';
-import { effectsOf } from './effects.js';
+import { mismatchOf, sumOf } from './effects.js';
 import { subject } from './rules.js';
-import { describe, signOf, timesOf } from './words.js';
+import { describe, signOf, timesOf, worded } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('../board/board.js').Line} Line */
 /** @typedef {import('./rules.js').Leg} Leg */
-/** @typedef {import('./changes.js').Answer} Answer */
+/** @typedef {import('./effects.js').Effects} Effects */
 
 /** The idle time before a database preview, in milliseconds. */
 const RESTS_AFTER = 120;
 
 /** The maximum number of violations that the label lists. */
 const NAMED_MAX = 4;
+
+/** The symbol before a type mismatch. */
+const WARNING = '⚠';
 
 export class Hold {
     /** @type {Hand|null} */
@@ -179,7 +182,7 @@ export class Hold {
             ended += evaluation.ended.length;
             this.#expected.push(...evaluation.appeared.map(subject));
         }
-        return hand.isMoved ? summed(said, ended) : [];
+        return hand.isMoved ? [...summed(said, said.length, ended), ...mismatchesOf(hand).map(warning)] : [];
     }
 
     /**
@@ -194,7 +197,7 @@ export class Hold {
             const answer = await this.changes.preview(hand.change, signal);
             if (signal.aborted || this.hand !== hand) return;
             this.took.database = performance.now() - start;
-            const said = answer.outdated === null ? this.#databaseSays(hand, answer)
+            const said = answer.outdated === null && answer.effects ? this.#databaseSays(hand, answer.effects)
                 : ['Another user has changed this leg since it was loaded.'];
             this.#say(hand, said, false);
             this.board.say(`${hand.title} · ${said.join(' · ')}`);
@@ -208,17 +211,16 @@ export class Hold {
 
     /**
      * @param {Hand} hand
-     * @param {Answer} answer
+     * @param {Effects} effects
      */
-    #databaseSays(hand, answer) {
-        const { appeared, ended } = effectsOf(hand.change, answer);
-        this.#expected = appeared.map(subject);
+    #databaseSays(hand, { counts, violations, mismatches }) {
+        this.#expected = violations.map(subject);
         const known = new Map([...hand.evaluate().values()].flatMap(evaluation => {
             const legs = new Map(evaluation.legs.map(leg => [leg.id, leg]));
             return evaluation.findings.map(it => /** @type {const} */ ([subject(it), describe(it, legs)]));
         }));
-        const said = appeared.map(it => known.get(subject(it)) ?? `${signOf(it.kind)} ${it.detail}`);
-        return summed(said, ended.length);
+        const said = violations.map(it => known.get(subject(it)) ?? `${signOf(it.kind)} ${worded(it.detail)}`);
+        return [...summed(said, sumOf(counts.violations.new), sumOf(counts.violations.resolved)), ...mismatches.map(warning)];
     }
 
     /**
@@ -235,7 +237,7 @@ export class Hold {
         this.label.replaceChildren(
             make('b', {}, hand.isMoved ? hand.title : 'unchanged'),
             make('span', {}, timesOf(moved(own))),
-            ...[...stays, ...said].map(text => make('span', { class: 'said' }, text)),
+            ...[...stays, ...said].map(text => make('span', { class: text.startsWith(WARNING) ? 'mismatch' : '' }, text)),
         );
         this.label.hidden = false;
         this.#place(hand);
@@ -262,14 +264,34 @@ export class Hold {
     }
 }
 
+/** @param {import('./effects.js').Mismatch} mismatch */
+const warning = mismatch => `${WARNING} ${mismatchOf(mismatch)}`;
+
 /**
- * @param {readonly string[]} appeared
- * @param {number} ended
+ * Returns the type mismatches of the legs that move to another aircraft.
+ * @param {Hand} hand
  */
-function summed(appeared, ended) {
-    const more = appeared.length - NAMED_MAX;
-    const said = appeared.slice(0, NAMED_MAX);
-    if (more > 0) said.push(`and ${more} more`);
-    if (ended) said.push(`✓ resolves ${ended === 1 ? 'a violation' : `${ended} violations`}`);
+function mismatchesOf(hand) {
+    /** @type {Map<string, import('./effects.js').Mismatch>} */
+    const groups = new Map();
+    for (const { leg, line } of hand.moves) {
+        if (!line || line === hand.from.get(leg.id) || !isMismatch(leg, line)) continue;
+        const key = `${leg.type} ${line.id}`;
+        const legs = (groups.get(key)?.legs ?? 0) + 1;
+        groups.set(key, { planned_type: leg.type, registration: line.registration ?? '', aircraft_type: line.type ?? '', legs });
+    }
+    return [...groups.values()];
+}
+
+/**
+ * Lists the first new violations and counts the resolved ones.
+ * @param {readonly string[]} descriptions
+ * @param {number} added
+ * @param {number} resolved
+ */
+function summed(descriptions, added, resolved) {
+    const said = descriptions.slice(0, NAMED_MAX);
+    if (added > NAMED_MAX) said.push(`and ${added - NAMED_MAX} more`);
+    if (resolved) said.push(`✓ resolves ${resolved === 1 ? 'a violation' : `${resolved} violations`}`);
     return said.length ? said : ['✓ no new violation'];
 }

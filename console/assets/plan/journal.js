@@ -1,35 +1,29 @@
-// The undo and redo history of changes made in this browser. It persists across page reloads.
-
-import { undo } from './statements.js';
+// The undo and redo history of changes made on the board in this browser. It persists across page reloads.
 
 /** @typedef {import('../board/board.js').Board} Board */
 /**
  * A history entry. `id` is the argument for the `CALL undo` that reverses it: the id of the change or of its latest
  * undo. `undone` is 0 for an active change and is higher for more recently undone ones.
- * @typedef {{ id: string, title: string, rotations: string[], kinds: string[], undone: number }} Entry
+ * @typedef {{ id: string, title: string, undone: number }} Entry
  */
 
-/** The maximum number of history entries. */
+/** The maximum numbers of history entries and of remembered change ids. */
 const ENTRIES_MAX = 100;
+const IDS_MAX = 500;
 
-/** The SQLSTATE that `CALL undo` returns for an unknown change. */
-const NO_DATA_FOUND = 'P0002';
-
-export class Journal {
-    #isBusy = false;
+/** Dispatches `change` whenever the entries change, also in another tab. */
+export class Journal extends EventTarget {
     /**
-     * Called with the data that is reloaded after a change, and its log position.
-     * @type {((read: import('./others.js').Read) => void)|null}
+     * The lists that could not be stored. They last until the page is closed.
+     * @type {Map<string, unknown[]>}
      */
-    onRead = null;
+    #unstored = new Map();
 
     /** @param {Board} board */
     constructor(board) {
+        super();
         this.board = board;
-    }
-
-    get #key() {
-        return `rotabase.changes.${this.board.me?.user ?? ''}`;
+        addEventListener('storage', () => this.dispatchEvent(new Event('change')));
     }
 
     /**
@@ -37,111 +31,72 @@ export class Journal {
      * @returns {Entry[]}
      */
     get entries() {
+        return this.#read('changes');
+    }
+
+    /**
+     * The ids of the latest changes that this browser saved on the board, including undos and redos.
+     * @returns {string[]}
+     */
+    get ids() {
+        return this.#read('change_ids');
+    }
+
+    /** The most recent change that is still in effect. */
+    get undoable() {
+        return this.entries.filter(it => !it.undone).at(-1);
+    }
+
+    /** The most recently undone change. */
+    get redoable() {
+        return this.entries.filter(it => it.undone).sort((a, b) => a.undone - b.undone).at(-1);
+    }
+
+    /**
+     * Records a saved change. A change that is neither an undo nor a redo of an entry discards the redo history.
+     * @param {string} id
+     * @param {{ title: string, reverts?: Entry }} change
+     */
+    record(id, { title, reverts }) {
+        const { entries } = this;
+        const last = Math.max(0, ...entries.map(it => it.undone));
+        this.#write('change_ids', [...this.ids, id].slice(-IDS_MAX));
+        this.#write('changes', reverts
+            ? entries.map(it => (it.id === reverts.id ? { ...it, id, undone: it.undone ? 0 : last + 1 } : it))
+            : [...entries.filter(it => !it.undone), { id, title, undone: 0 }].slice(-ENTRIES_MAX));
+    }
+
+    /** @param {Entry} entry */
+    forget(entry) {
+        this.#write('changes', this.entries.filter(it => it.id !== entry.id));
+    }
+
+    /** @param {string} name */
+    #key(name) {
+        return `rotabase.${name}.${this.board.me?.user ?? ''}`;
+    }
+
+    /** @param {string} name */
+    #read(name) {
         try {
-            const entries = JSON.parse(localStorage.getItem(this.#key) ?? '[]');
-            return Array.isArray(entries) ? entries : [];
+            const list = this.#unstored.get(name) ?? JSON.parse(localStorage.getItem(this.#key(name)) ?? '[]');
+            return Array.isArray(list) ? list : [];
         } catch {
             return [];
         }
     }
 
-    /** @param {Entry[]} entries */
-    #keep(entries) {
+    /**
+     * @param {string} name
+     * @param {unknown[]} list
+     */
+    #write(name, list) {
         try {
-            localStorage.setItem(this.#key, JSON.stringify(entries.slice(-ENTRIES_MAX)));
+            localStorage.setItem(this.#key(name), JSON.stringify(list));
+            this.#unstored.delete(name);
         } catch {
-            // Storage is unavailable, so the entries are lost. The Changes page still lists every change.
+            this.#unstored.set(name, list);
         }
-    }
-
-    /**
-     * Records a change and discards the redo history.
-     * @param {Omit<Entry, 'undone'>} made
-     */
-    add(made) {
-        this.#keep([...this.entries.filter(it => !it.undone), { ...made, undone: 0 }]);
-    }
-
-    /**
-     * Undoes the most recent change that is still in effect.
-     * @returns {Promise<void>}
-     */
-    undo() {
-        return this.#turn(entries => entries.filter(it => !it.undone).at(-1), 'undone', 'Redo', () => this.redo());
-    }
-
-    /**
-     * Redoes the most recently undone change.
-     * @returns {Promise<void>}
-     */
-    redo() {
-        return this.#turn(entries => entries.filter(it => it.undone).sort((a, b) => a.undone - b.undone).at(-1),
-            'redone', 'Undo', () => this.undo());
-    }
-
-    /**
-     * @param {(entries: Entry[]) => Entry|undefined} choose
-     * @param {string} done
-     * @param {string} back the label of the reverse action
-     * @param {() => void} goBack
-     * @param {string[]} [others] later changes to undo together with this one
-     * @returns {Promise<void>}
-     */
-    async #turn(choose, done, back, goBack, others = []) {
-        if (this.#isBusy) return;
-        const entry = choose(this.entries);
-        if (!entry) return this.board.say(`No change can be ${done}.`);
-        this.#isBusy = true;
-        try {
-            let said, answer;
-            try {
-                said = await this.board.remote.ask('change', { statements: undo(entry.id, ...others) });
-                answer = await said.json();
-            } finally {
-                // The user may reverse the change as soon as the message appears, while the board is still reloading.
-                this.#isBusy = false;
-            }
-            const entries = this.entries;
-            const there = entries.find(it => it.id === entry.id);
-            if (there) {
-                const last = Math.max(0, ...entries.map(it => it.undone));
-                Object.assign(there, { id: answer.change, undone: there.undone ? 0 : last + 1 });
-            }
-            this.#keep(entries);
-            this.board.say(`${entry.title} · ${done}`, [{ name: back, run: goBack }]);
-            const read = { rotations: entry.rotations, kinds: entry.kinds };
-            this.onRead?.({ ...read, position: said.headers.get('Rotabase-Position') ?? '' });
-            await this.board.refresh(read);
-        } catch (error) {
-            const also = (/** @type {string[]} */ ids) => void this.#turn(() => entry, done, back, goBack, ids);
-            await this.#refused(entry, error, also);
-        }
-    }
-
-    /**
-     * @param {Entry} entry
-     * @param {any} error
-     * @param {(ids: string[]) => void} also retries, also undoing the given later changes
-     */
-    async #refused(entry, error, also) {
-        if (error?.sqlstate !== NO_DATA_FOUND) {
-            // The hint lists the later changes that would also have to be undone.
-            const others = (/CALL undo\(([^)]*)\)/.exec(error?.hint ?? '')?.[1]?.match(/[0-9a-f-]{36}/g) ?? []).filter(it => it !== entry.id);
-            const said = others.length ? error.detail ?? error.message : [error?.message, error?.detail, error?.hint].filter(Boolean).join(' · ');
-            return this.board.say(`${entry.title} was not reverted: ${said}`, [
-                ...others.length ? [{ name: 'Also undo the later changes', run: () => also(others) }] : [],
-                // Allow skipping this entry so that it does not block undoing earlier changes.
-                { name: 'Skip', run: () => this.#forget(entry) },
-            ]);
-        }
-        // The entry belongs to a different database that was served at this address.
-        this.#forget(entry);
-        this.board.say(`${entry.title} was not found in this database.`);
-    }
-
-    /** @param {Entry} entry */
-    #forget(entry) {
-        this.#keep(this.entries.filter(it => it.id !== entry.id));
-        this.board.say('');
+        this.dispatchEvent(new Event('change'));
     }
 }

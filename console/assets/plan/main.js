@@ -1,31 +1,26 @@
-// Sets up planning: editing the schedule on the board by dragging, shortcuts, buttons and forms.
+// Sets up planning: editing the schedule on the board by dragging, shortcuts, buttons, menus and dialogs.
 
-import { button, make } from '../board/page.js';
+import { nameOf } from '../board/keys.js';
 import { MINUTE } from '../board/time.js';
 import { Access } from './access.js';
+import { makeActions, pickedLegs } from './actions.js';
 import { Changes } from './changes.js';
-import { showConflict } from './conflict.js';
+import { attachBuild, attachCard, attachReason, attachTools } from './controls.js';
 import { Draft } from './draft.js';
 import { Drag } from './drag.js';
 import { Hold } from './hold.js';
 import { Journal } from './journal.js';
-import { openBuild, openMove, openSwap } from './lines.js';
+import { loadDialogs, withDialogs } from './lazy.js';
 import { Others } from './others.js';
 import { Painter } from './paint.js';
-import { openRetime } from './retime.js';
+import { RotationDrag } from './rotations.js';
+import { Undo } from './undo.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
-/** @typedef {import('./rules.js').Leg} Leg */
-
+/** @typedef {import('./actions.js').Actions} Actions */
 
 /** The time shift per key press, in minutes. */
 const STEP = 5;
-
-/**
- * Returns the selected legs, ordered by departure.
- * @param {Board} board
- */
-const pickedLegs = board => [...board.picked].flatMap(id => board.leg(id) ?? []).sort((a, b) => a.departure - b.departure);
 
 /**
  * Adds planning to a board.
@@ -33,77 +28,36 @@ const pickedLegs = board => [...board.picked].flatMap(id => board.leg(id) ?? [])
  */
 export function attach(board) {
     const draft = new Draft(board);
-    const painter = new Painter(board, draft);
     const journal = new Journal(board);
     const changes = new Changes(board, draft, journal);
-    const hold = new Hold(board, draft, painter, changes);
+    const hold = new Hold(board, draft, new Painter(board, draft), changes);
     const access = new Access(board);
     const others = new Others(board, draft);
-    changes.onConflict = (change, states) => showConflict(board, changes, change, states);
-    journal.onRead = read => others.know(read);
+    const history = new Undo(changes);
+    const actions = makeActions(changes, hold, access);
+    changes.onRead = read => others.know(read);
+    changes.onRevert = id => void history.revert(id);
     new Drag(board, hold, () => access.check());
-
-    /**
-     * Wraps an action so that it runs only if legs are selected and editing is allowed.
-     * @param {(legs: Leg[]) => void} run
-     */
-    const withPicked = run => () => {
-        const legs = pickedLegs(board);
-        if (!legs.length) board.say('Select a leg first.');
-        else if (access.check()) {
-            hold.release();
-            run(legs);
-        }
-    };
-    const retime = withPicked(legs => openRetime(board, changes, legs));
-    const move = withPicked(legs => openMove(board, changes, legs));
-    const swap = withPicked(legs => openSwap(board, changes, legs));
-    const open = withPicked(legs => holdByKeys(board, hold, legs, true));
-    const build = () => void (access.check() && openBuild(board, changes));
-    attachKeys(board, hold, journal, access, { retime, move, swap, open, build }, draft);
-    const actions = make('div', { class: 'planning-actions' },
-        button('Re-time', retime, 'Change the time for one day or a period (T)'),
-        button('Move', move, 'Assign to another aircraft or rotation (M)'),
-        button('Swap', swap, 'Swap two aircraft, starting with the selected legs (X)'),
-        button('Unassign', open, 'Move to the unassigned legs (O)'));
-    board.panelActions.append(actions);
-    attachBuild(board, build, access);
-    const reason = attachReason(board, changes);
-    // Hide the editing controls in read-only mode. Shortcuts and drags still show the reason.
-    for (const name of ['lines', 'findings']) {
-        board.addEventListener(name, () => {
-            actions.hidden = reason.hidden = access.refusal !== '';
-        });
-    }
+    new RotationDrag(changes, () => access.check());
+    attachKeys(board, actions, hold, access);
+    attachUndo(board, changes, history, access);
+    attachDialogs(board, actions, access);
+    attachCard(board, actions, access);
+    attachTools(board, actions, access, history);
+    attachBuild(board, actions, access);
+    attachReason(board, changes, access);
     others.listen();
     Object.assign(board, { planning: { draft, hold, changes, journal } });
 }
 
 /**
- * Starts or continues a move by keyboard. `isOpened` unassigns the legs.
  * @param {Board} board
+ * @param {Actions} actions
  * @param {Hold} hold
- * @param {Leg[]} legs
- * @param {boolean} isOpened
- */
-function holdByKeys(board, hold, legs, isOpened) {
-    const [first] = legs;
-    if (!first) return;
-    const hand = hold.hand ?? hold.take(legs, first, isOpened);
-    if (!hand) return;
-    if (isOpened) hold.aim(0, null);
-    board.say(`${hand.title} · Enter to save, Esc to cancel`);
-}
-
-/**
- * @param {Board} board
- * @param {Hold} hold
- * @param {Journal} journal
  * @param {Access} access
- * @param {Record<'retime'|'move'|'swap'|'open'|'build', () => void>} run
- * @param {Draft} draft
  */
-function attachKeys(board, hold, journal, access, run, draft) {
+function attachKeys(board, actions, hold, access) {
+    const { draft } = hold;
     /**
      * Registers a shortcut whose key presses are queued until saved legs have been reloaded, so that fast input does
      * not act on stale data.
@@ -112,27 +66,29 @@ function attachKeys(board, hold, journal, access, run, draft) {
      * @param {() => unknown} use
      */
     const add = (key, title, use) => board.key(key, title, () => (draft.isRead ? use() : draft.whenRead(use)));
-    /** @param {number} minutes */
-    const shift = minutes => () => {
+    /**
+     * Starts or continues a move of the selected legs, which Enter saves.
+     * @param {number|null} minutes the time shift, or null to unassign the legs
+     */
+    const move = minutes => () => {
         const legs = pickedLegs(board);
-        if (!legs.length || !access.check()) return;
-        holdByKeys(board, hold, legs, false);
-        if (!hold.hand) return;
-        hold.aim(hold.hand.shift + minutes * MINUTE, hold.hand.line);
-        board.say(`${hold.hand.title} · Enter to save, Esc to cancel`);
+        if (!legs[0]) return board.say('Select a leg first.');
+        if (!access.check()) return;
+        if (minutes === null) hold.release();
+        const hand = hold.hand ?? hold.take(legs, legs[0], minutes === null);
+        if (!hand) return;
+        if (minutes === null) hold.aim(0, null);
+        else hold.aim(hand.shift + minutes * MINUTE, hand.line);
+        board.say(`${hand.title} · Enter to save, Esc to cancel`);
     };
-    add('T', 're-time', run.retime);
-    add('M', 'assign to aircraft', run.move);
-    add('X', 'swap aircraft from this leg', run.swap);
-    add('O', 'unassign', run.open);
-    board.key('B', 'build rotations from unassigned legs', run.build);
-    add(',', '5 minutes earlier; Enter saves', shift(-STEP));
-    add('.', '5 minutes later; Enter saves', shift(STEP));
+    const { unassign, ...others } = actions;
+    for (const { key, hint, run } of Object.values(others)) board.key(key, hint, () => run());
+    board.key('Backspace', actions.cancel.hint, () => actions.cancel.run());
+    add(unassign.key, `${unassign.hint}; Enter saves`, move(null));
+    add(',', '5 minutes earlier; Enter saves', move(-STEP));
+    add('.', '5 minutes later; Enter saves', move(STEP));
     add('Enter', 'save the move', () => (hold.hand ? void hold.store() : false));
     add('Escape', 'cancel', () => (hold.hand ? hold.release() : false));
-    board.key('Ctrl+Z', 'undo', () => void (access.check() && journal.undo()));
-    board.key('Ctrl+Shift+Z', 'redo', () => void (access.check() && journal.redo()));
-    board.key('Ctrl+Y', 'redo', () => void (access.check() && journal.redo()));
     // Cancel a keyboard move once none of its legs is selected.
     board.addEventListener('pick', () => {
         const isDragged = board.surface.classList.contains('is-dragging');
@@ -141,34 +97,49 @@ function attachKeys(board, hold, journal, access, run, draft) {
 }
 
 /**
- * Adds the "Build rotations" button to the pool's title bar. It is visible while the pool shows unassigned legs.
+ * Connects the undo shortcuts and the undo buttons of a leg's history.
  * @param {Board} board
- * @param {() => void} build
+ * @param {Changes} changes
+ * @param {Undo} history
  * @param {Access} access
  */
-function attachBuild(board, build, access) {
-    const opener = button('Build rotations', build, 'B');
-    opener.className = 'build-rotations';
-    board.surface.append(opener);
-    const place = () => {
-        opener.hidden = !board.sheet.lanes || access.refusal !== '';
-        opener.style.bottom = `${board.sheet.poolHeight - board.sheet.poolTitle}px`;
-    };
-    for (const name of ['legs', 'lines', 'view', 'rest']) board.addEventListener(name, place);
+function attachUndo(board, changes, history, access) {
+    const shortcuts = new Map(/** @type {const} */ ([['Ctrl+Z', 'undo'], ['Ctrl+Shift+Z', 'redo'], ['Ctrl+Y', 'redo']]));
+    for (const [key, name] of shortcuts) board.key(key, name, () => void (access.check() && history[name]()));
+    // The shortcuts also apply while a button has the focus. Text fields keep their own undo.
+    document.addEventListener('keydown', event => {
+        const name = shortcuts.get(/** @type {'Ctrl+Z'} */ (nameOf(event)));
+        const isOnButton = event.target instanceof HTMLButtonElement || event.target === document.body;
+        if (!name || event.defaultPrevented || !isOnButton || document.querySelector('dialog[open]')) return;
+        event.preventDefault();
+        if (access.check()) void history[name]();
+    });
+    board.addEventListener('undo', event => {
+        const id = /** @type {CustomEvent<string>} */ (event).detail;
+        if (access.check()) withDialogs(board, dialogs => dialogs.openUndo(board, changes, id, null));
+    });
 }
 
 /**
- * Adds the input for the reason that is saved with subsequent changes.
+ * Connects the context menu and the `do` parameter of the URL, and loads the dialogs once the user starts to work.
  * @param {Board} board
- * @param {Changes} changes
+ * @param {Actions} actions
+ * @param {Access} access
  */
-function attachReason(board, changes) {
-    const reason = make('input', { type: 'text', class: 'reason', placeholder: 'Reason for changes', 'aria-label': 'Reason for changes', maxlength: '200' });
-    reason.title = 'Saved with every change until you clear it';
-    reason.addEventListener('input', () => (changes.reason = reason.value.trim()));
-    reason.addEventListener('keydown', event => {
-        if (event.key === 'Enter' || event.key === 'Escape') board.surface.focus();
+function attachDialogs(board, actions, access) {
+    // A failure is reported when a dialog is needed.
+    const load = () => void (access.refusal || loadDialogs().catch(() => null));
+    board.addEventListener('pick', load);
+    for (const name of ['pointerdown', 'keydown']) board.surface.addEventListener(name, load);
+    board.surface.addEventListener('contextmenu', event => {
+        if (access.refusal || board.surface.classList.contains('is-dragging')) return;
+        event.preventDefault();
+        withDialogs(board, dialogs => dialogs.openContextMenu(board, actions, event));
     });
-    board.parts.state.before(reason);
-    return reason;
+    for (const key of ['Shift+F10', 'ContextMenu']) {
+        board.key(key, 'context menu', () => void (access.check() && withDialogs(board, dialogs => dialogs.openContextMenu(board, actions, null))));
+    }
+    // The board rewrites the URL once it is ready, so read the parameters now.
+    const query = new URLSearchParams(location.search);
+    if (query.has('do')) board.addEventListener('ready', () => withDialogs(board, dialogs => dialogs.followLink(board, actions, query)), { once: true });
 }

@@ -1,6 +1,6 @@
 // Parses times that users enter, and resolves local times across daylight saving transitions.
 
-import { DAY, MINUTE, dayOf } from '../board/time.js';
+import { DAY, MINUTE, dayOf, duration } from '../board/time.js';
 
 /** @typedef {import('../board/time.js').Zone} Zone */
 /**
@@ -60,13 +60,10 @@ export function movedDeparture(leg, moment, zone) {
 }
 
 /**
- * Formats a shift: `10 minutes later`, `1:30 h earlier`.
+ * Formats a shift: `+10 min`, `−1:30`.
  * @param {number} minutes
  */
 export function shiftName(minutes) {
     const size = Math.abs(minutes);
-    const hours = `${Math.floor(size / 60)}:${String(size % 60).padStart(2, '0')} h`;
-    const amount = size % 60 === 0 && size ? `${size / 60} ${size === 60 ? 'hour' : 'hours'}`
-        : size > 60 ? hours : `${size} ${size === 1 ? 'minute' : 'minutes'}`;
-    return `${amount} ${minutes < 0 ? 'earlier' : 'later'}`;
+    return `${minutes < 0 ? '−' : '+'}${size < 60 ? `${size} min` : duration(size)}`;
 }

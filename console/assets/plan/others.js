@@ -2,6 +2,7 @@
 
 import { font, widthOf } from '../board/bar.js';
 import { look } from '../board/theme.js';
+import { report } from './messages.js';
 import { since } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -88,7 +89,7 @@ export class Others {
                 state.textContent = 'logged out';
                 // Keep the more useful message about a change that failed because the login expired.
                 if (this.board.parts.saidActions.textContent?.includes('Log in')) return;
-                return this.board.say('Your login has expired. The board may be out of date.', [{ name: 'Log in', run: () => location.reload() }]);
+                return report(this.board, 'error', 'Your login has expired. The board may be out of date.', [{ name: 'Log in', run: () => location.reload() }]);
             }
             setTimeout(() => this.listen(), this.#pause);
             this.#pause = Math.min(PAUSE_MAX, this.#pause * 2);

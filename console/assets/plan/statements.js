@@ -14,13 +14,13 @@ import { MINUTE, isoDay, isoTime } from '../board/time.js';
  * @typedef {{ leg: Leg, departure: number, arrival: number, rotation: string|null }} Move
  */
 /**
- * The legs of a flight to re-time. Days are counted from 1970, and weekdays from 1 for Monday.
+ * The legs of a flight to retime. Days are counted from 1970, and weekdays from 1 for Monday.
  * @typedef {{ carrier: string, number: number, suffix: string, from: string, to: string | null, firstDay: number,
  *    lastDay: number, weekdays: readonly number[] }} Season
  */
 
 /** @param {string} value */
-const quoted = value => `'${value.replaceAll("'", "''")}'`;
+export const quoted = value => `'${value.replaceAll("'", "''")}'`;
 
 /**
  * Formats a timestamp as a SQL literal, omitting zero seconds and fractions.
@@ -29,7 +29,7 @@ const quoted = value => `'${value.replaceAll("'", "''")}'`;
 export const instant = time => quoted(isoTime(time).replace('T', ' ').replace(/(?::00)?\.000000Z$/, 'Z'));
 
 /** @param {string|null} id */
-const idOrNull = id => (id === null ? 'NULL' : quoted(id));
+export const idOrNull = id => (id === null ? 'NULL' : quoted(id));
 
 /** @param {number} microseconds */
 const interval = microseconds => {
@@ -142,6 +142,20 @@ export function newRotation(id, name, registration) {
 }
 
 /**
+ * Returns the statements that assign a rotation to an aircraft in place of its current ones, or unassign it.
+ * @param {string} rotation
+ * @param {readonly string[]} current the registrations that the user saw
+ * @param {string|null} registration
+ * @returns {Statement[]}
+ */
+export function assignRotation(rotation, current, registration) {
+    const removed = { sql: `DELETE FROM airplane_rotations WHERE rotation_id = ${quoted(rotation)}`, rows: current.length };
+    if (registration === null) return [removed];
+    const sql = `INSERT INTO airplane_rotations (registration, rotation_id) VALUES (${quoted(registration)}, ${quoted(rotation)})`;
+    return [removed, { sql, rows: 1 }];
+}
+
+/**
  * The remainder of a line: its first leg, its aircraft and the aircraft's later rotations.
  * @typedef {{ leg: Leg, registration: string|null, later: readonly string[] }} Side
  */
@@ -183,7 +197,7 @@ function handOver(from, registration) {
  * @param {Leg} leg
  * @returns {Statement}
  */
-const hold = leg => ({ sql: `SELECT id FROM legs WHERE ${asSeen(leg)} FOR UPDATE`, rows: 1 });
+export const hold = leg => ({ sql: `SELECT id FROM legs WHERE ${asSeen(leg)} FOR UPDATE`, rows: 1 });
 
 /**
  * Returns the statements that move a leg and all following legs to another rotation, and the later rotations to its
@@ -203,7 +217,7 @@ export const moveFrom = (from, rotation, registration) => [
 ];
 
 /**
- * Returns the statements that re-time a leg and all following legs in the given rotations.
+ * Returns the statements that retime a leg and all following legs in the given rotations.
  * @param {Leg} leg
  * @param {readonly string[]} rotations
  * @param {number} minutes
@@ -257,7 +271,7 @@ export function ofSeason({ carrier, number, suffix, from, to, firstDay, lastDay,
 }
 
 /**
- * Returns the statement that re-times a flight on all selected days. A local time is resolved per day, so it holds
+ * Returns the statement that retimes a flight on all selected days. A local time is resolved per day, so it holds
  * across daylight saving transitions.
  * @param {Season} season
  * @param {Moment} moment
@@ -296,6 +310,13 @@ export const changeDate = (legs, days) => [{
     sql: `UPDATE legs SET day_of_origin = day_of_origin + ${days}\n  FROM ${seen(legs)}\n  WHERE ${IS_AS_SEEN}`,
     rows: legs.length,
 }];
+
+/**
+ * Returns the statement that cancels legs.
+ * @param {readonly Leg[]} legs
+ * @returns {Statement[]}
+ */
+export const cancel = legs => [{ sql: `DELETE FROM legs USING ${seen(legs)}\n  WHERE ${IS_AS_SEEN}`, rows: legs.length }];
 
 /**
  * Returns the statement that undoes several changes in one transaction.

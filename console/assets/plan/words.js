@@ -1,22 +1,19 @@
 // Formats violations and times for planning messages.
 
 import { flightOf } from '../board/bar.js';
+import { forPlanners } from '../board/fetch.js';
 import { KINDS } from '../board/marks.js';
 import { clock, dayName, dayOf, duration } from '../board/time.js';
 
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./rules.js').Finding} Finding */
-/**
- * A violation in the response of `/api/change`.
- * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, detail: string|null }} ViolationRow
- */
 
 /** @type {Record<string, [string, string]>} */
 const COUNTED = {
     ground_time: ['short turn', 'short turns'],
     continuity: ['station mismatch', 'station mismatches'],
     designator: ['duplicate flight number', 'duplicate flight numbers'],
-    airplane: ['rotation overlap', 'rotation overlaps'],
+    airplane: ['overlap of rotations', 'overlaps of rotations'],
 };
 
 /**
@@ -29,17 +26,17 @@ export const counted = (number, one, many = `${one}s`) => `${number.toLocaleStri
 
 /**
  * Summarises the numbers of new and resolved violations by kind.
- * @param {readonly { kind: string }[]} appeared
- * @param {readonly { kind: string }[]} ended
+ * @param {{ new: Record<string, number>, resolved: Record<string, number> }} counts
  */
-export function effectOf(appeared, ended) {
+export function effectOf(counts) {
     const parts = [];
     for (const [kind, [one, many]] of Object.entries(COUNTED)) {
-        const [more, less] = [appeared, ended].map(list => list.filter(it => it.kind === kind).length);
+        const [more, less] = [counts.new[kind], counts.resolved[kind]];
         if (more) parts.push(counted(more, `new ${one}`, `new ${many}`));
         if (less) parts.push(`${counted(less, one, many)} resolved`);
     }
-    return parts.join(', ') || 'no new violation';
+    if (!Object.keys(counts.new).length) parts.push('no new violation');
+    return parts.join(', ');
 }
 
 /**
@@ -47,6 +44,27 @@ export function effectOf(appeared, ended) {
  * @param {string} kind
  */
 export const signOf = kind => KINDS[/** @type {keyof typeof KINDS} */ (kind)]?.sign ?? '';
+
+/**
+ * The database's descriptions of violations, and the console's wording for them.
+ * @type {[RegExp, string][]}
+ */
+const WORDINGS = [
+    [/^ground time at (\w+) between (\S+) .* is (.+), but .* requires (.+)$/, '$2: ground time at $1 $3, minimum $4'],
+    [/^leg (\S+) \S+ arrives at (\w+), but .* departs from (\w+)$/, '$1: station mismatch: arrives $2, next leg departs $3'],
+    [/^\d+ legs share the flight designator (\S+) (\w+)$/, 'Duplicate flight number: $1 ex $2'],
+    [/^airplane (\S+) has overlapping rotations, starting with (\S+) \S+ and (\S+) \S+$/, 'Overlapping rotations on $1, starting with $2 and $3'],
+];
+
+/**
+ * Rewrites a text from the database with the console's terms and its format for durations.
+ * @param {string} text
+ */
+export function worded(text) {
+    const short = WORDINGS.reduce((result, [pattern, wording]) => result.replace(pattern, wording), text);
+    const sentence = forPlanners(short).replaceAll(/\b0?(\d+:\d\d):00\b/g, '$1').replaceAll(/\bairplanes?\b/g, 'aircraft');
+    return sentence.charAt(0).toUpperCase() + sentence.slice(1);
+}
 
 /**
  * Returns a short description of a violation found by the client-side rules.
@@ -95,5 +113,11 @@ export function since(time) {
     return `on ${dayName(dayOf(time))}`;
 }
 
+/**
+ * Formats ISO weekdays as days of operation: `1.3.5..`.
+ * @param {readonly number[]} weekdays
+ */
+export const daysOfOperation = weekdays => [1, 2, 3, 4, 5, 6, 7].map(day => (weekdays.includes(day) ? day : '.')).join('');
+
 /** Formats the current time in the browser's time zone. */
-export const now = () => new Date().toLocaleTimeString('en-GB');
+export const now = () => new Date().toLocaleTimeString('en-GB', { timeStyle: 'short' });

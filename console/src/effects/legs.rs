@@ -39,7 +39,7 @@ pub(super) struct LegCounts {
     mismatched: usize,
 }
 
-/// A leg in one state. An empty string stands for NULL.
+/// A leg in one state. NULL is an empty string.
 #[derive(Clone, Debug, Serialize)]
 struct Leg {
     rotation: String,

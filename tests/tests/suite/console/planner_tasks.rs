@@ -223,7 +223,9 @@ pub(super) fn undo_from_history(server: &Server, browser: &Browser) {
     browser.keys("h");
     browser.wait_for_text("gate at DEL closes earlier");
     browser.wait_for_text("ben");
-    browser.press("Undo");
+    browser.press("Undo this change");
+    super::previews::preview(browser, "1 short turn resolved");
+    browser.press("Undo the whole change");
     let left = format!("SELECT count(*) FROM ground_time_violations WHERE next_leg_id = '{leg}'");
     rotabase_tests::cluster::eventually("the change is undone", || {
         let left = asked(server, &left);

@@ -1,19 +1,21 @@
 // The dialog that reports a conflict with a concurrent change and lets the user choose a version.
 
-import { button, make } from '../board/page.js';
-import { flightOf } from '../board/bar.js';
-import { clock, dayName, dayOf } from '../board/time.js';
-import { nameOf } from './hand.js';
-import { since } from './words.js';
+import { button, make } from '../../board/page.js';
+import { flightOf } from '../../board/bar.js';
+import { clock, dayName, dayOf } from '../../board/time.js';
+import { nameOf } from '../hand.js';
+import { report } from '../messages.js';
+import { since } from '../words.js';
+import { showDialog } from './dialog.js';
 
-/** @typedef {import('../board/board.js').Board} Board */
-/** @typedef {import('./hand.js').Change} Change */
-/** @typedef {import('./changes.js').State} State */
+/** @typedef {import('../../board/board.js').Board} Board */
+/** @typedef {import('../hand.js').Change} Change */
+/** @typedef {import('../changes.js').State} State */
 
 /**
  * Describes how a leg's line and times differ from the version that the user saw.
  * @param {Board} board
- * @param {import('./rules.js').Leg} seen
+ * @param {import('../rules.js').Leg} seen
  * @param {{ rotation: string|null, departure: number, arrival: number }} is
  */
 function placeOf(board, seen, is) {
@@ -32,7 +34,7 @@ function placeOf(board, seen, is) {
 /**
  * Shows who changed the leg and how, and offers to keep either version.
  * @param {Board} board
- * @param {import('./changes.js').Changes} changes
+ * @param {import('../changes.js').Changes} changes
  * @param {Change} change
  * @param {State[]} states
  */
@@ -42,7 +44,7 @@ export async function showConflict(board, changes, change, states) {
         return !is || is.departure !== leg.departure || is.arrival !== leg.arrival || is.rotation !== leg.rotation;
     });
     const [move, is] = [change.moves[at], states[at]];
-    if (!move) return board.say(`${change.title} · not saved: another user has changed these legs. Try again.`);
+    if (!move) return;
     const sql = `SELECT changed_by, extract(epoch FROM changed_at)::float8 FROM leg_history
         WHERE leg_id = $1 ORDER BY changed_at DESC LIMIT 1`;
     const [row] = await board.remote.rows(sql, [move.leg.id]).catch(() => []);
@@ -51,24 +53,12 @@ export async function showConflict(board, changes, change, states) {
     const flight = flightOf(move.leg);
     const said = is ? `${who} moved ${flight} ${placeOf(board, move.leg, is)}${when}.` : `${who} deleted ${flight}${when}.`;
     const others = change.moves.length > 1 ? ` Your change also moves ${change.moves.length - 1} more.` : '';
-    const card = make('dialog', { class: 'planning conflict', 'aria-label': 'Edit conflict' },
-        make('p', {}, said), make('p', {}, is ? `Your change: ${placeOf(board, move.leg, move)}.${others}` : 'Your change was not saved.'));
-    const keep = button(!is ? 'Close' : who === 'You' ? 'Keep current' : `Keep ${who}’s`, () => card.close());
-    const choices = make('menu', {}, keep);
-    if (is) {
-        const take = button('Use mine', () => {
-            card.close();
-            void changes.insist(change);
-        });
-        choices.append(take);
-    }
-    card.append(choices);
-    card.addEventListener('keydown', event => event.stopPropagation());
-    card.addEventListener('close', () => {
-        card.remove();
-        board.surface.focus({ preventScroll: true });
+    const text = [make('p', {}, said), make('p', {}, is ? `Your change: ${placeOf(board, move.leg, move)}.${others}` : 'Your change was not saved.')];
+    const keep = button(!is ? 'Close' : who === 'You' ? 'Keep current' : `Keep ${who}’s`, () => dialog.close());
+    const take = button('Use mine', () => {
+        dialog.close();
+        void changes.insist(change);
     });
-    document.body.append(card);
-    card.showModal();
-    board.say(said);
+    const dialog = showDialog(board, 'Edit conflict', [...text, make('div', { class: 'buttons' }, keep, ...is ? [take] : [])]);
+    report(board, 'warning', said);
 }

@@ -1,21 +1,21 @@
-// Forms for assigning legs to a line, swapping the remaining legs of two lines, and building rotations from unassigned
-// legs.
+// Forms for assigning legs to an aircraft, and for swapping the remaining legs of two aircraft.
 
-import { button, make } from '../board/page.js';
-import { flightOf } from '../board/bar.js';
-import { allLines } from '../board/lines.js';
-import { dayName, isoDay, dayOf } from '../board/time.js';
-import { fittingLines } from './fits.js';
-import { Form, field, tick } from './form.js';
-import { Hand, nameOf, rotationFor, wholeFlights } from './hand.js';
-import { laterRotations, legsOfAnswer } from './retime.js';
-import { chain, moveFrom, swap } from './statements.js';
-import { counted, nameOfLeg } from './words.js';
+import { flightOf } from '../../board/bar.js';
+import { allLines } from '../../board/lines.js';
+import { button, make } from '../../board/page.js';
+import { dayName } from '../../board/time.js';
+import { fittingLines } from '../fits.js';
+import { Hand, laterRotations, nameOf, rotationFor, wholeFlights } from '../hand.js';
+import { report } from '../messages.js';
+import { moveFrom, swap } from '../statements.js';
+import { counted, nameOfLeg } from '../words.js';
+import { field, textInput, tick } from './fields.js';
+import { Form } from './form.js';
 
-/** @typedef {import('../board/board.js').Board} Board */
-/** @typedef {import('../board/board.js').Line} Line */
-/** @typedef {import('./changes.js').Changes} Changes */
-/** @typedef {import('./rules.js').Leg} Leg */
+/** @typedef {import('../../board/board.js').Board} Board */
+/** @typedef {import('../../board/board.js').Line} Line */
+/** @typedef {import('../changes.js').Changes} Changes */
+/** @typedef {import('../rules.js').Leg} Leg */
 
 /** The maximum number of suggested aircraft. */
 const OFFERED_MAX = 8;
@@ -46,8 +46,8 @@ export function openMove(board, changes, legs) {
     const lines = allLines(board.schedule);
     const hand = new Hand(board, whole, first);
     const names = make('datalist', { id: 'planning-lines' }, ...lines.map(line => make('option', { value: nameOf(line) })));
-    const input = make('input', { type: 'text', list: 'planning-lines', autofocus: '', autocomplete: 'off', spellcheck: 'false' });
-    const offers = make('p', { class: 'offers' }, 'Looking for available aircraft …');
+    const input = textInput('aircraft', '', { list: 'planning-lines', autofocus: '' });
+    const offers = make('p', { class: 'offers' }, 'Looking for available aircraft…');
     fittingLines(board, hand, lines).then(({ fitting, free }) => {
         const found = fitting.length ? fitting : free;
         const buttons = found.slice(0, OFFERED_MAX).map(line => button(nameOf(line), () => {
@@ -62,8 +62,8 @@ export function openMove(board, changes, legs) {
     const behind = tick('and all following legs of this aircraft');
     /** @type {Node[]} */
     const fields = [
-        make('p', {}, whole.length === 1 ? nameOfLeg(first) : counted(whole.length, 'leg')),
-        field('To', input, 'a registration or a rotation name'), names,
+        make('p', { class: 'subject' }, whole.length === 1 ? nameOfLeg(first) : counted(whole.length, 'leg')),
+        field('Aircraft', input, 'A registration or a rotation name'), names,
     ];
     fields.push(offers);
     if (first.rotation !== null) fields.push(behind.label);
@@ -74,7 +74,7 @@ export function openMove(board, changes, legs) {
         if (behind.input.checked && first.rotation !== null) return fromHere(board, first, shown);
         hand.aim(0, shown);
         if (!hand.isMoved) return 'The legs are already assigned there.';
-        return { change: hand.change, summary: () => counted(whole.length, 'leg') };
+        return hand.change;
     });
     return form.open();
 }
@@ -91,11 +91,9 @@ function fromHere(board, leg, line) {
     if (target.id === leg.rotation) return 'The legs are already assigned there.';
     const later = line.registration ? laterRotations(board, leg) : [];
     const from = board.lineOf(leg)?.registration ?? null;
-    const title = `${flightOf(leg)} on ${dayName(leg.day)} and following legs to ${nameOf(line)}`;
+    const title = `${flightOf(leg)} on ${dayName(leg.day)} and following legs assigned to ${nameOf(line)}`;
     const statements = moveFrom({ leg, registration: from, later }, target.id, line.registration);
-    const rotations = [leg.rotation ?? '', ...later, ...line.rotations.map(it => it.id)];
-    const kinds = later.length ? ['airplanes'] : [];
-    return { change: { title, statements, rotations, moves: [], kinds }, summary: legsOfAnswer };
+    return { title, statements, moves: [] };
 }
 
 /**
@@ -115,35 +113,14 @@ export function openSwap(board, changes, legs) {
     }
     const [one, two] = [...firsts].map(([line, leg]) => ({ line, leg, registration: line.registration, later: laterRotations(board, leg) }));
     if (!one || !two || firsts.size !== 2) {
-        board.say('Select one leg in each of two rows (Ctrl+click). The aircraft swap from those legs onward.');
+        report(board, 'warning', 'Select one leg in each of two rows (Ctrl+click). The aircraft swap from those legs onward.');
         return null;
     }
     // Later rotations are swapped only if both lines have an aircraft.
     if (one.registration === null || two.registration === null) [one.later, two.later] = [[], []];
     const from = [one, two].map(it => `${nameOf(it.line)} starting with ${nameOfLeg(it.leg)}`);
     const title = `${nameOf(one.line)} and ${nameOf(two.line)} swapped from ${dayName(one.leg.day)}`;
-    const rotations = [one, two].flatMap(it => [it.leg.rotation ?? '', ...it.later]);
-    const kinds = one.later.length + two.later.length ? ['airplanes'] : [];
-    const change = { title, statements: swap(one, two), rotations, moves: [], kinds };
-    const fields = from.map(it => make('p', {}, it));
-    return new Form(board, changes, 'Swap from here', fields, () => ({ change, summary: legsOfAnswer })).open();
-}
-
-/**
- * Opens the form that builds rotations from unassigned legs and assigns them to aircraft.
- * @param {Board} board
- * @param {Changes} changes
- */
-export function openBuild(board, changes) {
-    const [first, last] = board.season.map(it => isoDay(dayOf(it)));
-    const carrier = make('input', { type: 'text', size: '4', autocomplete: 'off', placeholder: 'all' });
-    const from = make('input', { type: 'date', value: first ?? '' });
-    const to = make('input', { type: 'date', value: last ?? '' });
-    const assign = tick('Assign to available aircraft', true);
-    const fields = [field('Carrier', carrier), field('Period from', from), field('Period to', to), assign.label];
-    return new Form(board, changes, 'Build rotations from unassigned legs', fields, () => {
-        const statements = chain(carrier.value.trim().toUpperCase(), from.value, to.value, assign.input.checked);
-        const change = { title: 'Rotations built from unassigned legs', statements, rotations: [], moves: [], kinds: ['airplanes', 'open'] };
-        return { change, summary: answer => answer.notices.flatMap(it => [it.message, it.detail ?? []].flat()).join('; ') };
-    }).open();
+    const change = { title, statements: swap(one, two), moves: [] };
+    const fields = from.map(it => make('p', { class: 'subject' }, it));
+    return new Form(board, changes, 'Swap aircraft', fields, () => change).open();
 }

@@ -1,0 +1,112 @@
+// The editing actions, which the keyboard, the leg's card, the context menu and links all run.
+
+import { DAY } from '../board/time.js';
+import { Hand, wholeFlights } from './hand.js';
+import { withDialogs } from './lazy.js';
+import { report } from './messages.js';
+
+/** @typedef {import('../board/board.js').Board} Board */
+/** @typedef {import('./rules.js').Leg} Leg */
+/**
+ * The object of an action besides the selected legs: the row and time of a click, a rotation, the arriving leg of a
+ * station mismatch, or a series. With `asks`, an action that would save at once opens its dialog instead.
+ * @typedef {{ line?: import('../board/lines.js').Line|null, time?: number, rotation?: string|null, arrival?: string,
+ *    period?: import('./dialogs/series.js').Period|null, asks?: boolean }} Context
+ */
+/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'build'} Name */
+/** @typedef {{ label: string, key: string, hint: string, run: (context?: Context) => void }} Action */
+/** @typedef {Record<Name, Action>} Actions */
+
+/** How far to search along a line for the leg before a station mismatch. */
+const FAR = 21 * DAY;
+
+/**
+ * Returns the selected legs, ordered by departure.
+ * @param {Board} board
+ */
+export const pickedLegs = board => [...board.picked].flatMap(id => board.leg(id) ?? []).sort((a, b) => a.departure - b.departure);
+
+/**
+ * Returns the station mismatches on a line that satisfy a condition: the arriving leg and the route of a ferry flight.
+ * @param {Board} board
+ * @param {import('../board/lines.js').Line|null} line
+ * @param {number} time
+ * @param {(arrival: Leg, next: Leg) => boolean} isWanted
+ */
+export function mismatchesAround(board, line, time, isWanted) {
+    const legs = line ? board.legsOf(line, time - FAR, time + FAR) : [];
+    return legs.flatMap(arrival => {
+        const violation = board.store.after(arrival).find(it => it.kind === 'continuity');
+        const next = violation && legs.find(it => it.id === violation.other);
+        return next && isWanted(arrival, next) ? [{ arrival: arrival.id, route: `${arrival.to}–${next.from}` }] : [];
+    });
+}
+
+/**
+ * Returns the station mismatches before and after a leg.
+ * @param {Board} board
+ * @param {Leg} leg
+ */
+export const mismatchesOf = (board, leg) =>
+    mismatchesAround(board, board.lineOf(leg), leg.departure, (...pair) => pair.some(it => it.id === leg.id));
+
+/**
+ * Unassigns legs together with the other legs of their through flights.
+ * @param {import('./changes.js').Changes} changes
+ * @param {Leg[]} legs
+ */
+function unassign(changes, legs) {
+    const whole = wholeFlights(changes.board, legs.filter(leg => leg.rotation !== null));
+    const [first] = whole;
+    if (!first) return changes.board.say('The selected legs are already unassigned.');
+    const hand = new Hand(changes.board, whole, first);
+    hand.aim(0, null);
+    void changes.make(hand.change);
+}
+
+/**
+ * @param {import('./changes.js').Changes} changes
+ * @param {import('./hold.js').Hold} hold
+ * @param {import('./access.js').Access} access
+ * @returns {Actions}
+ */
+export function makeActions(changes, hold, access) {
+    const { board, draft } = changes;
+    /**
+     * @param {[string, string, string]} names the label, the key and the hint
+     * @param {boolean} needsLegs
+     * @param {(dialogs: import('./lazy.js').Dialogs, legs: Leg[], context: Context) => unknown} run
+     * @returns {Action}
+     */
+    const action = ([label, key, hint], needsLegs, run) => ({
+        label, key, hint,
+        // Wait until saved legs have been reloaded, so that fast input does not act on stale data.
+        run: (context = {}) => draft.whenRead(() => {
+            board.surface.focus({ preventScroll: true });
+            if (!access.check()) return;
+            if (needsLegs && !pickedLegs(board).length) return report(board, 'warning', 'Select a leg first.');
+            hold.release();
+            withDialogs(board, dialogs => document.querySelector('dialog.planning[open]') ?? run(dialogs, pickedLegs(board), context));
+        }),
+    });
+    return {
+        new: action(['New leg', 'I', 'Add a leg or a series'], false, (dialogs, legs, context) => dialogs.openNew(board, changes, legs, context)),
+        edit: action(['Edit', 'E', 'Edit the leg or its series'], true, (dialogs, legs, { period }) => dialogs.openEdit(board, changes, legs, period)),
+        copy: action(['Copy', 'C', 'Copy the leg or its series'], true, (dialogs, legs, { period }) => dialogs.openCopy(board, changes, legs, period)),
+        retime: action(['Retime', 'T', 'Change the time for one day or a period'], true,
+            (dialogs, legs, { period }) => dialogs.openRetime(board, changes, legs, period)),
+        move: action(['Assign to aircraft', 'M', 'Assign the legs to another aircraft'], true, (dialogs, legs) => dialogs.openMove(board, changes, legs)),
+        swap: action(['Swap aircraft', 'X', 'Swap two aircraft, starting with the selected legs'], true,
+            (dialogs, legs) => dialogs.openSwap(board, changes, legs)),
+        unassign: action(['Unassign', 'O', 'Move to the unassigned legs'], true, (_, legs) => unassign(changes, legs)),
+        assign: action(['Assign rotation', 'R', 'Assign a whole rotation to an aircraft'], false,
+            (dialogs, [leg], { rotation }) => dialogs.openAssign(board, changes, rotation ?? leg?.rotation ?? null)),
+        ferry: action(['Insert ferry flight', 'Y', 'Position the aircraft for its next leg'], false, (dialogs, [leg], { arrival, asks }) => {
+            const id = arrival ?? (leg && mismatchesOf(board, leg).at(-1)?.arrival);
+            return id ? dialogs.insertFerry(board, changes, id, asks === true) : report(board, 'warning', 'Select a leg beside a station mismatch first.');
+        }),
+        cancel: action(['Cancel leg', 'Delete', 'Cancel the leg or its series'], true,
+            (dialogs, legs, { period }) => dialogs.openCancel(board, changes, legs, period)),
+        build: action(['Build rotations', 'B', 'Build rotations from unassigned legs'], false, dialogs => dialogs.openBuild(board, changes)),
+    };
+}

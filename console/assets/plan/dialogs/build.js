@@ -1,0 +1,118 @@
+// The form that builds rotations from unassigned legs, and the tables that explain its result.
+
+import { button, make } from '../../board/page.js';
+import { dayName, dayOf } from '../../board/time.js';
+import { outcomeOf } from '../effects.js';
+import { chain } from '../statements.js';
+import { worded } from '../words.js';
+import { showDialog } from './dialog.js';
+import { dateInput, field, fieldRow, readDay, textInput, tick } from './fields.js';
+import { Form } from './form.js';
+import { table, timeOf, warningsOf } from './preview.js';
+
+/** @typedef {import('../../board/board.js').Board} Board */
+/** @typedef {import('../changes.js').Answer} Answer */
+/** @typedef {import('../effects.js').Effects} Effects */
+
+/** Building a large season can take longer than the console's usual statement timeout. */
+const LONGER_TIMEOUT = { sql: "SET LOCAL statement_timeout = '10min'" };
+
+/** The maximum number of reasons in a table, and of the names listed for one reason. */
+const REASONS_MAX = 100;
+const NAMES_MAX = 3;
+
+/**
+ * Groups the lines of a notice's DETAIL, each of the form `subject: reason`, by their reason.
+ * @param {string|null|undefined} detail
+ * @returns {[string, string[]][]} the reasons with their subjects, most frequent first
+ */
+function byReason(detail) {
+    /** @type {Map<string, string[]>} */
+    const reasons = new Map();
+    for (const line of detail?.split('\n') ?? []) {
+        const at = line.lastIndexOf(': ');
+        if (at < 0) continue;
+        const subjects = reasons.get(line.slice(at + 2)) ?? [];
+        subjects.push(line.slice(0, at));
+        reasons.set(line.slice(at + 2), subjects);
+    }
+    return [...reasons].sort((a, b) => b[1].length - a[1].length);
+}
+
+/**
+ * Returns a heading and a table of the reasons in a notice's DETAIL.
+ * @param {string} title
+ * @param {string} heading the heading of the subjects' column
+ * @param {string|null|undefined} detail
+ * @param {(subject: string) => string} format
+ */
+function reasonsOf(title, heading, detail, format) {
+    const reasons = byReason(detail);
+    const rows = reasons.slice(0, REASONS_MAX).map(([reason, subjects]) => {
+        const names = subjects.slice(0, NAMES_MAX).map(format);
+        if (subjects.length > NAMES_MAX) names.push(`and ${(subjects.length - NAMES_MAX).toLocaleString('en')} more`);
+        return [make('span', { class: 'wraps' }, worded(reason)), subjects.length.toLocaleString('en'), make('span', { class: 'wraps' }, names.join('\n'))];
+    });
+    return rows.length ? [make('h3', {}, title), table(title, ['Reason', '#Count', heading], rows, reasons.length)] : [];
+}
+
+/**
+ * Returns the tables of the procedures' totals, their explanations and the new or assigned rotations.
+ * @param {Effects} effects
+ * @param {Answer} answer
+ */
+function resultOf({ counts, rotations }, { notices }) {
+    const totals = notices.flatMap(it => it.message.split('; ')).map(part => {
+        const [, count = '', text = part] = /^([\d,]+) (.*)$/.exec(part) ?? [];
+        return [worded(text), count];
+    });
+    const [chained, assigned] = [/ chained /, / assigned /].map(words => notices.find(it => words.test(it.message))?.detail);
+    const listed = rotations.flatMap(it => it.after ?? []);
+    const rows = listed.map(({ name, legs, first_departure, last_arrival, aircraft }) => [
+        name || 'Unnamed', Number(legs).toLocaleString('en'),
+        first_departure ? `${dayName(dayOf(timeOf(first_departure)))} – ${dayName(dayOf(timeOf(last_arrival)), true)}` : '',
+        aircraft.map(it => it.registration).join(', ') || 'unassigned',
+    ]);
+    const total = Math.max(rows.length, counts.rotations.added, counts.rotations.assigned);
+    return [
+        table('Totals', ['Result', '#Count'], totals),
+        ...reasonsOf('Rotations left unassigned', 'Rotations', assigned, name => name),
+        ...reasonsOf('Links not kept', 'Links', chained, worded),
+        ...rows.length ? [make('h3', {}, 'Rotations'), table('Rotations', ['Rotation', '#Legs', 'Period', 'Aircraft'], rows, total)] : [],
+    ];
+}
+
+/**
+ * Shows the result of the saved change.
+ * @param {Board} board
+ * @param {Answer} answer
+ */
+function showResult(board, answer) {
+    const { effects } = answer;
+    if (!effects) return board.say('The result was lost with the connection. The Changes page lists the change.');
+    const content = [make('output', {}, outcomeOf(effects).slice(0, 2).join(' · ')), ...warningsOf(effects), ...resultOf(effects, answer)];
+    const buttons = make('div', { class: 'buttons' }, button('Close', () => dialog.close()));
+    const dialog = showDialog(board, 'Rotations built', [make('div', { class: 'body details' }, ...content), buttons]);
+}
+
+/**
+ * Opens the form that builds rotations from unassigned legs and assigns them to aircraft.
+ * @param {Board} board
+ * @param {import('../changes.js').Changes} changes
+ */
+export function openBuild(board, changes) {
+    const carrier = textInput('carrier', '', { class: 'code', maxlength: '3', placeholder: 'All', autofocus: '' });
+    const [from, to] = [dateInput('period_from', ''), dateInput('period_to', '')];
+    const assign = tick('Assign to available aircraft', true, { name: 'assign' });
+    const fields = [fieldRow(field('Carrier', carrier), field('Period from (optional)', from), field('Period to (optional)', to)), assign.label];
+    return new Form(board, changes, 'Build rotations from unassigned legs', fields, () => {
+        const code = carrier.value.trim().toUpperCase();
+        if (!/^(?:[A-Z0-9]{2,3})?$/.test(code)) return 'An airline code has two or three letters and digits.';
+        if ([from, to].some(it => it.validity.badInput || (it.value && readDay(it.value) === null))) return 'Complete or clear the dates.';
+        if (from.value && to.value && to.value < from.value) return 'The period ends before it starts.';
+        return {
+            title: 'Rotations built', statements: [LONGER_TIMEOUT, ...chain(code, from.value, to.value, assign.input.checked)], moves: [],
+            actions: [{ name: 'Show result', run: answer => showResult(board, answer) }],
+        };
+    }, { details: resultOf }).open();
+}

@@ -1,0 +1,105 @@
+// Inserts a ferry flight at a station mismatch. The schedule provides its number, its times and its aircraft type.
+
+import { ApiError } from '../../board/fetch.js';
+import { MINUTE, clock, dayName, dayOf, duration } from '../../board/time.js';
+import { report } from '../messages.js';
+import { hold } from '../statements.js';
+import { addition, minimumGroundTime, openCreate } from './create.js';
+import { openEdit } from './edit.js';
+import { routeName } from './leg.js';
+import { insertLegs, readLegs, withIds } from './stored.js';
+import { Stations, offsetAt } from './timing.js';
+
+/** @typedef {import('../../board/board.js').Board} Board */
+/** @typedef {import('../rules.js').Leg} Leg */
+
+/** The step to which times are rounded, and the block time of a route without any estimate. */
+const STEP = 5 * MINUTE;
+const DEFAULT_BLOCK = 60 * MINUTE;
+
+/** The service type of a positioning flight. */
+const POSITIONING = 'P';
+
+/** Selects the shortest block time, in seconds, of each route that leaves one of two airports. */
+const ROUTES = `SELECT departure_airport, arrival_airport, extract(epoch FROM min(arrival_time - departure_time))::float8
+    FROM legs WHERE departure_airport IN ($1, $2) AND service_type NOT IN ('U', 'V') GROUP BY 1, 2`;
+
+/** Selects the lowest flight number from 9001 that a carrier does not use on a day. */
+const FREE_NUMBER = `SELECT min(number) FROM generate_series(9001, 9999) number WHERE number NOT IN (
+    SELECT flight_number FROM legs WHERE carrier = $1 AND flight_number > 9000 AND day_of_origin = date '1970-01-01' + $2::int)`;
+
+/**
+ * Returns the block time of a route or its reverse. Otherwise, estimates it as the longer of two legs to a common
+ * destination.
+ * @param {Board} board
+ * @param {string} from
+ * @param {string} to
+ */
+async function blockTime(board, from, to) {
+    const rows = await board.remote.rows(ROUTES, [from, to]);
+    const blocks = new Map(rows.map(([origin, destination, seconds]) => [`${origin} ${destination}`, Number(seconds) * 1e6]));
+    const known = blocks.get(`${from} ${to}`) ?? blocks.get(`${to} ${from}`);
+    const estimates = rows.map(([, via]) => Math.max(blocks.get(`${from} ${via}`) ?? Infinity, blocks.get(`${to} ${via}`) ?? Infinity));
+    const estimate = Math.min(...estimates);
+    return { block: known ?? (estimate < Infinity ? estimate : DEFAULT_BLOCK), isEstimate: known === undefined };
+}
+
+/**
+ * Plans the ferry flight between two legs. It departs after the minimum ground time. It fits if the next leg keeps its
+ * minimum ground time too.
+ * @param {Board} board
+ * @param {Leg} before
+ * @param {Leg} next
+ */
+async function plan(board, before, next) {
+    const [from, to] = [before.to, next.from];
+    const line = board.lineOf(before);
+    /** @param {string} code */
+    const minimumAt = code => minimumGroundTime(board, line, code);
+    const { block, isEstimate } = await blockTime(board, from, to);
+    const slack = next.departure - before.arrival - block - minimumAt(from) - minimumAt(to);
+    const earliest = before.arrival + minimumAt(from);
+    const departure = Math.min(Math.ceil(earliest / STEP) * STEP, earliest + Math.max(0, slack));
+    const stations = new Stations(board, [[from, before.arrivalOffset], [to, next.departureOffset]]);
+    const [departureOffset, arrivalOffset] = [offsetAt(stations.of(from), departure), offsetAt(stations.of(to), departure + block)];
+    const day = dayOf(departure, departureOffset);
+    const [row] = await board.remote.rows(FREE_NUMBER, [before.carrier, day]);
+    const leg = {
+        rotation: before.rotation, carrier: before.carrier, number: Number(row?.[0] ?? 9999), suffix: '', day, from, to, departure,
+        arrival: departure + block, departureOffset, arrivalOffset, type: line?.type ?? before.type, service: POSITIONING,
+    };
+    return { leg, line, isEstimate, fits: slack >= 0 };
+}
+
+/**
+ * Inserts a ferry flight after a leg. If the flight does not fit, opens the form, which offers to delay the next leg.
+ * @param {Board} board
+ * @param {import('../changes.js').Changes} changes
+ * @param {string} id the leg that arrives at the wrong station
+ * @param {boolean} asks whether to open the form in any case
+ */
+export async function insertFerry(board, changes, id, asks) {
+    try {
+        const [violation] = await board.remote.rows('SELECT next_leg_id FROM continuity_violations WHERE leg_id = $1', [id]);
+        const legs = violation?.[0] ? await readLegs(board, withIds([id, violation[0]])) : [];
+        const [before, next] = legs;
+        if (!before || !next) return report(board, 'warning', 'There is no station mismatch after this leg.');
+        const { leg, line, isEstimate, fits } = await plan(board, before, next);
+        const block = duration((leg.arrival - leg.departure) / MINUTE);
+        if (asks || !fits) {
+            const gap = duration((next.departure - before.arrival) / MINUTE);
+            const notice = !fits ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but the next leg departs ${gap} after the arrival.`
+                : isEstimate ? `The schedule has no flight on this route. The block time of ${block} is an estimate.` : '';
+            openCreate(board, changes, { title: 'Insert ferry flight', leg, line, rotation: before.rotation, notice, next });
+            return;
+        }
+        const times = `${dayName(leg.day)} ${clock(leg.departure)}–${clock(leg.arrival)} UTC${isEstimate ? ' (estimated)' : ''}`;
+        const change = addition(board, `Ferry flight ${routeName(leg)} added on ${times}`, [hold(before), hold(next), insertLegs([leg])]);
+        /** @param {import('../changes.js').Answer} answer */
+        const edit = ({ effects }) => void openEdit(board, changes, (effects?.legs ?? []).flatMap(it => board.leg(it.id) ?? []));
+        await changes.make({ ...change, actions: [{ name: 'Edit', run: edit }] });
+    } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        board.fail(error);
+    }
+}

@@ -1,0 +1,94 @@
+// The input fields of dialogs.
+
+import { make } from '../../board/page.js';
+
+const WEEKDAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
+
+/**
+ * Creates a labelled field.
+ * @param {string} name
+ * @param {HTMLElement} input
+ * @param {string} [hint]
+ */
+export function field(name, input, hint = '') {
+    const label = make('label', { class: 'field' }, make('span', {}, name), input);
+    if (hint) label.append(make('small', {}, hint));
+    return label;
+}
+
+/**
+ * Places fields side by side.
+ * @param {...HTMLElement} fields
+ */
+export const fieldRow = (...fields) => make('div', { class: 'field-row' }, ...fields);
+
+/**
+ * @param {string} name
+ * @param {string} value
+ * @param {Record<string, string>} [attributes]
+ */
+export const textInput = (name, value, attributes = {}) =>
+    make('input', { type: 'text', name, value, autocomplete: 'off', spellcheck: 'false', ...attributes });
+
+/**
+ * @param {string} name
+ * @param {string} value an ISO date
+ */
+export const dateInput = (name, value) => make('input', { type: 'date', name, value, max: '9999-12-31' });
+
+/**
+ * Returns the day of a date input's value, counted from 1970, or null. A year is incomplete while it is being typed.
+ * @param {string} value
+ */
+export const readDay = value => (/^[1-9]\d{3}-\d\d-\d\d$/.test(value) && !Number.isNaN(Date.parse(value)) ? Date.parse(value) / 86400e3 : null);
+
+/**
+ * Creates a drop-down list.
+ * @param {string} name
+ * @param {readonly (readonly [string, string])[]} options values and labels
+ * @param {string} value
+ */
+export function selectInput(name, options, value) {
+    const select = make('select', { name });
+    for (const [option, label] of options) select.append(make('option', { value: option }, label));
+    select.value = value;
+    return select;
+}
+
+/**
+ * Creates a labelled checkbox or radio button.
+ * @param {string} label
+ * @param {boolean} [isChecked]
+ * @param {Record<string, string>} [attributes]
+ */
+export function tick(label, isChecked = false, attributes = {}) {
+    const input = make('input', { type: 'checkbox', ...attributes });
+    input.checked = isChecked;
+    return { input, label: make('label', { class: 'tick' }, input, label) };
+}
+
+/**
+ * Creates the weekday checkboxes. Typing a digit toggles a day, and typing `1-5` selects a range.
+ * @param {readonly number[]} initial ISO weekdays
+ */
+export function weekdayTicks(initial) {
+    const ticks = WEEKDAYS.map((name, at) => tick(name, initial.includes(at + 1), { name: `day${at + 1}` }));
+    const element = make('fieldset', { class: 'weekdays' }, make('legend', {}, 'Days of operation'), ...ticks.map(it => it.label));
+    let [last, isRange] = [0, false];
+    element.addEventListener('keydown', event => {
+        if (event.key === '-') isRange = last > 0;
+        const number = Number(event.key);
+        const chosen = ticks[number - 1];
+        if (!chosen || event.ctrlKey || event.altKey || event.metaKey) return;
+        event.preventDefault();
+        if (isRange) for (const { input } of ticks.slice(Math.min(last, number) - 1, Math.max(last, number))) input.checked = true;
+        else chosen.input.checked = !chosen.input.checked;
+        [last, isRange] = [number, false];
+        element.dispatchEvent(new Event('input', { bubbles: true }));
+    });
+    return {
+        element,
+        get days() { return ticks.flatMap((it, at) => (it.input.checked ? [at + 1] : [])); },
+        set days(days) { for (const [at, { input }] of ticks.entries()) input.checked = days.includes(at + 1); },
+    };
+}

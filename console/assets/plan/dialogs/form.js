@@ -1,0 +1,160 @@
+// A dialog that edits the schedule. During input, it runs its change in a transaction that is rolled back and shows
+// the effects. It saves the change only if the effects are still those of the preview.
+
+import { ApiError } from '../../board/fetch.js';
+import { button, make } from '../../board/page.js';
+import { isChange, outcomeOf } from '../effects.js';
+import { asText } from '../statements.js';
+import { showDialog } from './dialog.js';
+import { changesOf, warningsOf } from './preview.js';
+
+/** @typedef {import('../../board/board.js').Board} Board */
+/** @typedef {import('../hand.js').Change} Change */
+/** @typedef {import('../changes.js').Answer} Answer */
+/** @typedef {import('../effects.js').Effects} Effects */
+/**
+ * `save` and `dismiss` are the labels of the buttons. A destructive change cannot be confirmed before its preview is
+ * shown. `details` replaces the table of changed legs. `remedies` returns controls that help after an error.
+ * @typedef {{ save?: string, dismiss?: string, isDestructive?: boolean, details?: (effects: Effects, answer: Answer) => Node[],
+ *    remedies?: (error: ApiError) => Node[] }} Options
+ */
+
+/** The delay between the last input and the preview, in milliseconds. */
+const RESTS_AFTER = 120;
+
+export class Form {
+    #rest = 0;
+    #asking = new AbortController();
+    /**
+     * The change that the current preview describes.
+     * @type {Change|null}
+     */
+    #previewed = null;
+    /** Whether the user has confirmed while the preview was running. */
+    #isWanted = false;
+    /** @type {HTMLDialogElement|null} */
+    #dialog = null;
+    #notice = make('p', { class: 'notice', role: 'alert', hidden: '' });
+    #summary = make('output', {});
+    #details = make('div', { class: 'details' });
+    #preview = make('section', { class: 'preview', 'aria-label': 'Preview' }, this.#summary, this.#details);
+    #sql = make('pre', { tabindex: '0' });
+
+    /**
+     * @param {Board} board
+     * @param {import('../changes.js').Changes} changes
+     * @param {string} title
+     * @param {(Node|string)[]} fields
+     * @param {() => Change|string|Promise<Change|string>} read returns the change, or a prompt if the input is incomplete
+     * @param {Options} [options]
+     */
+    constructor(board, changes, title, fields, read, options = {}) {
+        this.board = board;
+        this.changes = changes;
+        this.title = title;
+        this.read = read;
+        this.options = options;
+        this.save = make('button', { type: 'submit', class: options.isDestructive ? 'main danger' : 'main' }, options.save ?? 'Save');
+        const statements = make('details', {}, make('summary', {}, 'SQL'), this.#sql);
+        const buttons = make('div', { class: 'buttons' }, button(options.dismiss ?? 'Cancel', () => this.close()), this.save);
+        this.form = make('form', { novalidate: '' }, make('div', { class: 'body' }, this.#notice, ...fields, this.#preview, statements), buttons);
+        this.form.addEventListener('submit', event => {
+            event.preventDefault();
+            this.#submit();
+        });
+        this.form.addEventListener('input', () => this.changed());
+        // Unlike text fields, lists do not submit their form on Enter.
+        this.form.addEventListener('keydown', event => {
+            if (event.key !== 'Enter' || !(event.target instanceof HTMLSelectElement) || event.target.size < 2) return;
+            event.preventDefault();
+            this.#submit();
+        });
+    }
+
+    /** @param {string} [notice] a warning above the fields */
+    open(notice = '') {
+        this.#notice.textContent = notice;
+        this.#notice.hidden = !notice;
+        const dialog = showDialog(this.board, this.title, [this.form]);
+        this.#dialog = dialog;
+        dialog.addEventListener('close', () => this.#dialog === dialog && this.#stop());
+        this.changed();
+        const first = this.form.querySelector('[autofocus]');
+        if (first instanceof HTMLInputElement) first.select();
+        // Without a first field, focus the submit button so that Enter saves.
+        if (!first) this.save.focus();
+        return this;
+    }
+
+    close() {
+        this.#stop();
+        this.#dialog?.close();
+        // The `close` event comes later, possibly after the next key.
+        this.board.surface.focus({ preventScroll: true });
+    }
+
+    #stop() {
+        clearTimeout(this.#rest);
+        this.#asking.abort();
+    }
+
+    /** Schedules a preview for when input pauses. */
+    changed() {
+        this.#stop();
+        this.#previewed = null;
+        this.#isWanted = false;
+        this.save.disabled = false;
+        this.#preview.ariaBusy = 'true';
+        if (!this.#summary.textContent) this.#summary.textContent = 'Checking…';
+        this.#rest = setTimeout(() => void this.#run(), RESTS_AFTER);
+    }
+
+    async #run() {
+        this.#asking = new AbortController();
+        const { signal } = this.#asking;
+        try {
+            const change = await this.read();
+            if (signal.aborted) return;
+            this.#sql.textContent = typeof change === 'string' ? '' : asText(change.statements);
+            if (typeof change === 'string') return this.#show('prompt', change);
+            const answer = await this.changes.preview(change, signal);
+            if (signal.aborted) return;
+            const { effects } = answer;
+            if (!effects) return this.#show('refused', 'Another user has changed these legs. Close this dialog and start again.');
+            if (isChange(effects.counts)) this.#previewed = { ...change, previewed: effects.counts };
+            const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
+            this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warningsOf(effects), ...details]);
+            if (this.#isWanted) this.#submit();
+        } catch (error) {
+            if (signal.aborted) return;
+            if (!(error instanceof ApiError)) throw error;
+            const remedies = this.options.remedies?.(error) ?? [];
+            const lines = [error.detail, remedies.length ? null : error.hint].flatMap(text => (text ? [make('p', {}, text)] : []));
+            this.#show('refused', error.message.charAt(0).toUpperCase() + error.message.slice(1), [...lines, ...remedies]);
+        }
+    }
+
+    /**
+     * @param {''|'prompt'|'refused'} style
+     * @param {string} summary
+     * @param {Node[]} [details]
+     */
+    #show(style, summary, details = []) {
+        this.#preview.className = `preview ${style}`;
+        this.#preview.ariaBusy = 'false';
+        this.#summary.textContent = summary;
+        this.#details.replaceChildren(...details);
+        this.save.disabled = this.#previewed === null;
+    }
+
+    /** Saves the previewed change. If the input has changed since, waits for the new preview. */
+    #submit() {
+        const change = this.#previewed;
+        this.#isWanted = !change && !this.options.isDestructive;
+        if (!change) return;
+        this.#previewed = null;
+        this.close();
+        const onOutdated = () => this.open('Nothing was saved, because the schedule changed after the preview. Review the new preview.');
+        void this.changes.make({ ...change, onOutdated });
+    }
+}

@@ -1,0 +1,15 @@
+// The entry point of the dialogs, which the board loads on first use.
+
+export { openAssign } from './assign.js';
+export { openBuild } from './build.js';
+export { openCancel } from './cancel.js';
+export { showConflict } from './conflict.js';
+export { openContextMenu } from './context.js';
+export { openCopy, openNew } from './create.js';
+export { showStatements } from './dialog.js';
+export { openEdit } from './edit.js';
+export { insertFerry } from './ferry.js';
+export { openMove, openSwap } from './lines.js';
+export { followLink } from './link.js';
+export { openRetime } from './retime.js';
+export { openUndo } from './undo.js';

@@ -1,0 +1,24 @@
+// Opens the dialog that a link from another page names in its `do` parameter. A link never saves a change.
+
+import { report } from '../messages.js';
+import { DAILY, readPeriod } from './series.js';
+
+/** The actions that open a dialog. */
+const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 'assign', 'ferry', 'build']);
+
+/**
+ * @param {import('../../board/board.js').Board} board
+ * @param {import('../actions.js').Actions} actions
+ * @param {URLSearchParams} query
+ */
+export function followLink(board, actions, query) {
+    const name = NAMES.find(it => it === query.get('do'));
+    if (!name) return report(board, 'error', `The link names an unknown action, “${query.get('do')}”.`);
+    const [from = '', to = ''] = query.get('period')?.split('/') ?? [];
+    const days = query.get('days');
+    const period = query.has('period') ? readPeriod(from, to, DAILY.filter(day => !days || days.includes(String(day)))) : null;
+    if (typeof period === 'string') return report(board, 'error', `The link has an invalid period. ${period}`);
+    const leg = query.get('leg');
+    if (leg && !board.leg(leg) && name !== 'ferry') return report(board, 'error', 'The linked leg no longer exists.');
+    actions[name].run({ period, rotation: query.get('rotation'), asks: true, ...leg ? { arrival: leg } : {} });
+}
