@@ -2,6 +2,7 @@
 
 import { DAY, MINUTE, isoDay } from '../board/time.js';
 import { flightOf } from '../board/bar.js';
+import { isMismatch } from '../board/marks.js';
 import { asShown, evaluate } from './draft.js';
 import { shiftName } from './moments.js';
 import { newId, newRotation, place } from './statements.js';
@@ -64,13 +65,6 @@ export function wholeFlights(board, legs) {
     }
     return [...all.values()].sort((a, b) => a.departure - b.departure);
 }
-
-/**
- * Returns whether a leg is planned for another type than that of a line's aircraft. Surface transport has no aircraft.
- * @param {Leg} leg
- * @param {Line|null} line
- */
-export const isMismatch = (leg, line) => Boolean(leg.type && line?.type && leg.type !== line.type && !'UV'.includes(leg.service));
 
 /**
  * Returns the ids of the aircraft's rotations that follow the leg's rotation.
@@ -187,7 +181,7 @@ export class Hand {
         for (const kind of /** @type {const} */ (['continuity', 'airplane', 'ground_time'])) {
             if (appeared.some(it => it.kind === kind)) return kind;
         }
-        return this.legs.some(leg => isMismatch(leg, line)) ? 'type' : 'fits';
+        return this.legs.some(leg => isMismatch(leg, line.type)) ? 'type' : 'fits';
     }
 
     /** A short description of the move. */

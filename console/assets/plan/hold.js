@@ -2,12 +2,13 @@
 // in the database after a pause, then saves or cancels the move.
 
 import { flightOf } from '../board/bar.js';
+import { isMismatch } from '../board/marks.js';
 import { make } from '../board/page.js';
 import { ApiError } from '../board/fetch.js';
 import { dayName } from '../board/time.js';
 import { moved } from './draft.js';
 import { isRead } from './fits.js';
-import { Hand, isMismatch, wholeFlights } from './hand.js';
+import { Hand, wholeFlights } from './hand.js';
 import { dateActions, overMidnight } from './dates.js';
 import { mismatchOf, sumOf } from './effects.js';
 import { subject } from './rules.js';
@@ -275,7 +276,7 @@ function mismatchesOf(hand) {
     /** @type {Map<string, import('./effects.js').Mismatch>} */
     const groups = new Map();
     for (const { leg, line } of hand.moves) {
-        if (!line || line === hand.from.get(leg.id) || !isMismatch(leg, line)) continue;
+        if (!line || line === hand.from.get(leg.id) || !isMismatch(leg, line.type)) continue;
         const key = `${leg.type} ${line.id}`;
         const legs = (groups.get(key)?.legs ?? 0) + 1;
         groups.set(key, { planned_type: leg.type, registration: line.registration ?? '', aircraft_type: line.type ?? '', legs });
