@@ -246,6 +246,8 @@ fn legs_can_be_edited_by_keyboard() {
     browser.chord(&[], key::ENTER);
     said(&browser, "· saved");
     assert_eq!(asked(&server, &moved), "10:10");
+    // Keys are queued until the board has reloaded, so the message of the first move would still be shown.
+    browser.run(&format!("{BOARD}.say('')"));
     // A move that is cancelled with Escape is not stored.
     browser.keys(",");
     browser.chord(&[], key::ESCAPE);
