@@ -63,6 +63,8 @@ export class Form {
             this.#submit();
         });
         this.form.addEventListener('input', () => this.changed());
+        // A choice in a list that is made without the mouse or the keyboard can fire only `change`.
+        this.form.addEventListener('change', event => event.target instanceof HTMLSelectElement && this.changed());
         // Unlike text fields, lists do not submit their form on Enter.
         this.form.addEventListener('keydown', event => {
             if (event.key !== 'Enter' || !(event.target instanceof HTMLSelectElement) || event.target.size < 2) return;
