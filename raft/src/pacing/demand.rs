@@ -8,7 +8,6 @@ use std::time::Duration;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::position::ShardId;
 use tokio::sync::Notify;
-use tokio::time::Instant;
 
 use crate::metrics::add;
 use crate::node::NodeInner;
