@@ -387,6 +387,11 @@ impl Follower {
         self.is_publishable() && !self.unwritten && (0..self.feed.shards()).map(ShardId).all(folded)
     }
 
+    /// Returns the newest timestamp applied.
+    pub(crate) fn newest(&self) -> Timestamp {
+        self.newest
+    }
+
     /// Returns whether the last step stopped reading because its batch was full.
     pub(crate) fn is_behind(&self) -> bool {
         self.behind

@@ -166,6 +166,7 @@ struct ProjectionState {
 struct StepOutcome {
     // Cumulative since opening, including steps that readers ran.
     folded: Folded,
+    newest: Timestamp,
     is_behind: bool,
     store: Store,
 }
@@ -434,7 +435,8 @@ impl ProjectionState {
         let (mut rested, mut before) = (0, Folded::default());
         while !self.stop.load(Ordering::Acquire) {
             let seen = self.feed.generation();
-            let Some(StepOutcome { folded, is_behind, store }) = self.step_of_thread()? else {
+            let Some(StepOutcome { folded, newest, is_behind, store }) = self.step_of_thread()?
+            else {
                 return Ok(());
             };
             let is_idle = folded == before;
@@ -456,7 +458,7 @@ impl ProjectionState {
                 self.feed.note_reader();
             }
             let read = self.read.swap(false, Ordering::Relaxed) || listening;
-            let linger = pace.linger_after(since, self.waiters.asked(), read);
+            let linger = pace.linger_after(since, newest, self.waiters.asked(), read);
             if !linger.is_zero() && !is_behind {
                 self.waiters.linger(linger);
             }

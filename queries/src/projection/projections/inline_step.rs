@@ -40,6 +40,11 @@ impl ProjectionState {
         let Some(follower) = following.as_mut() else { return Ok(None) };
         self.step(follower, usize::MAX)?;
         let (folded, is_behind) = (follower.folded(), follower.is_behind());
-        Ok(Some(StepOutcome { folded, is_behind, store: follower.store().clone() }))
+        Ok(Some(StepOutcome {
+            folded,
+            newest: follower.newest(),
+            is_behind,
+            store: follower.store().clone(),
+        }))
     }
 }
