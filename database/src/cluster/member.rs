@@ -203,11 +203,12 @@ async fn reject_member_address(
         return Ok(());
     };
     let node = member.machine;
-    // The last full node cannot be removed until its replacement has joined.
+    // The last full node cannot be removed until its replacement has joined, and any of several lost ones may be it.
     let mut full_nodes = status.members.iter().filter(|it| it.node_type == NodeType::Full);
-    if node_type == NodeType::Full && !member.connected && full_nodes.all(|it| it.machine == node) {
+    let are_full = node_type == NodeType::Full && member.node_type == NodeType::Full;
+    if are_full && full_nodes.all(|it| !it.connected) {
         tracing::warn!(
-            "replacing node {node}, the last full node; run `rotabase cluster remove {node} --peer {seed}` afterwards"
+            "replacing node {node}, because no full node is connected; run `rotabase cluster remove {node} --peer {seed}` afterwards"
         );
         return Ok(());
     }

@@ -85,6 +85,11 @@ pub(crate) async fn preview_versions(
     Ok(Decided::default())
 }
 
+/// Fails if the shards would refuse one of the transaction's deferred commands now. A full node defers none.
+pub(crate) async fn check_deferred(access: &Access, statement: &running::Statement) -> Result<()> {
+    preview_versions(access, usize::MAX, statement).await.map(drop)
+}
+
 /// Converts a failure into the error that the refused INSERT would have had outside a transaction.
 fn client_error(
     error: WriteError<Schedule>,

@@ -11,7 +11,7 @@ pub(crate) mod open;
 mod store;
 
 pub(crate) use current::{Status, Transaction};
-pub(crate) use deferred::preview_versions;
+pub(crate) use deferred::{check_deferred, preview_versions};
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };

@@ -18,7 +18,7 @@ use crate::session::api::Execution;
 use crate::session::client::Session;
 use crate::session::portals::no_cursor;
 use crate::session::running;
-use crate::transaction::{follow_defaults, set_characteristics, set_transaction};
+use crate::transaction::{check_deferred, follow_defaults, set_characteristics, set_transaction};
 
 pub(crate) use roles::create_view;
 
@@ -85,6 +85,7 @@ impl Session {
             Utility::Notify { channel, payload } => {
                 access.settings.shared().notifications.request(channel, payload)?;
             }
+            Utility::Nothing("SET CONSTRAINTS") => check_deferred(access, statement).await?,
             Utility::Nothing(_) => {}
             _ => {
                 define(access, utility)?;

@@ -238,7 +238,14 @@ impl<D: Domain> ManagedNode for Node<D> {
             if shard.0 >= self.shards() {
                 return Err(format!("shard {shard} does not exist"));
             }
-            self.transfer_leader(shard, to).await.map_err(|error| error.to_string())
+            self.transfer_leader(shard, to).await.map_err(|error| {
+                let status = &Self::status(self)[usize::from(shard.0)];
+                if status.leader.is_some() && !status.voters.contains(&to) {
+                    format!("node {to} is not a voter of shard {shard}")
+                } else {
+                    error.to_string()
+                }
+            })
         }
         .boxed()
     }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::cluster::{Cluster, eventually, free_port};
 use rotabase_tests::server::Server;
 
 use super::{QUERY, REFUSAL, WRITERS, insert_leg, insert_rotation, rotabase, run, wait_for_rows};
@@ -122,6 +122,23 @@ pub(super) fn write_node_repairs_its_log(cluster: &mut Cluster) {
     cluster.restart(node);
 }
 
+/// Adds a second query node, and kills it.
+fn add_and_lose_a_query_node(cluster: &Cluster) {
+    let (data, peer) =
+        (cluster.data(QUERY).with_file_name("second"), format!("127.0.0.1:{}", free_port()));
+    let arguments = ["--peer", &peer, "--join", cluster.peer(QUERY)];
+    let _second = eventually("the node joins", || Server::try_start_on(&data, &arguments));
+    let number = (WRITERS.len() + 2).to_string();
+    eventually("the node is drained", || {
+        let printed = cluster.command(QUERY, &["drain", &number]);
+        printed.success.then_some(()).ok_or(printed.err)
+    });
+    eventually("a query node cannot lead", || {
+        let error = cluster.command(QUERY, &["transfer-leader", "0", &number]).err;
+        error.contains("is not a voter of shard 0").then_some(()).ok_or(error)
+    });
+}
+
 pub(super) fn new_full_node_rebuilds_from_write_nodes(cluster: &mut Cluster) {
     let (restarted, running) = (WRITERS[2], WRITERS[3]);
     run(cluster.node(QUERY), "INSERT INTO airports (code, time_zone) VALUES ('NRT', 'Asia/Tokyo')");
@@ -131,6 +148,7 @@ pub(super) fn new_full_node_rebuilds_from_write_nodes(cluster: &mut Cluster) {
     let old_events = "SELECT md5(string_agg(e::text, '' ORDER BY shard, position)) FROM events e \
         WHERE event_type NOT ILIKE '%leg%'";
     let expected = run(cluster.node(QUERY), old_events);
+    add_and_lose_a_query_node(cluster);
     cluster.kill(QUERY);
     std::fs::remove_dir_all(cluster.data(QUERY)).unwrap();
     std::fs::remove_dir_all(cluster.data(QUERY).with_file_name("archive")).unwrap();

@@ -144,6 +144,8 @@ pub(super) fn transactions_are_decided_at_commit(cluster: &Cluster) {
     let overlapping = format!("BEGIN; {rotation}; {first}; {first};");
     assert_fails(writer, &format!("{overlapping} SELECT 1 / 0"), &["22012"]);
     assert_fails(writer, &format!("{overlapping} COMMIT"), &["23P01"]);
+    let checked = format!("{overlapping} SET CONSTRAINTS ALL IMMEDIATE; SELECT 1 / 0");
+    assert_fails(writer, &checked, &["23P01"]);
     assert_eq!(count(10), "0|");
     let savepoints = format!(
         "BEGIN ISOLATION LEVEL SERIALIZABLE; {rotation}; {first}; SAVEPOINT s; {first}; {second}; ROLLBACK TO s; \
