@@ -20,13 +20,13 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// The fraction of the concurrent statements that a wave waits for, as numerator and denominator.
-const WAVE_SHARE: (usize, usize) = (3, 5);
+const WAVE_SHARE: (usize, usize) = (3, 4);
 
 /// The longest interval between two waves, in commit latencies.
-const INTERVAL_LATENCIES: u32 = 3;
+const INTERVAL_LATENCIES: u32 = 4;
 
 /// The longest interval between two waves, however slow commits are.
-const INTERVAL_MAX: Duration = Duration::from_millis(50);
+const INTERVAL_MAX: Duration = Duration::from_millis(100);
 
 /// The number of commits over which the commit latency is averaged.
 const LATENCY_SAMPLES: u32 = 8;
