@@ -14,6 +14,7 @@ use super::super::key::{Key, table};
 use super::super::row::{Fields, corrupted};
 use super::super::rows::{Direction, Range, ReadRows, Result};
 use super::super::snapshot::Snapshot;
+use super::idempotency::{self, IdempotencyKey, KeyUse};
 use super::transactions::{
     EARLY, LATE, Touched, TransactionRow, TransactionTallies, count, made_at, undone,
 };
@@ -79,6 +80,11 @@ pub(crate) fn between(from: Timestamp, to: Option<Timestamp>) -> Range {
 }
 
 impl Snapshot {
+    /// Returns up to `limit` transactions that used an idempotency key, newest first.
+    pub fn key_uses(&self, key: &IdempotencyKey, limit: usize) -> Result<Vec<KeyUse>> {
+        idempotency::uses(self, key, limit)
+    }
+
     /// Returns the change with this id, if it exists in this snapshot.
     pub fn change(&self, id: Uuid) -> Result<Option<HistoryChange>> {
         let found = match TransactionRow::read(self, id)? {

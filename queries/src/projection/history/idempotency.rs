@@ -12,7 +12,6 @@ use uuid::Uuid;
 use super::super::key::{Key, table};
 use super::super::row::Fields;
 use super::super::rows::{Direction, Range, ReadRows, Result, WriteRows};
-use super::super::snapshot::Snapshot;
 
 /// An idempotency key together with the role in whose namespace it is unique.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,16 +58,18 @@ pub(super) fn note(rows: &mut impl WriteRows, metadata: &Metadata, timestamp: Ti
     }
 }
 
-impl Snapshot {
-    /// Returns up to `limit` transactions that used a key, newest first.
-    pub fn key_uses(&self, key: &IdempotencyKey, limit: usize) -> Result<Vec<KeyUse>> {
-        let prefix = prefix(&key.role, &key.key);
-        let (start, mut uses) = (prefix.len(), Vec::new());
-        self.visit(&Range::prefix(prefix), Direction::Backward, &mut |row, _| {
-            let mut fields = Fields(&row[start..]);
-            uses.push(KeyUse { timestamp: Timestamp(fields.uint8()?), change: fields.uuid()? });
-            Ok(if uses.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
-        })?;
-        Ok(uses)
-    }
+/// Returns up to `limit` transactions that used a key, newest first.
+pub(super) fn uses(
+    rows: &impl ReadRows,
+    key: &IdempotencyKey,
+    limit: usize,
+) -> Result<Vec<KeyUse>> {
+    let prefix = prefix(&key.role, &key.key);
+    let (start, mut uses) = (prefix.len(), Vec::new());
+    rows.visit(&Range::prefix(prefix), Direction::Backward, &mut |row, _| {
+        let mut fields = Fields(&row[start..]);
+        uses.push(KeyUse { timestamp: Timestamp(fields.uint8()?), change: fields.uuid()? });
+        Ok(if uses.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+    })?;
+    Ok(uses)
 }
