@@ -213,9 +213,9 @@ async fn check_history(server: &Server, seed: u64) {
     }
 }
 
-/// The seeds of a test: `ROTABASE_VERDICT_SEEDS` of them, or three.
+/// The seeds of a test: `VERDICT_SEEDS` of them, or three.
 fn seeds(first: u64) -> std::ops::Range<u64> {
-    first..first + std::env::var("ROTABASE_VERDICT_SEEDS").map_or(3, |it| it.parse().unwrap())
+    first..first + std::env::var("VERDICT_SEEDS").map_or(3, |it| it.parse().unwrap())
 }
 
 #[tokio::test]
