@@ -2,9 +2,10 @@
 
 import { allLines, fliesIn } from '../../board/lines.js';
 import { make } from '../../board/page.js';
-import { dayName, dayOf } from '../../board/time.js';
+import { dayOf } from '../../board/time.js';
 import { report } from '../messages.js';
 import { aircraftOf, assignment } from '../rotations.js';
+import { daysName } from '../words.js';
 import { field, selectInput } from './fields.js';
 import { Form } from './form.js';
 
@@ -19,7 +20,7 @@ const NO_AIRCRAFT = 'no aircraft';
 
 /** @param {Rotation} rotation */
 const labelOf = ({ name, first, last }) =>
-    `${name ?? 'Unnamed'} · ${first === null || last === null ? 'no legs' : `${dayName(dayOf(first))} – ${dayName(dayOf(last), true)}`}`;
+    `${name ?? 'Unnamed'} · ${first === null || last === null ? 'no legs' : daysName(dayOf(first), dayOf(last))}`;
 
 /**
  * Returns the list entries for a rotation. Available aircraft of the planned type come first.

@@ -1,10 +1,10 @@
 // The form that builds rotations from unassigned legs, and the tables that explain its result.
 
 import { button, make } from '../../board/page.js';
-import { dayName, dayOf } from '../../board/time.js';
+import { dayOf } from '../../board/time.js';
 import { outcomeOf } from '../effects.js';
 import { chain } from '../statements.js';
-import { worded } from '../words.js';
+import { daysName, worded } from '../words.js';
 import { showDialog } from './dialog.js';
 import { dateInput, field, fieldRow, readDay, textInput, tick } from './fields.js';
 import { Form } from './form.js';
@@ -70,7 +70,7 @@ function resultOf({ counts, rotations }, { notices }) {
     const listed = rotations.flatMap(it => it.after ?? []);
     const rows = listed.map(({ name, legs, first_departure, last_arrival, aircraft }) => [
         name || 'Unnamed', Number(legs).toLocaleString('en'),
-        first_departure ? `${dayName(dayOf(timeOf(first_departure)))} – ${dayName(dayOf(timeOf(last_arrival)), true)}` : '',
+        first_departure ? daysName(dayOf(timeOf(first_departure)), dayOf(timeOf(last_arrival))) : '',
         aircraft.map(it => it.registration).join(', ') || 'unassigned',
     ]);
     const total = Math.max(rows.length, counts.rotations.added, counts.rotations.assigned);

@@ -1,9 +1,9 @@
 // Series: the legs of one flight and route on the days of operation of a period.
 
 import { make } from '../../board/page.js';
-import { dayName, isoDay, weekday } from '../../board/time.js';
+import { isoDay, weekday } from '../../board/time.js';
 import { ofSeason } from '../statements.js';
-import { daysOfOperation } from '../words.js';
+import { daysName, daysOfOperation } from '../words.js';
 import { dateInput, field, fieldRow, readDay, tick, weekdayTicks } from './fields.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -44,7 +44,7 @@ export const daysOf = ({ firstDay, lastDay, weekdays }) =>
  * @param {Period} period
  */
 export const periodName = ({ firstDay, lastDay, weekdays }) =>
-    `${weekdays.length === 7 ? 'daily' : daysOfOperation(weekdays)} ${dayName(firstDay)} – ${dayName(lastDay, true)}`;
+    `${weekdays.length === 7 ? 'daily' : daysOfOperation(weekdays)} ${daysName(firstDay, lastDay)}`;
 
 /** The choice between one leg and a series, with the fields of the series. */
 export class Scope {
