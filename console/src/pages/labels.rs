@@ -13,12 +13,16 @@ pub(super) const KINDS: [(&str, &str, &str); 4] = [
 ];
 
 /// A query with one row per row of `schedule_violations`, extended by its legs and its ground times in minutes.
+/// An overlap begins with the later rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.
 pub(super) const VIOLATIONS: &str = "SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
         l.carrier || l.flight_number || l.suffix AS flight, l.departure_airport AS origin, l.arrival_airport AS destination,
         o.carrier || o.flight_number || o.suffix AS next_flight, o.departure_airport AS next_origin,
         o.arrival_airport AS next_destination
     FROM (SELECT kind, leg_id, other_leg_id, rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
-            FROM schedule_violations WHERE kind <> 'ground_time'
+            FROM schedule_violations WHERE kind IN ('continuity', 'designator')
+        UNION ALL SELECT kind, coalesce(other_leg_id, leg_id), CASE WHEN other_leg_id IS NOT NULL THEN leg_id END,
+                rotation_id, registration, NULL::int8, NULL::int8
+            FROM schedule_violations WHERE kind = 'airplane'
         UNION ALL SELECT 'ground_time', leg_id, next_leg_id, rotation_id, registration,
                 extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60
             FROM ground_time_violations) v
@@ -72,7 +76,7 @@ impl Pattern {
         };
         html! {
             (leg(&self.leg, day))
-            @if self.kind != "designator" && !self.other[0].is_empty() { " → " (leg(&self.other, other_day)) }
+            @if self.kind != "designator" && !self.other[0].is_empty() { (if self.kind == "airplane" { " and " } else { " → " }) (leg(&self.other, other_day)) }
         }
     }
 }

@@ -235,7 +235,8 @@ pub(super) async fn cause(
 async fn cause_of(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
     const OF_ROTATION: &str =
         "SELECT change_id, changed_at, changed_by, note FROM violation_causes($1::uuid)
-        WHERE kind = $2 AND leg_id = $3 AND other_leg_id IS NOT DISTINCT FROM $4::uuid";
+        WHERE kind = $2 AND (leg_id = $3 AND other_leg_id IS NOT DISTINCT FROM $4::uuid
+            OR kind = 'airplane' AND leg_id = $4::uuid AND other_leg_id = $3)";
     // A duplicate designator dates from the latest change that gave either leg its designator.
     const OF_DESIGNATOR: &str = "SELECT transaction_id, changed_at, changed_by, null FROM leg_history
         WHERE leg_id = ANY ($1::uuid[]) AND after IS NOT NULL

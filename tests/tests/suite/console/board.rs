@@ -158,6 +158,21 @@ fn every_violation_is_shown_beside_the_card() {
 }
 
 #[test]
+fn overlap_on_the_violations_page_leads_to_its_day() {
+    let (server, browser) = demo_as("anna");
+    // The earlier rotation of D-RBBF starts two days before the overlap.
+    let later = "SELECT other_leg_id FROM schedule_violations WHERE kind = 'airplane' AND registration = 'D-RBBF'";
+    let later = asked(&server, later);
+    browser.open(&format!("http://127.0.0.1:{}/violations?kind=airplane", server.http));
+    browser.run(
+        "[...document.querySelectorAll('.rows tr')].find(it => it.innerText.includes('D-RBBF'))
+            .querySelector('a[href^=\"/?\"]').setAttribute('data-overlap', '')",
+    );
+    browser.click("[data-overlap]");
+    wait_for_marker(&browser, "airplane", &later);
+}
+
+#[test]
 fn month_marks_only_the_day_of_a_violation() {
     let (_server, browser) = board(ROTATION, "from=2026-11-03T00:00");
     browser.press("Month");
