@@ -256,6 +256,7 @@ impl Database {
             node,
             cluster: log.identity().cluster,
             backed_up: AtomicI64::new(0),
+            reporter: std::sync::OnceLock::new(),
             origins: rotabase_raft::origins(&log)?.iter().map(ToString::to_string).collect(),
             log,
             archive,

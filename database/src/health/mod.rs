@@ -4,10 +4,11 @@
 mod lag;
 mod metrics;
 mod process;
+mod report;
 mod stall;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -16,10 +17,13 @@ use rotabase_queries::projection::ProjectionStatus;
 use tokio::sync::watch;
 
 use self::lag::ProjectionLag;
+use self::report::CommitSamples;
+pub use self::report::{Connectivity, UpstreamState};
 use self::stall::Stalls;
 use crate::cluster::is_marked_for_repair;
 use crate::database::{Corruption, Database, needs_repair};
 use crate::metrics::Metrics;
+pub use crate::node::report::{NodeReport, StreamReport};
 
 /// The interval between health checks.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -119,6 +123,9 @@ pub struct DatabaseHealth {
     held_back: Mutex<BlockedProjections>,
     leaders: Mutex<Leaders>,
     stalls: Mutex<Stalls>,
+    commits: Mutex<CommitSamples>,
+    /// The server's version, for the node's report.
+    version: OnceLock<String>,
     /// Corruption in the log or its index.
     log_damage: Mutex<Option<String>>,
     /// Corruption in the projections, until their rebuild has finished.
@@ -136,6 +143,8 @@ impl DatabaseHealth {
             held_back: Mutex::default(),
             leaders: Mutex::default(),
             stalls: Mutex::default(),
+            commits: Mutex::default(),
+            version: OnceLock::new(),
             log_damage: Mutex::default(),
             projections_damage: Mutex::default(),
             failure,
@@ -176,6 +185,7 @@ impl DatabaseHealth {
         self.measure_lag();
         self.held_back.lock().look(&projections);
         let node = self.database.node();
+        self.commits.lock().observe(Instant::now(), node.metrics());
         let leaderless = node.leaderless().next();
         self.leaders.lock().look(leaderless.map(|shard| (shard, node.is_cut_off_from(shard))));
         let (required, shown) = (

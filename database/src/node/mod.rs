@@ -4,4 +4,5 @@ pub(crate) mod acknowledged;
 pub(crate) mod advisory_locks;
 pub(crate) mod channels;
 pub(crate) mod plan_cache;
+pub(crate) mod report;
 pub(crate) mod session_registry;

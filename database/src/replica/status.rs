@@ -112,6 +112,11 @@ impl Replica {
         self.upstreams.lock().connected.is_some()
     }
 
+    /// Returns the address of the connected upstream, or else all configured addresses.
+    pub(crate) fn upstream_address(&self) -> String {
+        self.upstreams.lock().connected.clone().unwrap_or_else(|| self.options.nodes.join(", "))
+    }
+
     /// Returns the address of the writable node, if known.
     pub(crate) fn writer(&self) -> Option<String> {
         self.upstreams.lock().writer.clone()

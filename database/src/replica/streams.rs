@@ -1,6 +1,6 @@
 //! The replication streams that this node sends to read replicas and backups: the rows of `pg_stat_replication`.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -16,7 +16,8 @@ pub(crate) struct ReplicationStreams(Mutex<Vec<Weak<StreamProgress>>>);
 pub(crate) struct StreamProgress {
     pid: i32,
     sent_entries: AtomicU64,
-    has_caught_up: AtomicBool,
+    /// The time of the last heartbeat that was sent. There is none until the initial backlog has been sent.
+    sent_until: Mutex<Option<i64>>,
 }
 
 impl ReplicationStreams {
@@ -33,11 +34,17 @@ impl ReplicationStreams {
     pub(crate) fn rows(&self) -> Vec<ReplicationRow> {
         let row = |stream: Arc<StreamProgress>| ReplicationRow {
             pid: stream.pid,
-            has_caught_up: stream.has_caught_up.load(Ordering::Relaxed),
+            has_caught_up: stream.sent_until.lock().is_some(),
             sent_entries: i64::try_from(stream.sent_entries.load(Ordering::Relaxed))
                 .unwrap_or(i64::MAX),
         };
         self.0.lock().iter().filter_map(Weak::upgrade).map(row).collect()
+    }
+
+    /// The process id of each open stream, with the time up to which it has sent all entries.
+    pub(crate) fn sent_until(&self) -> Vec<(i32, Option<i64>)> {
+        let progress = |stream: Arc<StreamProgress>| (stream.pid, *stream.sent_until.lock());
+        self.0.lock().iter().filter_map(Weak::upgrade).map(progress).collect()
     }
 }
 
@@ -48,8 +55,8 @@ impl StreamProgress {
         self.sent_entries.store(entries, Ordering::Relaxed);
     }
 
-    /// Records that the backlog from the start of the stream has been sent.
-    pub(crate) fn set_caught_up(&self) {
-        self.has_caught_up.store(true, Ordering::Relaxed);
+    /// Records that all entries up to the time `at` have been sent.
+    pub(crate) fn set_sent_until(&self, at: i64) {
+        *self.sent_until.lock() = Some(at);
     }
 }

@@ -163,7 +163,7 @@ impl ReplicationStream {
         else {
             return Ok(None);
         };
-        self.progress.set_caught_up();
+        self.progress.set_sent_until(at);
         let heartbeat = crate::replica::Heartbeat { at, positions: positions.to_string() };
         self.message(Kind::Heartbeat, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
     }

@@ -87,6 +87,8 @@ pub enum AdminRequest {
         /// The index of the first entry.
         from: LogIndex,
     },
+    /// Return the node's monitoring report. Older nodes reject this request.
+    Report,
 }
 
 /// The response to a successful admin request.
@@ -102,6 +104,8 @@ pub enum AdminResponse {
     Condition(HealthReport),
     /// The requested log entries.
     Rows(LoggedRows),
+    /// The node's monitoring report.
+    Report(String),
 }
 
 /// The information that a new member receives on admission.
@@ -279,6 +283,7 @@ AdminRequest::JoinAs { address, token, node_type } => {
 }
             AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
             AdminRequest::Condition => Ok(AdminResponse::Condition(self.condition())),
+            AdminRequest::Report => self.report().map(AdminResponse::Report),
             AdminRequest::Remove(machine) => {
                 // The command checks this too, but only after the leaderships have been transferred.
                 if let Err(refusal @ Refusal::LastFullNode(_)) =
@@ -320,6 +325,11 @@ AdminRequest::JoinAs { address, token, node_type } => {
                 data.rows(shard, from).await.map(AdminResponse::Rows)
             }
         }
+    }
+
+    fn report(&self) -> Result<String, String> {
+        let report = self.reporter.get().and_then(|reporter| (reporter.0)());
+        report.ok_or_else(|| "the node is starting or shutting down".to_owned())
     }
 
     async fn run(&self, command: Command) -> Result<AdminResponse, String> {
@@ -423,6 +433,7 @@ impl Codec for AdminRequest {
                 to.put(out);
             }
             Self::Condition => out.push(9),
+            Self::Report => out.push(20),
             Self::Rows { shard, from } => {
                 out.push(10);
                 shard.put(out);
@@ -452,6 +463,7 @@ impl Codec for AdminRequest {
                 token: Codec::get(from)?,
                 node_type: Codec::get(from)?,
             },
+            20 => Self::Report,
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }
@@ -477,6 +489,10 @@ impl Codec for AdminResponse {
                 out.push(5);
                 rows.put(out);
             }
+            Self::Report(report) => {
+                out.push(6);
+                report.put(out);
+            }
         }
     }
 
@@ -487,6 +503,7 @@ impl Codec for AdminResponse {
             3 => Self::Status(Codec::get(from)?),
             4 => Self::Condition(Codec::get(from)?),
             5 => Self::Rows(Codec::get(from)?),
+            6 => Self::Report(Codec::get(from)?),
             kind => return Err(from.error(format!("unknown response type {kind}"))),
         })
     }

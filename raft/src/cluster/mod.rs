@@ -26,6 +26,7 @@ mod health_poll;
 mod log_repair;
 mod manager;
 mod network;
+mod report;
 pub(crate) mod resume_replication;
 mod transfer;
 mod view;
@@ -281,6 +282,7 @@ struct Inner {
     removed: watch::Sender<bool>,
     /// Another cluster's claim that this node is its member, if that has taken the node out of service.
     claimed: OnceLock<Claim>,
+    reporter: OnceLock<report::Reporter>,
     stop: watch::Sender<bool>,
 }
 
@@ -322,6 +324,7 @@ impl Cluster {
             tasks: Mutex::default(),
             removed: watch::Sender::new(false),
             claimed: OnceLock::new(),
+            reporter: OnceLock::new(),
             stop: watch::Sender::new(false),
         });
         let cluster = Self { inner };

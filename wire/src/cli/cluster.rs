@@ -134,6 +134,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         AdminResponse::Done
         | AdminResponse::Admitted(_)
         | AdminResponse::Condition(_)
+        | AdminResponse::Report(_)
         | AdminResponse::Rows(_) => print("done"),
     }
 }

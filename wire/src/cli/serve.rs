@@ -76,6 +76,8 @@ impl Serving {
     ) -> Result<Self, CliError> {
         let metrics = Arc::new(Metrics::default());
         let database_health = DatabaseHealth::start(database.clone(), &metrics);
+        let version = concat!(env!("CARGO_PKG_VERSION"), " ", env!("ROTABASE_COMMIT"));
+        database_health.publish_report(version.trim_end().to_owned());
         let listeners = listen(config).await?;
         let http_listener = bind(config.http).await?;
         let port = http_listener.local_addr().map_or(0, |address| address.port());

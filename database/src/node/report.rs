@@ -1,0 +1,45 @@
+//! The state that a node reports to its console and to the other members.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// The state of one node. Members exchange it as JSON, so a later release can add optional fields.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeReport {
+    /// The release and, if known, the commit.
+    pub version: String,
+    /// The free space on the data directory's disk.
+    pub free_bytes: u64,
+    /// Whether the node rejects writes for lack of free space.
+    pub is_disk_full: bool,
+    /// The mean time from proposal to commit during the last five minutes, if the node committed any entry.
+    pub commit_latency: Option<Duration>,
+    /// The time since the last backup from this node, if there was one since it started.
+    pub backup_age: Option<Duration>,
+    /// The read replicas and backups that stream the log from this node.
+    pub streams: Vec<StreamReport>,
+}
+
+/// One read replica or running backup, as its upstream node sees it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StreamReport {
+    /// The client's `application_name`.
+    pub application: String,
+    /// The client's host and port, if it uses TCP.
+    pub client: Option<String>,
+    /// The age of the newest state that has been sent completely, or `None` while the initial backlog is being sent.
+    pub lag: Option<Duration>,
+}
+
+/// The callback that produces this node's report, or `None` while the server is stopping.
+pub(crate) struct Reporter(pub(crate) Box<dyn Fn() -> Option<NodeReport> + Send + Sync>);
+
+impl fmt::Debug for Reporter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Reporter")
+    }
+}
