@@ -68,6 +68,7 @@ const FILES: &[(&str, &[u8])] = files! {
     "board/views.js"
     "board/wheel.js"
     "board/words.js"
+    "pages/airports.js"
     "pages/changes.js"
     "pages/cluster.js"
     "pages/frame.js"

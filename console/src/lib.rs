@@ -14,6 +14,7 @@
 mod change;
 mod effects;
 mod error;
+mod exchange;
 mod files;
 mod filter;
 mod guard;

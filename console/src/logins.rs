@@ -199,6 +199,12 @@ impl FromRequestParts<Console> for AuthenticatedRequest {
     }
 }
 
+/// Returns whether a request has a valid login, without resetting the login's idle timer.
+pub(crate) fn is_logged_in(parts: &Parts, console: &Console) -> bool {
+    let token = cookie(parts, &console.shared.cookie);
+    token.is_some_and(|token| console.shared.logins.has(token, console.database()))
+}
+
 /// Returns the value of the cookie called `name`.
 fn cookie<'p>(parts: &'p Parts, name: &str) -> Option<&'p str> {
     let cookies = parts.headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());

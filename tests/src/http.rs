@@ -14,6 +14,8 @@ pub struct Answer {
     headers: Vec<(String, String)>,
     /// The body, as text.
     pub body: String,
+    /// The body, as it was sent.
+    pub bytes: Vec<u8>,
 }
 
 impl Answer {
@@ -81,7 +83,7 @@ fn read(socket: &mut BufReader<TcpStream>) -> std::io::Result<Answer> {
         Some((name.to_owned(), value.trim().to_owned()))
     };
     let headers = lines[1..].iter().filter_map(pair).collect();
-    let mut answer = Answer { status, headers, body: String::new() };
+    let mut answer = Answer { status, headers, body: String::new(), bytes: Vec::new() };
     let mut body = Vec::new();
     let length = answer.header("content-length").and_then(|it| it.parse::<u64>().ok());
     if let Some(length) = length {
@@ -92,6 +94,7 @@ fn read(socket: &mut BufReader<TcpStream>) -> std::io::Result<Answer> {
         socket.read_to_end(&mut body)?;
     }
     answer.body = String::from_utf8_lossy(&body).into_owned();
+    answer.bytes = body;
     Ok(answer)
 }
 

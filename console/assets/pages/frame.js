@@ -8,6 +8,27 @@ tellTimes(document);
 fill(document);
 tellNews();
 
+/** The interval at which the header's alarm about unreachable nodes is refreshed, in milliseconds. */
+const ALARM_INTERVAL = 5000;
+
+/** The time after which the server counts as unreachable, in milliseconds. */
+const ALARM_TIMEOUT = 15_000;
+
+async function refreshAlarm() {
+    const health = document.getElementById('health');
+    if (health && !document.hidden) {
+        const request = new AbortController();
+        setTimeout(() => request.abort(), ALARM_TIMEOUT);
+        const text = await fetch('/cluster/alarm', { signal: request.signal })
+            .then(response => response.ok ? response.text() : response.status < 500 ? '' : Promise.reject())
+            .catch(() => 'Server unreachable');
+        const link = Object.assign(document.createElement('a'), { className: 'alarm', href: '/cluster', textContent: text });
+        if (text !== health.textContent) health.replaceChildren(...text ? [link] : []);
+    }
+    setTimeout(refreshAlarm, ALARM_INTERVAL);
+}
+setTimeout(refreshAlarm, ALARM_INTERVAL);
+
 // Following a link while the server is down would replace the page with a browser error. Probe the server between the
 // button press and the click.
 let isGone = false;

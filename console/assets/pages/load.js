@@ -1,28 +1,31 @@
 // Imports a file in two steps: a preview shows the changes, then the user confirms or cancels.
 
+import { isEdited, listTimeZones, register } from './airports.js';
 import { countAgain, part } from './parts.js';
 
-/** The number of leading bytes used to detect the file type. */
-const LOOKED_AT = 4096;
+/** The number of leading bytes that are checked for an unsupported file type. */
+const HEAD_BYTES = 4096;
 
 /** The maximum number of bytes scanned for carriers and the encoding. */
-const READ_MAX = 64 << 20;
+const SCANNED_BYTES_MAX = 64 << 20;
+
+/** The file types that are not CSV tables. */
+const FORMATS = ['auto', 'ssim', 'messages', 'xlsx'];
 
 /**
  * The magic numbers of unsupported file types, each with advice for the user.
  * @type {[number[], string][]}
  */
-const OTHERS = [
-    [[0x50, 0x4B], 'This is a workbook or a compressed file. Save the sheet as CSV, or extract the file.'],
+const UNSUPPORTED = [
     [[0x1F, 0x8B], 'This file is compressed. Extract it first.'],
-    [[0xD0, 0xCF], 'This is a workbook. Save the sheet as CSV.'],
+    [[0xD0, 0xCF], 'This workbook has the old Excel format or a password. Save it as .xlsx without a password.'],
     [[0x25, 0x50, 0x44, 0x46], 'This is a PDF. Ask for the schedule as an SSIM file.'],
 ];
 
-/** @template {HTMLElement} T @param {string} id @param {new () => T} kind */
-function find(id, kind) {
-    const found = document.getElementById(id);
-    if (!(found instanceof kind)) throw new Error(`the page has no #${id}`);
+/** @template {HTMLElement} T @param {string} selector @param {new () => T} kind */
+function find(selector, kind) {
+    const found = document.querySelector(selector);
+    if (!(found instanceof kind)) throw new Error(`the page has no ${selector}`);
     return found;
 }
 
@@ -32,184 +35,236 @@ function find(id, kind) {
  */
 function objection(bytes) {
     if (!bytes.length) return 'This file is empty.';
-    const [, advice] = OTHERS.find(([first]) => first.every((byte, at) => bytes[at] === byte)) ?? [];
-    // UTF-16 text also contains zero bytes, but starts with a byte order mark.
-    const isWide = (bytes[0] === 0xFF && bytes[1] === 0xFE) || (bytes[0] === 0xFE && bytes[1] === 0xFF);
-    return advice ?? (bytes.includes(0) && !isWide ? 'This is not a text file. Choose an SSIM or CSV file.' : '');
-}
-
-/**
- * Detects the file type: SSIM, or CSV with the table and delimiter that best match its header.
- * @param {string} beginning
- * @param {{ table: string, columns: string[] }[]} tables
- */
-function kindOf(beginning, tables) {
-    if (/^[0-5]/.test(beginning)) return { table: 'ssim', delimiter: '', fits: 1 };
-    let best = { table: 'legs', delimiter: ',', fits: 0 };
-    const heading = (beginning.split(/\r?\n/, 1)[0] ?? '').toLowerCase();
-    for (const delimiter of [',', ';', '\t', '|']) {
-        const names = heading.split(delimiter).map(name => name.trim().replace(/^"|"$/g, '').replace(/ /g, '_'));
-        for (const { table, columns } of tables) {
-            const fits = columns.filter(column => names.includes(column)).length / columns.length;
-            if (fits > best.fits) best = { table, delimiter, fits };
-        }
-    }
-    return best;
+    const startsWith = (/** @type {number[]} */ first) => first.every((byte, at) => bytes[at] === byte);
+    const [, advice] = UNSUPPORTED.find(([first]) => startsWith(first)) ?? [];
+    // UTF-16 text and workbooks also contain zero bytes.
+    const isBinary = bytes.includes(0) && ![[0xFF, 0xFE], [0xFE, 0xFF], [0x50, 0x4B]].some(startsWith);
+    return advice ?? (isBinary ? 'This is not a text file or a workbook. Choose an SSIM, Excel or CSV file.' : '');
 }
 
 /**
  * Detects the carriers of an SSIM file and the encoding of a CSV file, for the import request.
  * @param {File} file
  */
-async function seenIn(file) {
-    const bytes = await file.slice(0, READ_MAX).arrayBuffer();
+async function factsOf(file) {
+    const bytes = await file.slice(0, SCANNED_BYTES_MAX).arrayBuffer();
     try {
-        const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true });
-        return { carriers: [...new Set([...text.matchAll(/^2.([A-Z0-9]{2,3})/gm)].map(it => it[1]))].join(','), encoding: '' };
+        const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: file.size > SCANNED_BYTES_MAX });
+        const isWholeSchedule = file.size <= SCANNED_BYTES_MAX && /^1AIRLINE.*[\r\n]/.test(text);
+        const carriers = isWholeSchedule ? [...text.matchAll(/^[23].([A-Z0-9]{2,3})/gm)].map(it => it[1]) : [];
+        return { carriers: [...new Set(carriers)].join(','), encoding: '' };
     } catch {
-        // Spreadsheets export Windows-1252 unless a byte order mark indicates UTF-16.
-        return { carriers: '', encoding: new Uint8Array(bytes, 0, 1)[0] === 0xFF ? '' : 'WIN1252' };
+        // Spreadsheets export Windows-1252. The server ignores this for a file with a byte order mark.
+        return { carriers: '', encoding: 'WIN1252' };
+    }
+}
+
+class ImportForm {
+    /** @type {File | null} */
+    file = null;
+    /** @type {AbortController | null} */
+    running = null;
+
+    choices = find('#choices', HTMLFieldSetElement);
+    type = find('#load [name=type]', HTMLSelectElement);
+    decision = find('#decision', HTMLElement);
+    progress = find('#progress', HTMLElement);
+    outcome = find('#outcome', HTMLElement);
+    registered = find('#registered', HTMLElement);
+    label = find('#load .drop b', HTMLElement);
+    invitation = this.label.textContent;
+
+    /** @param {HTMLFormElement} form */
+    constructor(form) {
+        this.form = form;
+    }
+
+    reset() {
+        this.running?.abort();
+        this.running = null;
+        this.file = null;
+        this.form.reset();
+        this.label.textContent = this.invitation;
+        for (const element of [this.choices, this.decision, this.progress]) element.hidden = true;
+        for (const element of [this.outcome, this.registered]) element.replaceChildren();
+    }
+
+    /** @param {File} file */
+    async choose(file) {
+        this.reset();
+        this.label.textContent = `${file.name}, ${sizeOf(file.size)}`;
+        const reason = objection(new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer()));
+        if (reason) {
+            this.outcome.replaceChildren(banner('error', reason));
+            return;
+        }
+        this.file = file;
+        await this.send(true);
+    }
+
+    /**
+     * Uploads the file and shows the result.
+     * @param {boolean} isPreview
+     */
+    async send(isPreview) {
+        const { file } = this;
+        if (!file) return;
+        this.running?.abort();
+        const request = new AbortController();
+        this.running = request;
+        const clock = showProgress(this.progress, isPreview ? 'Preparing the preview' : 'Importing');
+        this.decision.hidden = true;
+        // Read the form first, because `FormData` omits disabled fields.
+        const fields = new FormData(this.form);
+        this.choices.disabled = !isPreview;
+        this.outcome.toggleAttribute('inert', true);
+        try {
+            const query = queryOf(fields, { ...await factsOf(file), preview: String(isPreview) });
+            this.show(await part(`${this.form.action}?${query}`, { method: 'POST', body: file, signal: request.signal }));
+        } catch (error) {
+            if (this.running === request) await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
+        } finally {
+            clearInterval(clock);
+            if (this.running === request || !this.running) {
+                this.progress.hidden = true;
+                this.choices.disabled = false;
+                this.outcome.removeAttribute('inert');
+            }
+        }
+    }
+
+    /** @param {Element} result */
+    show(result) {
+        const [state, type, board] = ['state', 'type', 'board'].map(name => result.getAttribute(`data-${name}`));
+        if (type) this.type.value = type;
+        const kind = ['auto', 'ssim', 'messages'].includes(this.type.value) ? this.type.value : 'table';
+        for (const option of this.choices.querySelectorAll('[data-for]')) {
+            option.toggleAttribute('hidden', !option.getAttribute('data-for')?.includes(kind));
+        }
+        this.outcome.replaceChildren(result);
+        this.decision.hidden = state !== 'tried';
+        this.choices.hidden = state === 'loaded';
+        if (state === 'tried' && !this.choices.contains(document.activeElement)) find('#accept', HTMLElement).focus({ preventScroll: true });
+        if (state !== 'loaded') return;
+        this.file = null;
+        if (board) location.assign(board);
+        else countAgain().catch(() => {});
+    }
+
+    /**
+     * Reports a request without a response. `cause` is empty if the user cancelled it.
+     * @param {File} file @param {boolean} isPreview @param {string} cause
+     */
+    async showFailure(file, isPreview, cause) {
+        const isChanged = await file.slice(0, 1).arrayBuffer().then(() => false, () => true);
+        const effect = isPreview ? 'Nothing was imported.' : 'An import that had already finished is listed under Changes.';
+        const text = isChanged ? 'The file has changed since you chose it. Choose it again.' : `${cause || 'Cancelled'}. ${effect}`;
+        this.outcome.replaceChildren(banner(cause ? 'error' : 'notice', text));
+    }
+
+    /**
+     * Saves the airports of a form, and then repeats the preview, because their ground times can change it.
+     * @param {Element} airports
+     */
+    async saveAirports(airports) {
+        airports.querySelector('[data-part]')?.remove();
+        airports.toggleAttribute('inert', true);
+        const result = await register(airports).catch(error => banner('error', String(error)));
+        airports.removeAttribute('inert');
+        if (typeof result !== 'number') {
+            result.setAttribute('data-part', '');
+            airports.append(result);
+            result.scrollIntoView({ block: 'nearest' });
+            return;
+        }
+        this.registered.replaceChildren(banner('success', `${result} ${result === 1 ? 'airport' : 'airports'} saved.`));
+        airports.remove();
+        countAgain().catch(() => {});
+        if (this.file) await this.send(true);
+        else this.outcome.replaceChildren(await part('/data/airports/missing'));
+    }
+
+    /** Imports the file. Unsaved airports are saved first instead, so that the user confirms a preview with them. */
+    submit() {
+        const airports = this.outcome.querySelector('.missing-airports');
+        return airports && isEdited(airports) ? this.saveAirports(airports) : this.send(false);
     }
 }
 
 /** @param {HTMLFormElement} form */
 function attach(form) {
-    const [choices, decision, leave, stop, progress, outcome] = [
-        find('choices', HTMLFieldSetElement), find('decision', HTMLElement), find('leave', HTMLButtonElement),
-        find('stop', HTMLButtonElement), find('progress', HTMLElement), find('outcome', HTMLElement),
-    ];
-    const accept = find('accept', HTMLButtonElement);
-    const input = /** @type {HTMLInputElement} */ (form.elements.namedItem('file'));
-    const table = /** @type {HTMLSelectElement} */ (form.elements.namedItem('table'));
-    const label = /** @type {HTMLElement} */ (form.querySelector('.drop b'));
-    const invitation = label.textContent;
-    form.querySelector('.drop')?.removeAttribute('hidden');
-    const tables = [...table.options].filter(it => it.dataset['columns'])
-        .map(it => ({ table: it.value, columns: (it.dataset['columns'] ?? '').split(',') }));
-    /** @type {File | null} */
-    let file = null;
-    let delimiter = '';
-    /** @type {AbortController | null} */
-    let running = null;
-
-    const begin = () => {
-        running?.abort();
-        running = null;
-        file = null;
-        form.reset();
-        label.textContent = invitation;
-        for (const element of [choices, decision, progress]) element.hidden = true;
-        outcome.replaceChildren();
-    };
-
-    /** @param {File} chosen */
-    const choose = async chosen => {
-        begin();
-        label.textContent = `${chosen.name}, ${sizeOf(chosen.size)}`;
-        const bytes = new Uint8Array(await chosen.slice(0, LOOKED_AT).arrayBuffer());
-        const wrong = objection(bytes);
-        if (wrong) return outcome.replaceChildren(box('error', wrong));
-        file = chosen;
-        const kind = kindOf(new TextDecoder(bytes[0] === 0xFF ? 'utf-16le' : 'utf-8').decode(bytes), tables);
-        table.value = kind.table;
-        delimiter = kind.delimiter;
-        choices.hidden = false;
-        await send(true);
-    };
-
-    /**
-     * Uploads the file and shows the result.
-     * @param {boolean} preview
-     */
-    const send = async preview => {
-        if (!file) return;
-        running?.abort();
-        const mine = running = new AbortController();
-        const clock = tick(progress, preview ? 'Preparing the preview' : 'Importing');
-        const isSchedule = table.value === 'ssim';
-        form.querySelector('.for-ssim')?.toggleAttribute('hidden', !isSchedule);
-        form.querySelector('.for-csv')?.toggleAttribute('hidden', isSchedule);
-        decision.hidden = true;
-        // Read the form first, because `FormData` omits disabled fields.
-        const chosen = new FormData(form);
-        choices.disabled = !preview;
-        try {
-            const query = queryOf(chosen, { ...await seenIn(file), delimiter, preview: String(preview) });
-            const answer = await part(`${form.action}?${query}`, { method: 'POST', body: file, signal: mine.signal });
-            const state = answer instanceof HTMLElement ? answer.dataset['state'] : '';
-            outcome.replaceChildren(answer);
-            decision.hidden = state !== 'tried';
-            if (state === 'tried') accept.focus({ preventScroll: true });
-            if (state === 'loaded') {
-                choices.hidden = true;
-                countAgain().catch(() => {});
-            }
-        } catch (error) {
-            if (running !== mine) return;
-            const isChanged = await file?.slice(0, 1).arrayBuffer().then(() => false, () => true);
-            if (mine.signal.aborted) outcome.replaceChildren(box('notice', 'Nothing was imported.'));
-            else outcome.replaceChildren(box('error', isChanged ? 'The file has changed since you chose it. Choose it again.' : String(error)));
-        } finally {
-            clearInterval(clock);
-            if (running === mine) progress.hidden = true;
-            choices.disabled = false;
-        }
-    };
-
-    form.addEventListener('submit', event => { event.preventDefault(); send(false); });
-    leave.addEventListener('click', begin);
-    stop.addEventListener('click', () => running?.abort());
-    choices.addEventListener('change', () => send(true));
-    input.addEventListener('change', () => { const chosen = input.files?.[0]; if (chosen) choose(chosen); });
+    const upload = new ImportForm(form);
+    const input = find('#load [name=file]', HTMLInputElement);
+    form.addEventListener('submit', event => {
+        event.preventDefault();
+        upload.submit();
+    });
+    // Enter in a field would otherwise confirm a preview that does not reflect that field yet.
+    form.addEventListener('keydown', event => {
+        const field = event.target;
+        if (event.key !== 'Enter' || !(field instanceof HTMLInputElement) || field === input) return;
+        if (field.name !== 'note' || upload.decision.hidden) event.preventDefault();
+    });
+    find('#leave', HTMLElement).addEventListener('click', () => upload.reset());
+    find('#stop', HTMLElement).addEventListener('click', () => upload.running?.abort());
+    upload.choices.addEventListener('change', () => upload.send(true));
+    upload.outcome.addEventListener('focusin', ({ target }) => {
+        if (target instanceof HTMLInputElement && target.list) listTimeZones(target);
+    });
+    upload.outcome.addEventListener('click', ({ target }) => {
+        const airports = target instanceof Element && target.closest('.register')?.closest('.missing-airports');
+        if (airports) upload.saveAirports(airports);
+    });
+    input.addEventListener('change', () => input.files?.[0] && upload.choose(input.files[0]));
     // A file may be dropped anywhere on the page.
-    document.addEventListener('dragover', event => { event.preventDefault(); form.classList.add('over'); });
-    document.addEventListener('dragleave', event => { if (!event.relatedTarget) form.classList.remove('over'); });
+    document.addEventListener('dragover', event => {
+        event.preventDefault();
+        form.classList.add('over');
+    });
+    document.addEventListener('dragleave', event => event.relatedTarget || form.classList.remove('over'));
     document.addEventListener('drop', event => {
         event.preventDefault();
         form.classList.remove('over');
         const dropped = event.dataTransfer?.files[0];
-        if (dropped) choose(dropped);
+        if (dropped) upload.choose(dropped);
     });
+    form.querySelector('.drop')?.removeAttribute('hidden');
 }
 
 /**
  * Builds the query parameters of the import request.
- * @param {FormData} choices
+ * @param {FormData} fields
  * @param {Record<string, string>} more
  */
-function queryOf(choices, more) {
-    const table = String(choices.get('table'));
-    const query = new URLSearchParams(table === 'ssim' ? { format: 'ssim' } : { format: 'csv', table });
-    query.set('replace', String(choices.has(table === 'ssim' ? 'replace' : 'update')));
-    const note = String(choices.get('note') ?? '').trim();
-    for (const [name, value] of Object.entries({ note, ...more })) if (value) query.set(name, value);
+function queryOf(fields, more) {
+    const text = (/** @type {string} */ name) => String(fields.get(name) ?? '').trim();
+    const type = text('type');
+    const query = new URLSearchParams(FORMATS.includes(type) ? { format: type } : { format: 'csv', table: type });
+    query.set('replace', String(type === 'ssim' && fields.has('replace')));
+    for (const name of ['update', 'overwrite']) query.set(name, String(fields.has(name)));
+    const texts = { note: text('note'), horizon: text('horizon'), sent_on: text('sent_on'), ...more };
+    for (const [name, value] of Object.entries(texts)) if (value) query.set(name, value);
     return query;
 }
 
 /**
  * Shows the current activity and its elapsed time. Returns the timer's id.
  * @param {HTMLElement} progress
- * @param {string} what
+ * @param {string} activity
  */
-function tick(progress, what) {
+function showProgress(progress, activity) {
     const begun = performance.now();
-    const text = progress.querySelector('span');
-    const say = () => { if (text) text.textContent = `${what}: ${Math.floor((performance.now() - begun) / 1000)} s`; };
-    say();
+    const update = () => progress.querySelector('span')?.replaceChildren(`${activity}: ${Math.floor((performance.now() - begun) / 1000)} s`);
+    update();
     progress.hidden = false;
-    return setInterval(say, 250);
+    return setInterval(update, 250);
 }
 
 /**
- * @param {string} kind
- * @param {string} text
+ * @param {string} className
+ * @param {string} textContent
  */
-function box(kind, text) {
-    const element = document.createElement('p');
-    element.className = kind;
-    element.textContent = text;
-    return element;
-}
+const banner = (className, textContent) => Object.assign(document.createElement('p'), { className, textContent });
 
 /** @param {number} bytes */
 const sizeOf = bytes => bytes < 1e6 ? `${Math.ceil(bytes / 1000)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;

@@ -1,10 +1,15 @@
-//! The Cluster page: problems first, then charts, sessions, nodes, shards, storage and settings.
+//! The Cluster page: problems first, then charts, nodes, replicas, sessions, shards, storage and settings.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use axum::Form;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
+use rotabase_database::health::NodeReport;
 use serde::Deserialize;
 
+use super::nodes::{self, command, size};
 use super::problems::{Node, Problem, Shard, is_replica, problems};
 use super::{Reader, Statement, counted, grouped, layout, read, read_with, settings, values};
 use crate::error::Result;
@@ -12,7 +17,7 @@ use crate::logins::AuthenticatedRequest;
 use crate::sessions::TextRow;
 
 const NODES: &str =
-    "SELECT node, address, role, connected, this_node, shards_led, shards_voted, draining
+    "SELECT node, address, role, connected, this_node, shards_led, shards_voted, draining, node_type
     FROM rotabase.nodes ORDER BY node";
 const SHARDS: &str = "SELECT s.shard, s.leader, r.voters, r.learners, r.to_vote, s.last_index, s.size_bytes, p.lag_events,
         extract(epoch FROM p.lag)
@@ -31,6 +36,7 @@ const SESSIONS: &str = "SELECT pid, usename, application_name, host(client_addr)
     -- The state is null for sessions whose activity the role must not see.
     FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND state IS NOT NULL
     ORDER BY state = 'active' DESC, coalesce(query_start, backend_start) LIMIT 200";
+const SUPERUSER: &str = "SELECT 1 WHERE current_setting('is_superuser') = 'on'";
 const STORAGE: &str = "SELECT part, bytes, rows, files FROM rotabase.storage ORDER BY bytes DESC";
 const SETTINGS: &str = "SELECT name, setting, unit, default_setting, description, needs_restart
     FROM rotabase.settings WHERE needs_restart IS NOT NULL AND name <> ALL ($1::text[]) ORDER BY name";
@@ -50,32 +56,44 @@ async fn body(visit: &AuthenticatedRequest) -> Result<Markup> {
     // Use eventual consistency, so that the page also works on a partitioned node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
-    let [nodes, shards, sessions, storage] =
-        [NODES, SHARDS, SESSIONS, STORAGE].map(|sql| (sql, Vec::new()));
+    let [nodes, shards, sessions, storage, superuser] =
+        [NODES, SHARDS, SESSIONS, STORAGE, SUPERUSER].map(|sql| (sql, Vec::new()));
     let all_settings = (SETTINGS, vec![Some(OWN_SETTINGS.to_owned())]);
-    let statements: [Statement; 5] = [nodes, shards, sessions, storage, all_settings];
-    let [nodes, shards, sessions, storage, all_settings] =
+    let statements: [Statement; 6] = [nodes, shards, sessions, storage, superuser, all_settings];
+    let [nodes, shards, sessions, storage, superuser, all_settings] =
         read_with(visit, settings, statements).await?;
-    let nodes: Vec<Node> = nodes.into_iter().map(node).collect();
+    let database = visit.console.database();
+    let (reports, upstream) = (database.node_reports().await, database.connectivity().upstream);
+    let nodes: Vec<Node> = nodes.into_iter().map(|row| node(row, &reports)).collect();
     let shards: Vec<Shard> = shards.into_iter().map(shard).collect();
     Ok(html! {
         main.page.cluster #cluster data-part {
-            h1.unseen { "Cluster" }
-            (render_problems(&problems(&nodes, &shards), &nodes))
+            div.title { h1 { "Cluster" } p { "Refreshes every 5 seconds" } }
+            (render_problems(&problems(&nodes, &shards, upstream.as_ref()), &nodes))
             (visit.console.shared.samples.charts())
+            section { h2 { "Nodes" } (nodes::table(&nodes, upstream.as_ref())) }
+            @if let Some(upstream) = &upstream { section { h2 { "Upstream" } (nodes::upstream(upstream)) } }
+            section { h2 { "Read replicas" } (nodes::replicas(&nodes, !superuser.is_empty())) }
             section { h2 { "Sessions" } (self::sessions(sessions)) }
-            section { h2 { "Nodes" } (self::nodes(&nodes)) }
-            section { h2 { "Shards" } (self::shards(&shards, &nodes)) }
-            section { h2 { "Storage on this node" } (self::storage(storage)) }
+            div.halves {
+                section { h2 { "Shards" } (framed("Shards", &self::shards(&shards, &nodes))) }
+                section { h2 { "Storage on this node" } (framed("Storage", &self::storage(storage))) }
+            }
             section { h2 { "Settings" } (self::settings_of(all_settings)) }
         }
     })
 }
 
-fn node(row: TextRow) -> Node {
-    let [id, address, role, connected, this, led, voted, draining] = values(row);
+fn framed(label: &str, table: &Markup) -> Markup {
+    html! { div.frame tabindex="0" role="region" aria-label=(label) { (table) } }
+}
+
+fn node(row: TextRow, reports: &BTreeMap<i64, NodeReport>) -> Node {
+    let [id, address, role, connected, this, led, voted, draining, node_type] = values(row);
     let number = |text: String| text.parse().unwrap_or(0);
     Node {
+        report: id.parse().ok().and_then(|id: i64| reports.get(&id)).cloned(),
+        is_write_node: node_type == "write",
         id,
         address,
         role,
@@ -111,27 +129,23 @@ fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
         format!("{nodes}, and every shard has a leader.")
     };
     html! {
-        @if !problems.iter().any(|it| it.is_bad) { p.well { b.good { "●" } " Healthy: " (well) } }
+        @if !problems.iter().any(|it| it.is_bad) { p.success { b { "Healthy:" } " " (well) } }
         @for trouble in problems {
             div class=(if trouble.is_bad { "error" } else { "notice" }) role=[trouble.is_bad.then_some("alert")] {
                 p { (trouble.text) }
-                @for command in &trouble.commands { (self::command(command)) }
+                @for text in &trouble.commands { (command(text)) }
             }
         }
     }
-}
-
-fn command(text: &str) -> Markup {
-    html! { p.command { code { (text) } button.plain type="button" data-copy=(text) hidden { "Copy" } } }
 }
 
 fn sessions(rows: Vec<TextRow>) -> Markup {
     let (idle, busy): (Vec<_>, Vec<_>) =
         rows.into_iter().map(values).partition(|row: &[String; 8]| row[4] == "idle");
     html! {
-        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (session_rows(&busy)) }
+        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (framed("Running statements", &session_rows(&busy))) }
         @if !idle.is_empty() {
-            details { summary { (idle.len()) " idle" } (session_rows(&idle)) }
+            details { summary { (idle.len()) " idle" } (framed("Idle sessions", &session_rows(&idle))) }
         }
     }
 }
@@ -139,7 +153,7 @@ fn sessions(rows: Vec<TextRow>) -> Markup {
 fn session_rows(rows: &[[String; 8]]) -> Markup {
     html! {
         table.rows.sessions {
-            thead { tr { th { "User" } th { "Application" } th { "Client" } th { "Duration" } th { "Statement" } th {} } }
+            thead { tr { th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } th { span.unseen { "Actions" } } } }
             tbody {
                 @for [pid, user, application, client, state, seconds, query, may_cancel] in rows {
                     @let is_active = state == "active";
@@ -164,53 +178,18 @@ fn session_rows(rows: &[[String; 8]]) -> Markup {
     }
 }
 
-/// Formats seconds as `12 s`, `3 min` or `2 h`.
+/// Formats a number of seconds.
 fn duration(seconds: &str) -> String {
-    match seconds.parse::<u64>().unwrap_or(0) {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds @ 120..7200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h", seconds / 3600),
-    }
-}
-
-fn nodes(nodes: &[Node]) -> Markup {
-    html! {
-        table.rows {
-            thead { tr { th { "Node" } th { "Address" } th { "State" } th.number { "Leader of" } th.number { "Voter in" } th { @if nodes.len() > 1 { "Commands" } } } }
-            tbody {
-                @for node in nodes {
-                    tr {
-                        td { b { (node.id) } @if node.is_this { " this node" } }
-                        td { code { (node.address) } }
-                        td {
-                            @if node.is_connected { span.good { "●" } " connected" } @else { span.bad { "▲" } b { " unreachable" } }
-                            @if node.is_draining { ", draining" }
-                            @if node.role != "voter" { ", " (node.role) }
-                        }
-                        td.number { (counted(node.led, "shard")) }
-                        td.number { (node.voted) }
-                        td { @if nodes.len() > 1 { (commands(node)) } }
-                    }
-                }
-            }
-        }
-    }
-}
-
-fn commands(node: &Node) -> Markup {
-    let drain = if node.is_draining { "undrain" } else { "drain" };
-    html! {
-        details {
-            summary { "Show" }
-            @for command in [drain, "remove"] { (self::command(&format!("rotabase cluster {command} {} --peer {}", node.id, node.address))) }
-        }
+    match seconds.parse().unwrap_or(0) {
+        0 => "0 s".to_owned(),
+        seconds => nodes::duration(Duration::from_secs(seconds)),
     }
 }
 
 fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
     let is_lost = |id: &str| nodes.iter().any(|node| node.id == id && !node.is_connected);
     html! {
-        table.rows {
+        table.rows.sortable {
             thead { tr { th { "Shard" } th { "Leader" } th { "Voters" } th { "Learners" } th.number { "Entries" } th.number { "Size" } th { "Applied" } } }
             tbody {
                 @for shard in shards {
@@ -219,8 +198,8 @@ fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
                         td { @if is_replica(nodes) { "upstream" } @else if shard.leader.is_empty() { b.bad { "none" } } @else { "node " (shard.leader) @if is_lost(&shard.leader) { b.bad { ", unreachable" } } } }
                         td { (shard.voters) }
                         td { (shard.learners) @if !shard.to_vote.is_empty() { " (" (shard.to_vote) " will become a voter)" } }
-                        td.number { (grouped(shard.last)) }
-                        td.number { (size(shard.bytes)) }
+                        td.number data-sort=(shard.last) { (grouped(shard.last)) }
+                        td.number data-sort=(shard.bytes) { (size(shard.bytes)) }
                         td { @if shard.behind == 0 { "all" } @else { "all but " (counted(shard.behind, "event")) } }
                     }
                 }
@@ -234,24 +213,13 @@ fn storage(rows: Vec<TextRow>) -> Markup {
     let rows: Vec<[String; 4]> = rows.into_iter().map(values).collect();
     let total: u64 = rows.iter().map(|row| bytes(&row[1])).sum();
     html! {
-        table.rows.narrow {
+        table.rows {
+            thead { tr { th { "Part" } th.number { "Size" } } }
             tbody {
                 @for row in &rows { tr { td { (row[0]) } td.number { (size(bytes(&row[1]))) } } }
                 tr { td { b { "Total" } } td.number { b { (size(total)) } } }
             }
         }
-    }
-}
-
-fn size(bytes: u64) -> String {
-    const UNITS: [(&str, u64); 4] =
-        [("TB", 1_000_000_000_000), ("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1000)];
-    match UNITS.into_iter().find(|(_, unit)| bytes >= *unit) {
-        Some((name, unit)) if bytes / unit < 10 => {
-            format!("{}.{} {name}", bytes / unit, bytes % unit * 10 / unit)
-        }
-        Some((name, unit)) => format!("{} {name}", bytes / unit),
-        None => format!("{bytes} bytes"),
     }
 }
 
@@ -274,8 +242,8 @@ fn settings_of(rows: Vec<TextRow>) -> Markup {
         }
     };
     html! {
-        (table(&other))
-        details #usual { summary { (usual.len()) " at default" } (table(&usual)) }
+        @if !other.is_empty() { (framed("Changed settings", &table(&other))) }
+        details #usual { summary { (usual.len()) " at default" } (framed("Settings at default", &table(&usual))) }
     }
 }
 
@@ -306,6 +274,6 @@ mod tests {
         {
             assert_eq!(size(bytes), text);
         }
-        assert_eq!(["7", "600", "90000"].map(duration), ["7 s", "10 min", "25 h"]);
+        assert_eq!(["7", "600", "90000"].map(duration), ["7 s", "0:10", "25:00"]);
     }
 }

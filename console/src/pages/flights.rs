@@ -1,4 +1,4 @@
-//! Summarises the flights of some carriers as a timetable, to preview how an import would change them.
+//! Compares the series of flights before and after an import, for its preview.
 
 use std::collections::BTreeMap;
 
@@ -6,161 +6,165 @@ use maud::{Markup, html};
 use rotabase_database::session::Session;
 use rotabase_queries::error::SqlError;
 
-use super::{array, counted, time, values};
-use crate::sessions::texts;
-
-/// The timeout for reading the flights. If it expires, the schedule is too large and the comparison is skipped.
-const TIMEOUT: &str = "3s";
+use super::{array, counted, grouped, time, values};
+use crate::sessions::{TextRow, texts};
 
 /// The number of legs above which the comparison is not attempted.
 const LEGS_MAX: u64 = 300_000;
 
-/// The maximum number of flights shown.
-const FLIGHTS_MAX: usize = 100;
+/// The maximum number of series shown.
+const SERIES_MAX: usize = 500;
 
-/// A flight on one route: its designator, departure airport and arrival airport.
-type Flight = [String; 3];
+const SERIES: &str = "SELECT carrier, flight_number, suffix, departure_airport, arrival_airport, period_from, period_to,
+        days_of_operation, frequency_rate, std, departure_day_offset, sta, arrival_day_offset, aircraft_type, service_type,
+        operating_carrier, departure_utc_offset, arrival_utc_offset, legs
+    FROM flight_series";
 
-/// The legs of a flight that have the same times of day and aircraft type.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A flight on one route: its carrier, number, suffix and route.
+type Flight = (String, u16, String, String);
+
+/// A row of `flight_series`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Series {
-    /// The departure and arrival times in UTC, and the aircraft type.
-    times: [String; 3],
+    /// The first and the last day of origin.
+    period: [String; 2],
+    days: String,
+    /// The local departure and arrival times.
+    times: [String; 2],
+    utc_offsets: [String; 2],
+    aircraft_type: String,
+    /// The service type and, for a codeshare, the operating carrier.
+    service: String,
     legs: u64,
-    /// The first and the last day.
-    days: [String; 2],
 }
 
-/// All flights of some carriers.
+/// The series of some flights.
 pub(super) type Flights = BTreeMap<Flight, Vec<Series>>;
 
-/// Returns whether `carriers` is not empty and they have few enough legs for a comparison.
-pub(super) async fn are_few(session: &mut Session, carriers: &str) -> Result<bool, SqlError> {
-    const LEGS: &str = "SELECT 1 FROM legs WHERE carrier = ANY ($1) HAVING count(*) > $2";
-    let parameters = [array(carriers.split(',')), Some(LEGS_MAX.to_string())];
-    Ok(!carriers.is_empty() && texts(session, LEGS, &parameters).await?.is_empty())
-}
-
-/// Reads the flights of `carriers`. Returns `None` on a timeout or another error, which also aborts any open
-/// transaction.
-pub(super) async fn read(session: &mut Session, carriers: &str) -> Option<Flights> {
-    const FLIGHTS: &str = "SELECT carrier, flight_number, suffix, departure_airport, arrival_airport, departure_time::time,
-            arrival_time::time, aircraft_type, count(*), min(day_of_origin), max(day_of_origin)
-        FROM legs WHERE carrier = ANY ($1) GROUP BY 1, 2, 3, 4, 5, 6, 7, 8";
-    session.run_text(&format!("SET statement_timeout = '{TIMEOUT}'"), &[], 0).await.ok()?;
-    let rows = texts(session, FLIGHTS, &[array(carriers.split(','))]).await;
-    let _ = session.run_text("SET statement_timeout = 0", &[], 0).await;
+/// Reads the series of `carriers`, or of all carriers if that list is empty. Returns `None` if they have too many legs.
+pub(super) async fn read(
+    session: &mut Session,
+    carriers: &str,
+) -> Result<Option<Flights>, SqlError> {
+    let (condition, parameters) = match carriers {
+        "" => ("", Vec::new()),
+        _ => (" WHERE carrier = ANY ($1)", vec![array(carriers.split(','))]),
+    };
+    let too_many = format!("SELECT 1 FROM legs{condition} HAVING count(*) > {LEGS_MAX}");
+    if !texts(session, &too_many, &parameters).await?.is_empty() {
+        return Ok(None);
+    }
+    let mut rows = Vec::new();
+    if carriers.is_empty() {
+        rows = texts(session, SERIES, &[]).await?;
+    }
+    // The view skips the other carriers' flights only for an equality.
+    let of_carrier = format!("{SERIES} WHERE carrier = $1");
+    for carrier in carriers.split_terminator(',') {
+        rows.extend(texts(session, &of_carrier, &[Some(carrier.to_owned())]).await?);
+    }
     let mut flights = Flights::new();
-    for row in rows.ok()? {
-        let [carrier, number, suffix, from, to, departs, arrives, kind, legs, first, last] =
-            values(row);
-        let clock = |time: String| time.get(..5).unwrap_or_default().to_owned();
-        let times = [clock(departs), clock(arrives), kind];
-        let series = Series { times, legs: legs.parse().unwrap_or(0), days: [first, last] };
-        flights.entry([format!("{carrier}{number}{suffix}"), from, to]).or_default().push(series);
+    for (flight, series) in rows.into_iter().map(series) {
+        flights.entry(flight).or_default().push(series);
     }
-    for series in flights.values_mut() {
-        series.sort();
-    }
-    Some(flights)
+    flights.values_mut().for_each(|series| series.sort());
+    Ok(Some(flights))
 }
 
-/// A flight with its series that exist only before, and only after, a change.
-type FlightDiff<'f> = (&'f Flight, Vec<&'f Series>, Vec<&'f Series>);
+fn series(mut row: TextRow) -> (Flight, Series) {
+    let [aircraft_type, service, operator, departure_offset, arrival_offset, legs] =
+        values(row.split_off(13));
+    let [first, last, days, rate, std, std_days, sta, sta_days] = values(row.split_off(5));
+    let [carrier, number, suffix, from, to] = values(row);
+    let clock =
+        |time: &str, days: &str| match (time.get(..5).unwrap_or(time), days.parse().unwrap_or(0)) {
+            (time, 0) => time.to_owned(),
+            (time, days) => format!("{time} {days:+}"),
+        };
+    let series = Series {
+        period: [first, last],
+        days: if rate == "1" { days } else { format!("{days} /W{rate}") },
+        times: [clock(&std, &std_days), clock(&sta, &sta_days)],
+        utc_offsets: [departure_offset, arrival_offset],
+        aircraft_type,
+        service: if operator.is_empty() { service } else { format!("{service}, by {operator}") },
+        legs: legs.parse().unwrap_or(0),
+    };
+    ((carrier, number.parse().unwrap_or(0), suffix, format!("{from}–{to}")), series)
+}
 
-/// Returns the flights that differ: changed ones first, then removed ones, then new ones.
-fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<FlightDiff<'f>> {
+/// The effect of an import on a series. The table lists flights in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Effect {
+    /// The series gives way to the flight's `New` series.
+    Current,
+    New,
+    Cancelled,
+    Added,
+}
+
+/// Returns the series that exist only before or only after the import: those of changed flights first, then the
+/// cancelled ones, then the added ones.
+fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<(&'f Flight, Effect, &'f Series)> {
     fn only<'f>(these: Option<&'f Vec<Series>>, others: Option<&Vec<Series>>) -> Vec<&'f Series> {
-        let is_other = |it: &&Series| others.is_none_or(|others| !others.contains(it));
+        let is_other = |it: &&Series| others.is_none_or(|others| others.binary_search(it).is_err());
         these.into_iter().flatten().filter(is_other).collect()
     }
-    let flights = before.keys().chain(after.keys().filter(|it| !before.contains_key(*it)));
-    let mut changes: Vec<FlightDiff> = flights
-        .map(|it| {
-            let (before, after) = (before.get(it), after.get(it));
-            (it, only(before, after), only(after, before))
-        })
-        .filter(|(_, before, after)| !(before.is_empty() && after.is_empty()))
-        .collect();
-    changes.sort_by_key(|(flight, before, after)| {
-        let rank = if before.is_empty() { 2 } else { i32::from(after.is_empty()) };
-        (rank, *flight)
-    });
+    let mut changes = Vec::new();
+    for flight in before.keys().chain(after.keys().filter(|it| !before.contains_key(*it))) {
+        let (old, new) = (before.get(flight), after.get(flight));
+        let (old, new) = (only(old, new), only(new, old));
+        let removal = if new.is_empty() { Effect::Cancelled } else { Effect::Current };
+        let addition = if old.is_empty() { Effect::Added } else { Effect::New };
+        changes.extend(old.into_iter().map(|series| (flight, removal, series)));
+        changes.extend(new.into_iter().map(|series| (flight, addition, series)));
+    }
+    changes.sort_by_key(|(flight, effect, _)| ((*effect).max(Effect::New), *flight));
     changes
 }
 
-/// Renders the flights that differ as a table.
+/// Renders the series that differ as a table.
 pub(super) fn render(before: &Flights, after: &Flights) -> Markup {
     let changes = changes(before, after);
+    let omitted = u64::try_from(changes.len().saturating_sub(SERIES_MAX)).unwrap_or(0);
     html! {
         @if !changes.is_empty() {
-            table.rows.flights {
-                thead { tr { th { "Flight" } th { "From–to" } th { "Current (UTC)" } th { "New" } } }
-                tbody {
-                    @for ([flight, from, to], before, after) in changes.iter().take(FLIGHTS_MAX) {
-                        tr {
-                            td { b { (flight) } }
-                            td { (from) "–" (to) }
-                            td.quiet { (series(before)) }
-                            td { (series(after)) }
-                        }
-                    }
+            h3 { "Changed series " span.quiet { "in local time" } }
+            div.frame.series-changes tabindex="0" role="region" aria-label="Changed series" {
+                table.rows.sortable {
+                    thead { tr {
+                        @for heading in ["Flight", "Route", "Change", "Period", "Days", "STD", "STA", "Type", "Service"] { th { (heading) } }
+                        th.number { "Legs" }
+                    } }
+                    tbody { @for (flight, effect, series) in changes.iter().take(SERIES_MAX) { (row(flight, *effect, series)) } }
                 }
             }
-            @if changes.len() > FLIGHTS_MAX {
-                p.quiet { "and " (counted(u64::try_from(changes.len() - FLIGHTS_MAX).unwrap_or(0), "more flight")) }
-            }
+            @if omitted > 0 { p.quiet { "and " (counted(omitted, "more row")) } }
         }
     }
 }
 
-fn series(all: &[&Series]) -> Markup {
+fn row((carrier, number, suffix, route): &Flight, effect: Effect, series: &Series) -> Markup {
+    let Series { period: [first, last], days, times, utc_offsets, aircraft_type, service, legs } =
+        series;
     html! {
-        @if all.is_empty() { "–" }
-        @for Series { times: [departs, arrives, kind], legs, days: [first, last] } in all {
-            div {
-                (departs) "–" (arrives) " " (kind) " · " (counted(*legs, "leg")) ", "
-                @if first == last { (time::weekday(first)) } @else { (date(first)) " – " (date(last)) }
+        tr.ended[matches!(effect, Effect::Current | Effect::Cancelled)] {
+            td data-sort=(format!("{carrier} {number:04}{suffix}")) { b { (carrier) (number) (suffix) } }
+            td { (route) }
+            td {
+                @match effect {
+                    Effect::Current => span.badge { "Current" },
+                    Effect::New => span.badge.warned { "New" },
+                    Effect::Cancelled => span.badge.bad { "Cancelled" },
+                    Effect::Added => span.badge.good { "Added" },
+                }
             }
+            td data-sort=(first) { (time::day(first)) @if first != last { " – " (time::day(last)) } }
+            td.mono { (days) }
+            @for (time, offset) in times.iter().zip(utc_offsets) { td title={ "UTC offset: " (offset) " min" } { (time) } }
+            td { (aircraft_type) }
+            td { (service) }
+            td.number data-sort=(legs) { (grouped(*legs)) }
         }
-    }
-}
-
-/// Formats a date as `8 Dec`.
-fn date(day: &str) -> String {
-    let weekday = time::weekday(day);
-    weekday.split_once(' ').map_or(weekday.clone(), |(_, date)| date.to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn flights(all: &[(&str, &[&str])]) -> Flights {
-        let series = |departs: &&str| Series {
-            times: [(*departs).to_owned(), "12:00".to_owned(), "320".to_owned()],
-            legs: 7,
-            days: ["2026-11-02".to_owned(), "2026-11-08".to_owned()],
-        };
-        let flight = |name: &str| [name.to_owned(), "FRA".to_owned(), "MUC".to_owned()];
-        all.iter().map(|(name, all)| (flight(name), all.iter().map(series).collect())).collect()
-    }
-
-    #[test]
-    fn diff_lists_changed_then_removed_then_new_flights() {
-        let before =
-            flights(&[("RB1", &["07:00"]), ("RB2", &["08:00"]), ("RB3", &["09:00", "09:30"])]);
-        let after =
-            flights(&[("RB0", &["06:00"]), ("RB1", &["07:00"]), ("RB3", &["09:00", "09:40"])]);
-        let departures = |all: &[&Series]| {
-            all.iter().map(|it| it.times[0].clone()).collect::<Vec<_>>().join(" ")
-        };
-        let told: Vec<String> = changes(&before, &after)
-            .iter()
-            .map(|(flight, before, after)| {
-                format!("{}: {} > {}", flight[0], departures(before), departures(after))
-            })
-            .collect();
-        assert_eq!(told, ["RB3: 09:30 > 09:40", "RB2: 08:00 > ", "RB0:  > 06:00"]);
     }
 }

@@ -11,174 +11,271 @@ use serde::Deserialize;
 
 use super::effects::{self, Effects};
 use super::flights::{self, Flights};
+use super::missing_airports::{self, MissingAirport};
 use super::sql::notice;
-use super::{Reader, counted, grouped, layout, settings, values};
+use super::{Reader, counted, grouped, layout, settings};
 use crate::change::change_of;
-use crate::error::Result;
-use crate::load::{File, copy};
+use crate::error::{HttpError, Result};
+use crate::exchange::upload::{Copied, FileType, ImportOptions, Imported, Upload};
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::texts;
 
 /// The facts that the browser extracted from the file before uploading it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Seen {
-    /// The carriers in an SSIM file, separated by commas.
+pub(super) struct FileFacts {
+    /// The carriers in an SSIM file, separated by commas. Empty if they are unknown.
     carriers: String,
 }
 
-/// The result of an import or its preview.
-struct Loaded {
-    /// The number of CSV rows or SSIM legs.
-    rows: u64,
-    /// In a CSV preview, the number of new rows.
-    new: Option<u64>,
-    /// The id of the resulting change, or empty if nothing was stored.
-    change: String,
-    trial: Option<Trial>,
+/// The part of an import's result that differs between a preview and a commit.
+enum Outcome {
+    Previewed(Preview),
+    Stored {
+        /// The id of the change, if anything was stored.
+        change: Option<String>,
+        /// The day of the first departure, if the schedule had no legs before.
+        first_day: Option<String>,
+    },
 }
 
 /// The changes that an import would make.
-struct Trial {
+struct Preview {
     effects: Effects,
+    /// The flights before and after the import, unless there are too many.
     flights: Option<(Flights, Flights)>,
+    missing_airports: Vec<MissingAirport>,
 }
 
 /// Imports a file or previews the import. A script calls this and shows the response in the upload form.
 pub(super) async fn answer(
     Reader(visit): Reader,
-    Query(file): Query<File>,
-    Query(seen): Query<Seen>,
+    Query(options): Query<ImportOptions>,
+    Query(facts): Query<FileFacts>,
     body: Body,
 ) -> Response {
-    match load(&visit, file, seen, body).await {
-        Ok(answer) => layout::bare("Import", answer).into_response(),
-        Err(refusal) => {
-            let answer = html! { section data-part data-state="refused" { (layout::error(&advised(refusal.error))) } };
-            (refusal.status, layout::bare("Import", answer)).into_response()
-        }
+    let (upload, _request) = match Upload::open(options.clone(), body).await {
+        Ok(opened) => opened,
+        Err(error) => return refused(error.into(), None),
+    };
+    let file_type = upload.file_type;
+    match load(&visit, &options, upload, facts).await {
+        Ok(result) => layout::bare("Import", result).into_response(),
+        Err(refusal) => refused(refusal, Some(file_type)),
     }
+}
+
+fn refused(refusal: HttpError, file_type: Option<FileType>) -> Response {
+    let without_zones = missing_airports::without_time_zone(&refusal.error);
+    let result = html! {
+        section data-part data-state="refused" data-type=[file_type.map(FileType::name)] {
+            (layout::error(&with_form_hint(refusal.error)))
+            (missing_airports::time_zone_form(&without_zones))
+        }
+    };
+    (refusal.status, layout::bare("Import", result)).into_response()
 }
 
 /// Replaces a hint about SQL syntax with one that refers to the upload form.
-fn advised(mut error: SqlError) -> SqlError {
-    if error.state == SqlState::UNIQUE_VIOLATION && error.hint.is_some() {
-        let hint = "Select \"Update existing rows\", or remove those rows from the file.";
-        error.hint = Some(hint.into());
-    }
-    error
+fn with_form_hint(error: SqlError) -> SqlError {
+    let mentions = |word: &str| error.hint.as_ref().is_some_and(|hint| hint.contains(word));
+    let hint = match error.state {
+        SqlState::UNIQUE_VIOLATION if error.hint.is_some() => {
+            "Select \"Update existing rows\", or remove those rows from the file."
+        }
+        SqlState::SERIALIZATION_FAILURE if mentions("revision") => {
+            "Export the data again, or select \"Overwrite changes made since the export\"."
+        }
+        _ if mentions("datestyle") => "Write dates as 2026-11-23, and times as 2026-11-23 14:05.",
+        _ if mentions("HORIZON") => "Enter the last day of operation under \"Horizon\".",
+        _ if mentions("SENT_ON") => "Enter the date of the messages under \"Sent on\".",
+        _ if mentions("Use COPY ssim") => "Select the file type \"Schedule (SSIM)\".",
+        _ if mentions("schedule_messages") => "Select the file type \"SSM or ASM messages\".",
+        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE if mentions("time_zone") => {
+            "Set the time zones below."
+        }
+        _ => return error,
+    };
+    error.with_hint(hint)
 }
 
-async fn load(visit: &AuthenticatedRequest, file: File, seen: Seen, body: Body) -> Result<Markup> {
-    let (sql, table, is_tried) = (file.load_statement()?, file.csv_table(), file.preview);
+async fn load(
+    visit: &AuthenticatedRequest,
+    options: &ImportOptions,
+    mut upload: Upload,
+    facts: FileFacts,
+) -> Result<Markup> {
+    let (file_type, is_preview) = (upload.file_type, options.preview);
+    upload.counts_new_rows = true;
     let correlation = crate::token(visit.console.shared.random.as_ref());
     let mut settings = settings();
-    settings.extend(file.settings());
+    settings.extend(options.settings());
     settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
-    let told = visit
+    let result = visit
         .work(settings, move |session| {
             Box::pin(async move {
-                if is_tried {
-                    try_out(session, &sql, table, &seen.carriers, body).await
+                if is_preview {
+                    preview(session, upload, &facts.carriers).await
                 } else {
-                    let rows = count_of(&copy(session, &sql, body).await?);
-                    let change =
-                        change_of(session, &correlation, "1 hour").await?.unwrap_or_default();
-                    Ok(Loaded { rows, new: None, change, trial: None })
+                    store(session, upload, &correlation).await
                 }
             })
         })
         .await?;
-    Ok(shown(&told.value, table, &told.notices))
+    let (imported, outcome) = &result.value;
+    Ok(render(file_type, imported, outcome, &result.notices))
 }
 
-async fn try_out(
+async fn preview(
     session: &mut Session,
-    sql: &str,
-    table: Option<&'static str>,
+    upload: Upload,
     carriers: &str,
-    body: Body,
-) -> std::result::Result<Loaded, SqlError> {
+) -> std::result::Result<(Imported, Outcome), SqlError> {
+    let has_legs = upload.file_type.has_legs();
     let violations = effects::violations(session).await?;
-    let are_few = flights::are_few(session, carriers).await?;
-    let before = if are_few { flights::read(session, carriers).await } else { None };
-    let there = count(session, table).await?;
+    let before = if has_legs { flights::read(session, carriers).await? } else { None };
     session.run_text("BEGIN", &[], 0).await?;
-    let rows = count_of(&copy(session, sql, body).await?);
-    let new = count(session, table).await?.zip(there).map(|(now, then)| now.saturating_sub(then));
+    let imported = upload.store(session).await?;
     let effects = Effects::between(&violations, &effects::violations(session).await?);
-    let flights = match before {
-        Some(before) => flights::read(session, carriers).await.map(|after| (before, after)),
-        None => None,
-    };
+    let missing_airports =
+        if has_legs { missing_airports::read(session).await? } else { Vec::new() };
+    let after = if before.is_some() { flights::read(session, carriers).await? } else { None };
     session.run_text("ROLLBACK", &[], 0).await?;
-    Ok(Loaded { rows, new, change: String::new(), trial: Some(Trial { effects, flights }) })
+    Ok((
+        imported,
+        Outcome::Previewed(Preview { effects, flights: before.zip(after), missing_airports }),
+    ))
 }
 
-/// Parses the row count of a command tag such as `COPY 17`.
-fn count_of(tag: &str) -> u64 {
-    tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0)
-}
-
-/// Counts the rows of the target table. Returns `None` for SSIM files and `leg_rotations`, where an import adds no
-/// table rows of its own.
-async fn count(
+async fn store(
     session: &mut Session,
-    table: Option<&str>,
-) -> std::result::Result<Option<u64>, SqlError> {
-    let Some(table) = table.filter(|it| *it != "leg_rotations") else { return Ok(None) };
-    let rows = texts(session, &format!("SELECT count(*) FROM {table}"), &[]).await?;
-    let [count] = values(rows.into_iter().next().unwrap_or_default());
-    Ok(count.parse().ok())
+    upload: Upload,
+    correlation: &str,
+) -> std::result::Result<(Imported, Outcome), SqlError> {
+    const ANY_LEG: &str = "SELECT 1 FROM legs LIMIT 1";
+    const FIRST_DAY: &str = "SELECT min(departure_time)::date FROM legs";
+    let is_first = upload.file_type.has_legs() && texts(session, ANY_LEG, &[]).await?.is_empty();
+    let imported = upload.store(session).await?;
+    // The import has committed, so a failure of these lookups must not be reported as a failure of the import.
+    let change = change_of(session, correlation, "1 hour").await.unwrap_or(Some(String::new()));
+    let days = if is_first {
+        texts(session, FIRST_DAY, &[]).await.unwrap_or_default()
+    } else {
+        Vec::new()
+    };
+    Ok((
+        imported,
+        Outcome::Stored { change, first_day: days.into_iter().flatten().flatten().next() },
+    ))
 }
 
-fn shown(loaded: &Loaded, table: Option<&str>, notices: &[Notice]) -> Markup {
-    let figures = notices.iter().find_map(|it| figures(&it.error.message));
-    // Collapse SSIM format warnings, which concern the file's author. Show CSV warnings, which concern the planner.
-    let is_remark = |it: &&Notice| figures.is_some() && matches!(it.severity, Severity::Warning);
-    let remarks: Vec<&Notice> = notices.iter().filter(is_remark).collect();
+fn render(
+    file_type: FileType,
+    imported: &Imported,
+    outcome: &Outcome,
+    notices: &[Notice],
+) -> Markup {
+    let summary = notices.iter().find_map(|it| figures(&it.error.message));
+    let (state, board) = match outcome {
+        Outcome::Previewed(_) => ("tried", None),
+        Outcome::Stored { first_day, .. } => {
+            ("loaded", first_day.as_ref().map(|day| format!("/?from={day}T00:00")))
+        }
+    };
+    let offers_airports =
+        matches!(outcome, Outcome::Previewed(it) if !it.missing_airports.is_empty());
     html! {
-        section data-part data-state=(if loaded.trial.is_some() { "tried" } else { "loaded" }) {
-            h2 { @if loaded.trial.is_some() { "Preview: nothing has been changed yet" } @else { "The file was imported" } }
-            ul.figures {
-                @match (&figures, loaded.new) {
-                    (Some(figures), _) => @for (number, what) in figures { (figure(number, what)) },
-                    (None, Some(new)) => {
-                        (rows(loaded.rows, "row"))
-                        (figure(&grouped(new), "new"))
-                        (figure(&grouped(loaded.rows.saturating_sub(new)), "existing"))
-                    }
-                    (None, None) => (rows(loaded.rows, if table.is_some() { "row" } else { "leg" })),
-                }
+        section data-part data-state=(state) data-type=(file_type.name()) data-board=[board] {
+            @match outcome {
+                Outcome::Previewed(_) => h3 { "Preview: the file has not been imported yet" },
+                Outcome::Stored { change: None, .. } => p.success { "The file was imported. It contained no changes." },
+                Outcome::Stored { change: Some(id), .. } => p.success {
+                    "The file was imported. "
+                    a href={ "/changes" @if !id.is_empty() { "/" (id) } } { "View or undo the change" }
+                },
             }
-            @for it in notices.iter().filter(|it| !is_remark(it)) {
-                @if self::figures(&it.error.message).is_none() { (notice(it)) }
-                @else if let Some(detail) = &it.error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
+            @match (&summary, imported.parts.as_slice()) {
+                (Some(figures), _) => ul.figures { @for (number, label) in figures { (figure(number, label)) } },
+                (None, [part]) if !matches!(file_type, FileType::Workbook) => (row_figures(part)),
+                (None, parts) => (sheet_table(parts)),
             }
-            @if !remarks.is_empty() {
-                details { summary { (counted(u64::try_from(remarks.len()).unwrap_or(0), "warning")) } @for it in remarks { (notice(it)) } }
-            }
-            @match &loaded.trial {
-                Some(Trial { effects, flights }) => {
-                    // Omit "no violations" if the SSIM summary already reports that.
-                    @if figures.is_none() || !effects.is_none() { (effects.render()) }
-                    @if let Some((before, after)) = flights { (flights::render(before, after)) }
-                }
-                None => p {
-                    @if loaded.change.is_empty() { "The file contained no changes." }
-                    @else { a href={ "/changes/" (loaded.change) } { "View or undo the change" } }
+            @for sheet in &imported.skipped { p.notice { "Sheet \"" (sheet) "\" is skipped, because it has no known headings." } }
+            (render_notices(notices, summary.is_some(), offers_airports))
+            @if let Outcome::Previewed(Preview { effects, flights, missing_airports }) = outcome {
+                // Omit "no violations" if the summary already reports that.
+                @if summary.is_none() || !effects.is_none() { (effects.render()) }
+                (missing_airports::form(missing_airports))
+                @match flights {
+                    Some((before, after)) => (flights::render(before, after)),
+                    None => @if file_type.has_legs() { p.quiet { "The schedule is too large to list the changed series." } },
                 }
             }
         }
     }
 }
 
-fn rows(count: u64, one: &str) -> Markup {
-    figure(&grouped(count), &format!("{one}{}", if count == 1 { "" } else { "s" }))
+fn render_notices(notices: &[Notice], has_summary: bool, offers_airports: bool) -> Markup {
+    // Collapse the format warnings of a schedule, which concern the file's author. Those of a table concern the planner.
+    let is_collapsed = |it: &&Notice| has_summary && it.severity == Severity::Warning;
+    let (collapsed, shown): (Vec<&Notice>, Vec<&Notice>) = notices.iter().partition(is_collapsed);
+    let is_about_airports = |it: &Notice| {
+        it.error.hint.as_ref().is_some_and(|hint| hint.contains("unregistered_airports"))
+    };
+    html! {
+        @for it in shown {
+            @if is_about_airports(it) { @if !offers_airports { p.notice { (it.error.message) } } }
+            @else if figures(&it.error.message).is_none() { (notice(it)) }
+            @else if let Some(detail) = &it.error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
+        }
+        @if !collapsed.is_empty() {
+            details { summary { (counted(u64::try_from(collapsed.len()).unwrap_or(0), "warning")) } @for it in collapsed { (notice(it)) } }
+        }
+    }
 }
 
-fn figure(number: &str, what: &str) -> Markup {
-    html! { li.quiet[number == "0"] { b { (number) } " " (what) } }
+fn row_figures(part: &Copied) -> Markup {
+    let noun = if part.table.is_some() { "row" } else { "leg" };
+    html! {
+        ul.figures {
+            (figure(&grouped(part.rows), &format!("{noun}{}", if part.rows == 1 { "" } else { "s" })))
+            @if let Some(new) = part.new {
+                (figure(&grouped(new), "new"))
+                (figure(&grouped(part.rows.saturating_sub(new)), "existing"))
+            }
+        }
+    }
+}
+
+fn sheet_table(parts: &[Copied]) -> Markup {
+    html! {
+        div.frame tabindex="0" role="region" aria-label="Sheets" {
+            table.rows.sheets {
+                thead { tr { th { "Table" } th.number { "Rows" } th.number { "New" } th.number { "Existing" } } }
+                tbody {
+                    @for Copied { table, rows, new } in parts {
+                        tr {
+                            td { b { (table.map_or("", |it| it.title)) } }
+                            td.number { (grouped(*rows)) }
+                            td.number { (new.map(grouped).unwrap_or_default()) }
+                            td.number { (new.map(|new| grouped(rows.saturating_sub(new))).unwrap_or_default()) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Renders a count with its label, in the console's terms.
+fn figure(number: &str, label: &str) -> Markup {
+    let label = match label {
+        "re-timed" => "retimed",
+        "violation appeared" => "new violation",
+        "violations appeared" => "new violations",
+        "ended" => "resolved",
+        _ => label,
+    };
+    html! { li.quiet[number == "0"] { b { (number) } " " (label) } }
 }
 
 /// Splits the summary notice of an SSIM import into numbers and their labels. An example notice is

@@ -30,6 +30,7 @@ struct Head {
     /// Whether this node is a read replica.
     is_replica: bool,
     violations: u64,
+    alarm: Markup,
 }
 
 async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
@@ -44,7 +45,12 @@ async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
         let [count] = values(count.into_iter().next().unwrap_or_default());
         violations = count.parse().unwrap_or(0);
     }
-    Ok(Head { may_read, is_replica: is_replica == "t", violations })
+    Ok(Head {
+        may_read,
+        is_replica: is_replica == "t",
+        violations,
+        alarm: super::nodes::alarm(&visit.console),
+    })
 }
 
 /// Renders a page with the navigation bar. `more` is added to the HTML head.
@@ -175,7 +181,7 @@ fn header(head: &Head, role: &str, path: &str) -> Markup {
                     }
                 }
             }
-            span #health role="status" {}
+            span #health role="status" { (head.alarm) }
             @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
             span.role { (role) }
             form method="post" action="/logout" { button.plain type="submit" { "Log out" } }

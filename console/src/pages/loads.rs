@@ -1,31 +1,18 @@
-//! The Files tab of the Data page: imports SSIM and CSV files with a preview, and offers exports.
+//! The Import and export tab of the Data page.
 
+use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use maud::{Markup, html};
 
 use super::data::tabs;
-use super::{Reader, grouped, layout, read, values};
+use super::{Reader, layout, read, values};
 use crate::error::Result;
+use crate::exchange::export::{ExportOptions, download, exported_tables};
+use crate::exchange::tables::TABLES;
 use crate::logins::AuthenticatedRequest;
 
-/// The tables available as CSV: the API name, the display name and an example header line.
-const CSV: [(&str, &str, &str); 6] = [
-    (
-        "legs",
-        "Legs",
-        "carrier,flight_number,day_of_origin,departure_airport,arrival_airport,departure_time,arrival_time",
-    ),
-    (
-        "leg_rotations",
-        "Rotation legs",
-        "rotation,carrier,flight_number,suffix,departure_airport,day_of_origin",
-    ),
-    ("airports", "Airports", "code,minimum_ground_time,time_zone"),
-    ("airplanes", "Fleet", "registration,aircraft_type,minimum_ground_time"),
-    ("rotations", "Rotations", "name"),
-    ("airplane_rotations", "Tail assignment", "registration,rotation"),
-];
+const TITLE: &str = "Import and export";
 
 pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response {
     let script = visit.console.shared.files.address("pages/load.js");
@@ -33,77 +20,129 @@ pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response 
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     let host = host.rsplit_once(':').map_or(host, |(name, _)| name);
     let body = body(&visit, host).await;
-    layout::answer(&visit, "/data", "Data", more, body).await
+    layout::answer(&visit, "/data", TITLE, more, body).await
+}
+
+/// Downloads a file such as `legs.csv` or `schedule.xlsx`. An error is shown as a page.
+pub(super) async fn export(
+    Reader(visit): Reader,
+    Path(file): Path<String>,
+    Query(mut options): Query<ExportOptions>,
+) -> Response {
+    let (name, format) = file.rsplit_once('.').unwrap_or((&file, ""));
+    options.format = format.to_owned();
+    options.table = (name != "schedule").then(|| name.to_owned());
+    match download(&visit, &options).await {
+        Ok(response) => response,
+        Err(refusal) => layout::answer(&visit, "/data", TITLE, html! {}, Err(refusal)).await,
+    }
 }
 
 async fn body(visit: &AuthenticatedRequest, host: &str) -> Result<Markup> {
     const STATE: &str =
         "SELECT has_table_privilege('legs', 'INSERT') AND has_table_privilege('legs', 'UPDATE'),
         pg_is_in_recovery(), current_setting('port', true)";
-    const LEGS: &str = "SELECT count(*) FROM legs";
-    let [state, legs] = read(visit, [(STATE, Vec::new()), (LEGS, Vec::new())]).await?;
+    const ANY_LEG: &str = "SELECT 1 FROM legs LIMIT 1";
+    let [state, legs] = read(visit, [(STATE, Vec::new()), (ANY_LEG, Vec::new())]).await?;
     let [may_load, is_replica, port] = values(state.into_iter().next().unwrap_or_default());
-    let [legs] = values(legs.into_iter().next().unwrap_or_default());
-    let legs: u64 = legs.parse().unwrap_or(0);
     let connection = format!("host={host} port={port} user={} dbname=rotabase", visit.login.role);
     Ok(html! {
         main.page.files {
-            h1.unseen { "Files" }
+            div.title { h1 { (TITLE) } }
             div.bar { (tabs("")) }
             div.halves {
-                section {
-                    h2 { @if legs == 0 { "No legs yet: import a schedule" } @else { "Import" } }
+                section.box {
+                    h2 { @if legs.is_empty() { "No legs yet: import a schedule" } @else { "Import" } }
                     @if is_replica == "t" {
                         p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
                     } @else if may_load == "t" {
-                        (load_form())
-                        p.quiet { "For very large files use psql:" }
-                        pre.plan { "psql \"" (connection) "\" -c \"\\copy ssim FROM 'schedule.ssim'\"" }
+                        (import_form(!legs.is_empty()))
+                        details {
+                            summary { "For very large files use psql" }
+                            pre.plan { "psql \"" (connection) "\" -c \"\\copy ssim FROM 'schedule.ssim'\"" }
+                        }
                     } @else {
                         p.quiet { (visit.login.role) " can read legs but cannot add or change them, so importing is disabled." }
                     }
                 }
-                @if legs > 0 { section {
-                    h2 { "Export" }
-                    p { a.button href="/api/unload?format=ssim" download { "Schedule as SSIM" } }
-                    ul.unloads {
-                        @for (table, title, _) in CSV.into_iter().filter(|it| it.0 != "leg_rotations") {
-                            li { a href={ "/api/unload?format=csv&table=" (table) } download { (title) } " as CSV" }
-                        }
-                    }
-                    p.quiet { (grouped(legs)) " legs. Importing an exported file reproduces the same data." }
-                } }
+                section.box { h2 { "Export" } (export_form()) }
             }
         }
     })
 }
 
-fn load_form() -> Markup {
+fn import_form(has_legs: bool) -> Markup {
     html! {
         form #load action="/data/load" {
             label.drop hidden {
-                input type="file" name="file" accept=".ssim,.ssm,.txt,.csv,.tsv,text/*";
+                input type="file" name="file";
                 b { "Drop a file here, or choose one" }
-                span.quiet { "An SSIM file or a CSV table. You see a preview before anything changes." }
+                span.quiet { "SSIM, SSM or ASM messages, Excel or CSV. You see a preview before anything changes." }
             }
             noscript { p.notice { "Importing files requires JavaScript." } }
             fieldset #choices hidden {
-                p {
-                    label { "File type " select name="table" {
+                legend.unseen { "Import options" }
+                div.fields {
+                    label { span { "File type" } select name="type" {
+                        option value="auto" { "Detect" }
                         option value="ssim" { "Schedule (SSIM)" }
-                        @for (table, title, columns) in CSV { option value=(table) data-columns=(columns) { (title) " (CSV)" } }
+                        option value="messages" { "SSM or ASM messages" }
+                        option value="xlsx" { "Excel workbook" }
+                        @for table in &TABLES { option value=(table.name) { (table.title) " (CSV)" } }
                     } }
+                    label data-for="ssim messages" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
+                    label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
                 }
-                p.for-ssim { label { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" } }
-                p.for-csv hidden { label { input type="checkbox" name="update" checked; " Update existing rows" } }
+                div.checks {
+                    label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
+                    label data-for="table" { input type="checkbox" name="update" checked; " Update existing rows" }
+                    label data-for="table" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
+                }
             }
-            div #outcome aria-live="polite" {}
+            p #progress.quiet role="status" hidden { span {} " " button #stop type="button" { "Cancel" } }
+            div #registered aria-live="polite" {}
+            div #outcome aria-live="polite" {
+                @if has_legs { a.quiet href="/data/airports/missing" data-part="view" { "Unregistered airports" } }
+            }
             p.actions #decision hidden {
                 button.main #accept type="submit" { "Import" } " "
                 button #leave type="button" { "Cancel" } " "
                 label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
             }
-            p #progress.quiet role="status" hidden { span {} " " button #stop type="button" { "Cancel" } }
+            datalist #time-zones {}
+        }
+    }
+}
+
+fn export_form() -> Markup {
+    let button = |title: &str, name: &str, (format, label): (&str, &str)| {
+        html! {
+            button.main[name == "schedule" && format == "xlsx"] type="submit" formaction={ "/data/export/" (name) "." (format) }
+                aria-label={ (title) " as " (label) } { (label) }
+        }
+    };
+    let row = |title: &str, name: &str, other: (&str, &str)| {
+        html! { li { span { (title) } (button(title, name, ("xlsx", "Excel"))) (button(title, name, other)) } }
+    };
+    html! {
+        form #export action="/data/export/schedule.xlsx" {
+            div.export-filters.fields {
+                label { span { "Carrier" } input name="carrier" maxlength="3" placeholder="All" autocomplete="off" spellcheck="false"; }
+                label { span { "Time mode" } select name="time_mode" {
+                    option value="utc" { "UTC" }
+                    option value="local" { "Local time" }
+                } }
+                label { span { "Period from" } input type="date" name="from"; }
+                label { span { "Period to" } input type="date" name="to"; }
+            }
+            ul.downloads {
+                (row("Full schedule", "schedule", ("ssim", "SSIM")))
+                @for table in exported_tables() { (row(table.title, table.name, ("csv", "CSV"))) }
+            }
+            p.quiet {
+                "The full workbook has a sheet for each table, and imports again in one step. SSIM has only the flights. "
+                "The period refers to the day of origin."
+            }
         }
     }
 }

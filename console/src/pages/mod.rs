@@ -20,6 +20,8 @@ mod layout;
 mod listing;
 mod loads;
 mod login;
+mod missing_airports;
+mod nodes;
 mod not_found;
 mod problems;
 mod samples;
@@ -60,8 +62,11 @@ pub(crate) fn router() -> Router<Console> {
         .route("/logout", post(login::leave))
         .route("/keys", get(keys::page))
         .route("/cluster", get(cluster::page))
+        .route("/cluster/alarm", get(nodes::poll_alarm))
         .route("/cluster/cancel", post(cluster::cancel))
         .route("/data", get(loads::page))
+        .route("/data/airports/missing", get(missing_airports::part))
+        .route("/data/export/{file}", get(loads::export))
         .route("/data/load", post(import::answer).layer(DefaultBodyLimit::disable()))
         .route("/data/{table}", get(data::page).post(data::change))
         .route("/data/{table}/delete", get(delete::page).post(delete::save))

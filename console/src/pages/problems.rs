@@ -1,5 +1,7 @@
 //! Diagnoses cluster problems and suggests commands to fix them. The Cluster page shows them at the top.
 
+use rotabase_database::health::{NodeReport, UpstreamState};
+
 use super::counted;
 
 /// A row of `rotabase.nodes`.
@@ -13,6 +15,9 @@ pub(super) struct Node {
     pub(super) led: u64,
     pub(super) voted: u64,
     pub(super) is_draining: bool,
+    pub(super) is_write_node: bool,
+    /// `None` if the node is unreachable, or if its release sends no report.
+    pub(super) report: Option<NodeReport>,
 }
 
 /// A shard with its replicas and projection lag.
@@ -42,15 +47,47 @@ pub(super) struct Problem {
 }
 
 /// The projection lag in seconds above which a problem is reported.
-const LAG_MAX: f64 = 5.0;
+pub(super) const LAG_MAX: f64 = 5.0;
 
 /// Returns whether this node is a read replica, which does not know the shard leaders.
 pub(super) fn is_replica(nodes: &[Node]) -> bool {
     nodes.iter().any(|node| node.is_this && node.role == "replica")
 }
 
-/// Returns the cluster's problems, most severe first.
-pub(super) fn problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
+/// Returns the cluster's problems, most severe first. `upstream` is set on a read replica.
+pub(super) fn problems(
+    nodes: &[Node],
+    shards: &[Shard],
+    upstream: Option<&UpstreamState>,
+) -> Vec<Problem> {
+    let full = nodes.iter().filter(|node| node.report.as_ref().is_some_and(|it| it.is_disk_full));
+    let full = full.map(|node| {
+        format!(
+            "The disk of node {} is full. The node stores no changes until space is freed.",
+            node.id
+        )
+    });
+    let failures = upstream.and_then(upstream_failure).into_iter().chain(full);
+    let failures = failures.map(|text| Problem { is_bad: true, text, commands: Vec::new() });
+    failures.chain(membership_problems(nodes, shards)).collect()
+}
+
+fn upstream_failure(upstream: &UpstreamState) -> Option<String> {
+    const STALE: &str = "This read replica serves its stored data, which is missing newer changes.";
+    match &upstream.rejection {
+        Some(reason) => Some(format!("Replication has stopped: {reason}. {STALE}")),
+        None if !upstream.is_connected => Some(format!(
+            "The upstream at {} is unreachable or rejects this replica. {STALE} It keeps retrying, and its log has the cause.",
+            upstream.address
+        )),
+        None => upstream
+            .lag
+            .is_none()
+            .then(|| "This read replica has not caught up with its upstream yet.".to_owned()),
+    }
+}
+
+fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
     if let Some(trouble) = quorum_loss(nodes) {
         return vec![trouble];
     }
@@ -169,20 +206,20 @@ mod tests {
             leader: leader.to_owned(),
             ..Shard::default()
         };
-        let found = problems(&nodes, &[shard("2")]);
+        let found = problems(&nodes, &[shard("2")], None);
         assert_eq!(found.len(), 1);
         assert!(
             found[0].is_bad && found[0].text.starts_with("Node 1 at 10.0.0.1:7433 is unreachable.")
         );
         assert_eq!(found[0].commands[0], "rotabase cluster remove 1 --peer 10.0.0.2:7433");
-        let found = problems(&nodes, &[shard("")]);
+        let found = problems(&nodes, &[shard("")], None);
         assert!(found[0].text.starts_with("1 shard is without a leader: 0."), "{}", found[0].text);
     }
 
     #[test]
     fn quorum_loss_suggests_recovery_instead_of_removal() {
         let nodes = [node("1", true), node("2", false), node("3", false)];
-        let found = problems(&nodes, &[]);
+        let found = problems(&nodes, &[], None);
         assert_eq!(found.len(), 1);
         assert!(found[0].text.starts_with("2 of 3 nodes are unreachable: 2 at 10.0.0.2:7433, 3"));
         assert_eq!(found[0].commands, ["rotabase recover"]);
@@ -191,9 +228,9 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_troubles() {
         let nodes = ["1", "2", "3"].map(|id| node(id, true));
-        assert_eq!(problems(&nodes, &[]), []);
-        assert_eq!(problems(&nodes[..1], &[]), []);
+        assert_eq!(problems(&nodes, &[], None), []);
+        assert_eq!(problems(&nodes[..1], &[], None), []);
         let replica = Node { role: "replica".to_owned(), is_this: true, ..node("1", true) };
-        assert_eq!(problems(&[replica], &[Shard::default()]), []);
+        assert_eq!(problems(&[replica], &[Shard::default()], None), []);
     }
 }

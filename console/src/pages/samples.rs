@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Weak;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use maud::{Markup, html};
@@ -33,6 +34,9 @@ struct Sample {
     at: Instant,
     transactions: f64,
     entries: f64,
+    /// The number of commits and their total latency, also cumulative.
+    commits: f64,
+    commit_seconds: f64,
     sessions: f64,
     lag: f64,
 }
@@ -63,10 +67,15 @@ async fn take(database: &Database) -> Result<Sample, SqlError> {
     let [transactions, entries, sessions, lag] =
         values(rows?.into_iter().next().unwrap_or_default());
     let number = |text: String| text.parse().unwrap_or(0.0);
+    let metrics = database.node().metrics();
+    let commits = metrics.commits.load(Ordering::Relaxed);
+    let latency = Duration::from_micros(metrics.commit_microseconds.load(Ordering::Relaxed));
     Ok(Sample {
         at: Instant::now(),
         transactions: number(transactions),
         entries: number(entries),
+        commits: number(commits.to_string()),
+        commit_seconds: latency.as_secs_f64(),
         sessions: number(sessions),
         lag: number(lag),
     })
@@ -94,10 +103,19 @@ impl Samples {
         };
         let level =
             |value: fn(&Sample) -> f64| -> Vec<f64> { samples.iter().skip(1).map(value).collect() };
+        let latency = |(seconds, commits): (f64, f64)| {
+            if commits > 0.0 { 1000.0 * seconds / commits } else { 0.0 }
+        };
+        let latencies: Vec<f64> = rate(|it| it.commit_seconds)
+            .into_iter()
+            .zip(rate(|it| it.commits))
+            .map(latency)
+            .collect();
         html! {
             div.charts {
                 (chart("Transactions/s", &rate(|it| it.transactions)))
                 (chart("Log entries/s", &rate(|it| it.entries)))
+                (chart("Commit latency (ms)", &latencies))
                 (chart("Sessions", &level(|it| it.sessions)))
                 (chart("Lag (s)", &level(|it| it.lag)))
             }

@@ -176,8 +176,7 @@ async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
 /// Returns the rows of a query as a CSV download.
 async fn csv(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Response> {
     let query = asked.sql.trim().trim_end_matches(';');
-    let rows = visit
-        .copy_out(settings(asked), format!("COPY ({query}\n) TO STDOUT WITH (FORMAT csv, HEADER)"));
+    let rows = crate::exchange::export::csv(visit, settings(asked), query);
     let rows = rows.await.map_err(|mut refusal: HttpError| {
         // The position refers to the COPY statement, not to the user's text.
         refusal.error.position = None;

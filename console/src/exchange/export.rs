@@ -1,0 +1,289 @@
+//! Produces the downloads: the schedule as SSIM, tables as CSV, and workbooks.
+
+use std::collections::BTreeMap;
+
+use axum::body::Body;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use futures::StreamExt as _;
+use rotabase_database::session::{CopyStep, Session, SessionApi as _};
+use rotabase_queries::error::SqlError;
+use rotabase_queries::types::PgType;
+use serde::Deserialize;
+use tokio::sync::mpsc;
+
+use super::csv::{Parser, write_record};
+use super::tables::{Column, Kind, TABLES, Table, TimeMode, Usage, VIOLATIONS};
+use super::workbook_writer::{self, Content};
+use super::{convert_workbook, date_literal, formula};
+use crate::error::{HttpError, Result};
+use crate::filter::{FilterTerm, condition};
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::settings;
+
+/// The maximum number of row batches queued for the writer of a workbook.
+const BATCHES_MAX: usize = 4;
+
+/// The violations, each with the columns of its leg.
+const VIOLATION_ROWS: &str = "(SELECT v.kind, v.registration, v.detail, v.leg_id, v.other_leg_id, r.name AS rotation, l.*
+    FROM schedule_violations v JOIN legs l ON l.id = v.leg_id LEFT JOIN rotations r ON r.id = l.rotation_id) violations";
+
+/// The query parameters of an export.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ExportOptions {
+    /// `ssim`, `csv` or `xlsx`.
+    pub(crate) format: String,
+    /// The table. A CSV file defaults to `legs`, and a workbook to all tables.
+    pub(crate) table: Option<String>,
+    /// The board's filter terms as JSON.
+    filter: Option<String>,
+    carrier: String,
+    /// The first and the last day of origin.
+    from: String,
+    to: String,
+    /// `utc` or `local`. The default is local time for SSIM and UTC for workbooks.
+    time_mode: String,
+}
+
+impl ExportOptions {
+    fn time_mode(&self) -> Result<Option<TimeMode>> {
+        match self.time_mode.as_str() {
+            "" => Ok(None),
+            "utc" => Ok(Some(TimeMode::Utc)),
+            "local" => Ok(Some(TimeMode::Local)),
+            other => Err(HttpError::malformed(format!(
+                "unknown time mode \"{other}\": use utc or local"
+            ))),
+        }
+    }
+
+    fn table(&self) -> Result<Option<&'static Table>> {
+        let Some(name) = &self.table else { return Ok(None) };
+        let table = exported_tables().find(|table| table.name == name);
+        let unknown = || HttpError::malformed(format!("table \"{name}\" cannot be exported"));
+        table.map(Some).ok_or_else(unknown)
+    }
+
+    /// Returns the conditions on legs for the carrier and the period.
+    fn selection(&self) -> Result<Vec<String>> {
+        let carrier = self.carrier.trim().to_uppercase().replace('\'', "''");
+        let (from, to) = (date_literal("from", &self.from)?, date_literal("to", &self.to)?);
+        if from.is_some() && to.is_some() && from > to {
+            return Err(HttpError::malformed("the period ends before it begins"));
+        }
+        let conditions = [
+            (!carrier.is_empty()).then(|| format!("carrier = '{carrier}'")),
+            from.map(|day| format!("day_of_origin >= {day}")),
+            to.map(|day| format!("day_of_origin <= {day}")),
+        ];
+        Ok(conditions.into_iter().flatten().collect())
+    }
+
+    /// Returns the WHERE clause for the table `name`. Rotations are selected by their legs, and airports and airplanes
+    /// are always complete.
+    fn where_clause(&self, name: &str) -> Result<String> {
+        let terms: Vec<FilterTerm> =
+            serde_json::from_str(self.filter.as_deref().unwrap_or("[]"))
+                .map_err(|error| HttpError::malformed(format!("invalid filter: {error}")))?;
+        let (mut of_legs, mut of_table) = (self.selection()?, Vec::new());
+        // The filter of a CSV file refers to the columns of its own table.
+        if self.format == "csv" { &mut of_table } else { &mut of_legs }.extend(condition(&terms)?);
+        let rotations =
+            format!("IN (SELECT rotation_id FROM legs WHERE {})", of_legs.join(" AND "));
+        match name {
+            _ if of_legs.is_empty() => {}
+            "legs" | "violations" => of_table.extend(of_legs),
+            "rotations" => of_table.push(format!("id {rotations}")),
+            "airplane_rotations" => of_table.push(format!("rotation_id {rotations}")),
+            _ => {}
+        }
+        let conditions = of_table.join(" AND ");
+        Ok(if conditions.is_empty() { conditions } else { format!(" WHERE {conditions}") })
+    }
+
+    /// Returns the query for a table's rows, sorted for a reader.
+    fn query(&self, table: &Table, expressions: &[String]) -> Result<String> {
+        let source = if table.name == VIOLATIONS.name { VIOLATION_ROWS } else { table.name };
+        let (expressions, condition) = (expressions.join(", "), self.where_clause(table.name)?);
+        let order: Vec<String> =
+            table.order.split(", ").map(|it| format!("{}.{it}", table.name)).collect();
+        Ok(format!("SELECT {expressions} FROM {source}{condition} ORDER BY {}", order.join(", ")))
+    }
+
+    fn csv_query(&self, table: &Table) -> Result<String> {
+        let is_local = self.time_mode()? == Some(TimeMode::Local);
+        if table.name != VIOLATIONS.name && !(is_local && table.name == "legs") {
+            return Ok(format!("SELECT * FROM {}{}", table.name, self.where_clause(table.name)?));
+        }
+        let expression = |column: &Column| {
+            match (column.kind, column.name) {
+            (Kind::Time(offset), name) if is_local => format!(
+                "({})::text || CASE WHEN {offset} < 0 THEN '-' ELSE '+' END || lpad((abs({offset}) / 60)::text, 2, '0')
+                    || ':' || lpad((abs({offset}) % 60)::text, 2, '0') AS {name}",
+                local_time(name, offset)
+            ),
+            (_, name) => name.to_owned(),
+        }
+        };
+        let stored = table.columns.iter().filter(|it| !matches!(it.usage, Usage::ReadOnly(_)));
+        self.query(table, &stored.map(expression).collect::<Vec<_>>())
+    }
+
+    /// Returns the columns of a table's sheet, and the query for its rows.
+    fn sheet(&self, table: &'static Table, time_mode: TimeMode) -> Result<SheetQuery> {
+        let is_shown = |it: &&Column| !matches!(it.usage, Usage::ImportOnly | Usage::Ignored);
+        let columns: Vec<&Column> = table.columns.iter().filter(is_shown).collect();
+        let expression = |column: &&Column| match (column.usage, column.kind, time_mode) {
+            (Usage::ReadOnly(expression), ..) => expression.to_owned(),
+            (_, Kind::Time(offset), TimeMode::Local) => local_time(column.name, offset),
+            (_, Kind::Time(_), TimeMode::Utc) => format!("{} AT TIME ZONE 'UTC'", column.name),
+            _ => column.name.to_owned(),
+        };
+        let query = self.query(table, &columns.iter().map(expression).collect::<Vec<_>>())?;
+        Ok(SheetQuery { title: table.title, columns, query })
+    }
+}
+
+struct SheetQuery {
+    title: &'static str,
+    columns: Vec<&'static Column>,
+    query: String,
+}
+
+fn local_time(time: &str, offset: &str) -> String {
+    format!("({time} AT TIME ZONE 'UTC') + {offset} * interval '1 minute'")
+}
+
+/// Returns the tables that can be exported, in the order of a workbook's sheets.
+pub(crate) fn exported_tables() -> impl Iterator<Item = &'static Table> {
+    let names = ["legs", "rotations", "airplane_rotations", "airplanes", "airports"];
+    let tables = names.into_iter().filter_map(|name| TABLES.iter().find(|it| it.name == name));
+    tables.chain([&VIOLATIONS])
+}
+
+/// Returns the file that `options` describe, as a download.
+pub(crate) async fn download(
+    visit: &AuthenticatedRequest,
+    options: &ExportOptions,
+) -> Result<Response> {
+    let time_mode = options.time_mode()?;
+    // Without a time mode, a CSV file follows the role's time zone and output styles, as it does in psql.
+    let uses_defaults = options.format == "csv" && time_mode.is_none();
+    let mut settings = if uses_defaults { BTreeMap::new() } else { settings() };
+    settings.insert("statement_timeout".to_owned(), "0".to_owned());
+    let (content_type, name, body) = match options.format.as_str() {
+        "ssim" => {
+            let mode = if time_mode == Some(TimeMode::Utc) { " WITH (TIME_MODE utc)" } else { "" };
+            let sql = format!("COPY ssim TO STDOUT{mode}{}", options.where_clause("legs")?);
+            ("text/plain; charset=us-ascii", "schedule", visit.copy_out(settings, sql).await?)
+        }
+        "csv" => {
+            let table = options.table()?.or_else(|| Table::find("legs"));
+            let table = table.ok_or_else(|| SqlError::internal("legs cannot be exported"))?;
+            let body = csv(visit, settings, &options.csv_query(table)?).await?;
+            ("text/csv; charset=utf-8", table.name, body)
+        }
+        "xlsx" => {
+            let (table, time_mode) = (options.table()?, time_mode.unwrap_or(TimeMode::Utc));
+            let tables =
+                exported_tables().filter(|it| table.is_none_or(|only| only.name == it.name));
+            let sheets = tables.map(|it| options.sheet(it, time_mode)).collect::<Result<_>>()?;
+            let body = workbook(visit, settings, sheets, time_mode).await?;
+            let content_type = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
+            (content_type, table.map_or("schedule", |it| it.name), body.into())
+        }
+        other => {
+            return Err(HttpError::malformed(format!(
+                "unknown format \"{other}\": use ssim, csv or xlsx"
+            )));
+        }
+    };
+    let disposition = format!("attachment; filename=\"{name}.{}\"", options.format);
+    let content_type = (header::CONTENT_TYPE, content_type.to_owned());
+    Ok(([content_type, (header::CONTENT_DISPOSITION, disposition)], body).into_response())
+}
+
+/// Streams the rows of a query as a CSV file in which a spreadsheet leaves all text as it is.
+pub(crate) async fn csv(
+    visit: &AuthenticatedRequest,
+    settings: BTreeMap<String, String>,
+    query: &str,
+) -> Result<Body> {
+    let described = query.to_owned();
+    let columns = visit.work(settings.clone(), move |session| {
+        Box::pin(async move {
+            let statement = session.prepare(&described, &[]).await?;
+            Ok(statement.columns.clone())
+        })
+    });
+    let columns = columns.await?.value;
+    let is_text = |ty| {
+        use PgType::{Bpchar, Char, Name, Text, Unknown, Varchar};
+        matches!(ty, Text | Varchar | Bpchar | Char | Name | Unknown)
+    };
+    let texts: Vec<bool> =
+        columns.as_deref().unwrap_or_default().iter().map(|it| is_text(it.ty)).collect();
+    let sql = format!("COPY ({query}\n) TO STDOUT WITH (FORMAT csv, HEADER, ENCODING 'UTF8')");
+    let chunks = visit.copy_out(settings, sql).await?.into_data_stream();
+    let (mut parser, mut is_heading) = (Parser::new(b',', usize::MAX), true);
+    Ok(Body::from_stream(chunks.map(move |chunk| -> std::result::Result<Vec<u8>, axum::Error> {
+        let mut out = Vec::new();
+        for mut record in parser.feed(&chunk?).map_err(axum::Error::new)? {
+            for (at, field) in record.iter_mut().enumerate() {
+                if let Some(text) =
+                    field.as_mut().filter(|_| is_heading || texts.get(at) != Some(&false))
+                {
+                    formula::escape(text);
+                }
+            }
+            is_heading = false;
+            write_record(&record, &mut out);
+        }
+        Ok(out)
+    })))
+}
+
+/// Writes a workbook whose sheets all show the same point in time.
+async fn workbook(
+    visit: &AuthenticatedRequest,
+    settings: BTreeMap<String, String>,
+    sheets: Vec<SheetQuery>,
+    time_mode: TimeMode,
+) -> Result<Vec<u8>> {
+    let directory = visit.console.database().path().to_owned();
+    let written = visit.work(settings, move |session| {
+        Box::pin(async move {
+            let (sender, receiver) = mpsc::channel(BATCHES_MAX);
+            let writing =
+                convert_workbook(move || workbook_writer::write(receiver, time_mode, &directory));
+            let (read, written) = tokio::join!(send_sheets(session, sheets, sender), writing);
+            read.and(written)
+        })
+    });
+    Ok(written.await?.value)
+}
+
+async fn send_sheets(
+    session: &mut Session,
+    sheets: Vec<SheetQuery>,
+    writer: mpsc::Sender<Content>,
+) -> std::result::Result<(), SqlError> {
+    session.run_text("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", &[], 0).await?;
+    // If sending fails, the writer has stopped and returns the cause.
+    for SheetQuery { title, columns, query } in sheets {
+        if writer.send(Content::Sheet(title, columns)).await.is_err() {
+            return Ok(());
+        }
+        let sql = format!("COPY ({query}) TO STDOUT WITH (FORMAT csv, ENCODING 'UTF8')");
+        let mut copy = session.copy_out(&sql).await?;
+        let mut parser = Parser::new(b',', usize::MAX);
+        while let CopyStep::Rows(rows) = copy.source.next().await? {
+            let records = parser.feed(&rows.bytes)?;
+            if writer.send(Content::Rows(records)).await.is_err() {
+                return Ok(());
+            }
+        }
+    }
+    Ok(())
+}

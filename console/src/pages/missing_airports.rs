@@ -1,0 +1,123 @@
+//! Offers to register the airports that legs use but `airports` lacks. The page's script imports the form as a CSV file.
+
+use axum::http::HeaderMap;
+use axum::response::Response;
+use maud::{Markup, html};
+use rotabase_database::session::Session;
+use rotabase_queries::error::{SqlError, SqlState};
+
+use super::{Reader, array, counted, grouped, layout, settings, time, values};
+use crate::sessions::texts;
+
+/// The maximum number of airports in the form. The busiest come first, and the others follow once they are registered.
+const AIRPORTS_MAX: usize = 200;
+
+/// An airport that is not registered.
+pub(super) struct MissingAirport {
+    code: String,
+    legs: u64,
+    /// The UTC offsets of its departures, as `minutes@time` and separated by spaces. The picker ranks zones by them.
+    offsets: String,
+}
+
+/// Returns the unregistered airports, or none if the role cannot register them.
+pub(super) async fn read(session: &mut Session) -> Result<Vec<MissingAirport>, SqlError> {
+    const MAY_REGISTER: &str = "SELECT 1 WHERE has_table_privilege('airports', 'SELECT')
+        AND has_table_privilege('airports', 'INSERT') AND NOT pg_is_in_recovery()";
+    const AIRPORTS: &str =
+        "SELECT code, legs FROM unregistered_airports ORDER BY legs DESC, code LIMIT $1";
+    const OFFSETS: &str = "SELECT departure_airport, departure_utc_offset, min(departure_time)
+        FROM legs WHERE departure_airport = ANY ($1) GROUP BY 1, 2";
+    if texts(session, MAY_REGISTER, &[]).await?.is_empty() {
+        return Ok(Vec::new());
+    }
+    let rows = texts(session, AIRPORTS, &[Some(AIRPORTS_MAX.to_string())]).await?;
+    let airports: Vec<[String; 2]> = rows.into_iter().map(values).collect();
+    if airports.is_empty() {
+        return Ok(Vec::new());
+    }
+    let codes = array(airports.iter().map(|[code, _]| code.as_str()));
+    let offsets: Vec<[String; 3]> =
+        texts(session, OFFSETS, &[codes]).await?.into_iter().map(values).collect();
+    let airport = |[code, legs]: [String; 2]| {
+        let own = offsets.iter().filter(|[airport, ..]| *airport == code);
+        let own: Vec<String> =
+            own.map(|[_, minutes, at]| format!("{minutes}@{}", time::instant(at))).collect();
+        MissingAirport { code, legs: legs.parse().unwrap_or(0), offsets: own.join(" ") }
+    };
+    Ok(airports.into_iter().map(airport).collect())
+}
+
+/// Renders the form for the stored schedule.
+pub(super) async fn part(Reader(visit): Reader, headers: HeaderMap) -> Response {
+    let airports = visit.work(settings(), |session| Box::pin(read(session))).await;
+    let body = airports.map(|airports| html! { section data-part { (form(&airports.value)) } });
+    layout::part(&visit, &headers, "/data", "Unregistered airports", body).await
+}
+
+/// Renders the form that registers `airports`, unless there are none.
+pub(super) fn form(airports: &[MissingAirport]) -> Markup {
+    let count = counted(u64::try_from(airports.len()).unwrap_or(u64::MAX), "airport");
+    html! {
+        @if !airports.is_empty() {
+            div.missing-airports {
+                p.notice {
+                    b { (count) @if airports.len() == 1 { " is" } @else { " are" } " not registered." }
+                    " Minimum ground times apply only at registered airports. Messages and new legs also need the time zone."
+                }
+                div.frame tabindex="0" role="region" aria-label="Unregistered airports" {
+                    table.rows {
+                        thead { tr { th { "Airport" } th.number { "Legs" } th { "Minimum ground time" } th { "Time zone" } } }
+                        tbody {
+                            @for MissingAirport { code, legs, offsets } in airports {
+                                tr data-code=(code) {
+                                    td { b { (code) } }
+                                    td.number { (grouped(*legs)) }
+                                    td.tight { input.minutes autocomplete="off" aria-label={ "Minimum ground time at " (code) }; " min" }
+                                    td { (time_zone_picker(code, offsets)) }
+                                }
+                            }
+                        }
+                    }
+                }
+                div.fields {
+                    label { span { "Default minimum ground time (min)" } input.default-minutes autocomplete="off" placeholder="0"; }
+                    button.register type="button" { "Register " (count) }
+                }
+            }
+        }
+    }
+}
+
+fn time_zone_picker(code: &str, offsets: &str) -> Markup {
+    html! {
+        input.zone list="time-zones" data-offsets=(offsets) placeholder="Search for a city" autocomplete="off" spellcheck="false"
+            aria-label={ "Time zone of " (code) };
+    }
+}
+
+/// Returns the airports that an error names as lacking the time zone that a message needs.
+pub(super) fn without_time_zone(error: &SqlError) -> Vec<String> {
+    if error.state != SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
+        || !error.message.contains("time zone")
+    {
+        return Vec::new();
+    }
+    let words = error.message.split(|it: char| !it.is_ascii_alphanumeric());
+    let is_code = |word: &&str| word.len() == 3 && word.bytes().all(|it| it.is_ascii_uppercase());
+    words.filter(is_code).map(str::to_owned).collect()
+}
+
+/// Renders the form that sets the time zones of airports, and registers those that are missing.
+pub(super) fn time_zone_form(codes: &[String]) -> Markup {
+    html! {
+        @if !codes.is_empty() {
+            div.missing-airports data-updates {
+                div.fields {
+                    @for code in codes { label data-code=(code) { span { (code) } (time_zone_picker(code, "")) } }
+                    button.register type="button" { "Save time zones" }
+                }
+            }
+        }
+    }
+}

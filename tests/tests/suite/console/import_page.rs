@@ -1,0 +1,120 @@
+//! Tests of the import form in a browser.
+
+use rotabase_tests::browser::Browser;
+use rotabase_tests::server::Server;
+use rotabase_tests::ssim::{self, Record};
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::{Client, asked, enter};
+
+/// Selects a file with this content in the import form.
+pub(super) fn choose(browser: &Browser, directory: &TempDir, name: &str, content: &str) {
+    let file = directory.path().join(name);
+    std::fs::write(&file, content).unwrap();
+    browser.wait("document.querySelector('.drop:not([hidden])')");
+    browser.choose("input[type=file]", &file);
+}
+
+/// Returns a file in which RB100 flies on Mondays and Wednesdays, without an end date.
+fn open_ended(departure: u32) -> String {
+    let record = Record {
+        flight: 100,
+        variation: 1,
+        sequence: 1,
+        period: ("02NOV26", "00XXX00", "1 3    "),
+        airports: ("FRA", "MUC"),
+        minutes: (departure, departure + 60),
+        aircraft_type: "320",
+    };
+    ssim::file("RB", "02NOV26", "00XXX00", &[record])
+}
+
+fn set_horizon(browser: &Browser) {
+    browser.wait_for_text("under \"Horizon\"");
+    browser.run(
+        "const field = document.querySelector('[name=horizon]');
+        field.value = '2026-11-29';
+        field.dispatchEvent(new Event('change', { bubbles: true }))",
+    );
+}
+
+/// Waits for a preview, and returns its series.
+fn series(browser: &Browser) -> Vec<String> {
+    let rows = browser.wait(
+        "document.querySelector('#decision:not([hidden])') &&
+            [...document.querySelectorAll('.series-changes tbody tr')].map(row => [...row.cells].map(it => it.textContent).join('|'))",
+    );
+    rows.as_array().unwrap().iter().map(|row| row.as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
+    let server = Server::start();
+    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+    browser.press("Data");
+    choose(&browser, &directory, "first.ssim", &open_ended(480));
+    set_horizon(&browser);
+    let row = |change: &str, times: &str| {
+        format!("RB100|FRA–MUC|{change}|Mon 2 Nov 2026 – Wed 25 Nov 2026|1.3....|{times}|320|J|8")
+    };
+    assert_eq!(series(&browser), [row("Added", "08:00|09:00")]);
+
+    browser.fill("[data-code=FRA] .zone", "Europe/Atlantis");
+    let suggestion = "document.querySelector('#time-zones [value=\"Europe/Berlin\"]').text";
+    assert_eq!(browser.wait(suggestion), json!("Berlin, UTC+01:00, as in the schedule"));
+    browser.press("Register 2 airports");
+    browser.wait(
+        "document.querySelector('.missing-airports .error').innerText.includes('Europe/Atlantis')",
+    );
+    browser.fill("[data-code=FRA] .zone", "Europe/Berlin");
+    browser.fill("[data-code=FRA] .minutes", "45");
+    browser.fill(".default-minutes", "30");
+    browser.press("Register 2 airports");
+    browser.wait_for_text("2 airports saved.");
+    let airports = "SELECT code, minimum_ground_time, time_zone FROM airports ORDER BY 1";
+    assert_eq!(asked(&server, airports), "FRA|00:45:00|Europe/Berlin\nMUC|00:30:00|");
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "0");
+    browser.click("#decision:not([hidden]) #accept");
+    browser
+        .wait("location.pathname === '/' && location.search.startsWith('?from=2026-11-02T00:00')");
+    let stored = "SELECT period_from, period_to, days_of_operation, std, legs FROM flight_series";
+    assert_eq!(asked(&server, stored), "2026-11-02|2026-11-25|1.3....|08:00:00|8");
+
+    browser.press("Data");
+    choose(&browser, &directory, "second.ssim", &open_ended(490));
+    set_horizon(&browser);
+    assert_eq!(series(&browser), [row("Current", "08:00|09:00"), row("New", "08:10|09:10")]);
+    browser.click("#accept");
+    browser.wait_for_text("The file was imported");
+    assert_eq!(asked(&server, stored), "2026-11-02|2026-11-25|1.3....|08:10:00|8");
+}
+
+#[test]
+fn messages_ask_for_missing_time_zones_and_are_previewed() {
+    let server = Server::start();
+    asked(&server, "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '45 minutes')");
+    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+    browser.press("Data");
+    let message = "QD FRAXXRB\r\n.MUCXXRB 011200\r\nSSM\r\nLT\r\nNEW\r\nRB100\r\n02NOV26 15NOV26 13\r\nJ 320 Y\r\nFRA0800 MUC0900\r\n";
+    choose(&browser, &directory, "new.txt", message);
+    browser.fill("[data-code=FRA] .zone", "Europe/Berlin");
+    browser.fill("[data-code=MUC] .zone", "Europe/Berlin");
+    browser.press("Save time zones");
+    assert_eq!(
+        series(&browser),
+        ["RB100|FRA–MUC|Added|Mon 2 Nov 2026 – Wed 11 Nov 2026|1.3....|08:00|09:00|320|J|4"]
+    );
+    browser.click("#accept");
+    browser.wait("location.pathname === '/'");
+    let stored = "SELECT count(*), min(departure_time), (SELECT max(minimum_ground_time) FROM airports) FROM legs";
+    assert_eq!(asked(&server, stored), "4|2026-11-02 07:00:00+00|00:45:00");
+
+    let client = Client::with_key(&server, "rotabase");
+    for (time_mode, departure) in [("utc", "FRA07000700"), ("local", "FRA08000800")] {
+        let file = client
+            .get(&format!("/data/export/schedule.ssim?time_mode={time_mode}&carrier=RB"))
+            .body;
+        assert!(file.contains(departure), "{file}");
+    }
+}

@@ -1,0 +1,102 @@
+//! Tests of the nodes and replicas on the Cluster page, and of the alarm in the header.
+
+use std::process::Command;
+
+use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::server::{Server, binary};
+use rotabase_tests::{http, tool};
+
+use super::{CLOSE, Client, asked, enter};
+
+/// Returns the text of the cells in the Cluster page's table with this label, row by row.
+fn table(client: &Client, label: &str) -> Vec<Vec<String>> {
+    let page = client.get("/cluster").body;
+    let body = page
+        .split_once(&format!("aria-label=\"{label}\""))
+        .and_then(|(_, it)| it.split_once("<tbody>"));
+    let body = body.and_then(|(_, it)| it.split_once("</tbody>")).map_or("", |(it, _)| it);
+    let text = |cell: &str| -> String {
+        cell.split('<').filter_map(|it| Some(it.split_once('>')?.1)).collect()
+    };
+    body.split_terminator("</tr>")
+        .map(|row| row.split_terminator("</td>").map(text).collect())
+        .collect()
+}
+
+fn wait_for_table(client: &Client, label: &str, is_expected: impl Fn(&[Vec<String>]) -> bool) {
+    eventually(label, || {
+        let rows = table(client, label);
+        if is_expected(&rows) { Ok(()) } else { Err(format!("{rows:?}")) }
+    });
+}
+
+#[test]
+fn cluster_page_reports_every_node_and_the_header_shows_one_that_is_down() {
+    let mut cluster = Cluster::start_with_shards(3, 3);
+    cluster.add_with(&["--node-type", "write"]);
+    let _replica = Server::start_with(&["--replica-of", &cluster.node(2).address()]);
+    asked(cluster.node(1), "INSERT INTO airports (code) VALUES ('FRA')");
+    let directory = tempfile::tempdir().unwrap();
+    let mut backup = Command::new(binary());
+    backup
+        .args(["backup", "--from", &cluster.node(3).conninfo(), "--to"])
+        .arg(directory.path().join("backup"));
+    tool::run(&mut backup, "").expect_success();
+
+    let client = Client::with_key(cluster.node(1), "rotabase");
+    wait_for_table(&client, "Nodes", |rows| {
+        let column = |at: usize| rows.iter().map(move |row| row[at].as_str());
+        column(3).eq(["Full node", "Full node", "Full node", "Write node"])
+            && column(4).all(|version| version.starts_with(env!("CARGO_PKG_VERSION")))
+            && column(5).all(|free| free.ends_with('B'))
+            && column(6).any(|latency| latency.ends_with(" ms") || latency.ends_with(" s"))
+            && column(7).map(|backup| backup.ends_with(" ago")).eq([false, false, true, false])
+    });
+    wait_for_table(
+        &client,
+        "Read replicas",
+        |rows| matches!(rows, [row] if row[1..3] == ["node 2", "streaming"] && row[3].ends_with('s')),
+    );
+
+    let browser = enter(cluster.node(1));
+    browser.wait(
+        "document.querySelector('#board') && document.querySelector('#health').textContent === ''",
+    );
+    cluster.kill(4);
+    browser.wait("document.querySelector('#health').textContent === 'Node 4 unreachable'");
+    for page in ["/", "/violations", "/changes", "/data", "/sql"] {
+        eventually(page, || {
+            let body = client.get(page).body;
+            if body.contains("Node 4 unreachable") { Ok(()) } else { Err(body) }
+        });
+    }
+    wait_for_table(&client, "Nodes", |rows| {
+        rows.get(3).is_some_and(|row| row[4..8] == ["unknown"; 4])
+    });
+}
+
+#[test]
+fn replica_with_a_dead_upstream_is_not_shown_as_healthy() {
+    let mut primary = Server::start();
+    let replica = Server::start_with(&["--replica-of", &primary.address()]);
+    let client = Client::with_key(&replica, "rotabase");
+    wait_for_table(
+        &client,
+        "Nodes",
+        |rows| matches!(rows, [row] if row[2..4] == ["following", "Read replica"]),
+    );
+    primary.kill();
+    wait_for_table(
+        &client,
+        "Nodes",
+        |rows| matches!(rows, [row] if row[2] == "upstream unreachable"),
+    );
+    let page = client.get("/cluster").body;
+    assert!(!page.contains("Healthy") && !page.contains("badge good"), "{page}");
+    assert!(
+        page.contains(&format!("The upstream at {} is unreachable", primary.address())),
+        "{page}"
+    );
+    assert_eq!(client.get("/cluster/alarm").body, "Upstream unreachable");
+    assert_eq!(http::ask(replica.http, "GET", "/cluster/alarm", &[CLOSE], b"").status, 401);
+}
