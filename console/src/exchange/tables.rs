@@ -112,6 +112,7 @@ pub(crate) static TABLES: [Table; 6] = [
             column("name", &["Rotation"], Text, Required),
             column("legs", &["Legs (read-only)"], Number, ReadOnly("legs")),
             column("id", &["Rotation ID"], Text, Optional),
+            column("aircraft", &[], Text, Ignored),
             REVISION,
             VERSION,
             FIRST_DEPARTURE,
@@ -256,8 +257,12 @@ impl Table {
     fn fit(&self, record: &Record) -> Option<Fit> {
         let headings = record.iter().flatten().filter(|it| !is_blank(Some(it)));
         let columns: Vec<_> = headings.map(|it| Some(self.column(it)?.0)).collect();
-        // A file with registrations and rotation ids is a tail assignment, although `airplanes` has both columns too.
-        let known = columns.iter().flatten().filter(|it| it.usage != ImportOnly).count();
+        // A file with aircraft and rotations is a tail assignment, although two other tables have both columns too.
+        let known = columns
+            .iter()
+            .flatten()
+            .filter(|it| it.usage != ImportOnly && it.name != "aircraft")
+            .count();
         let unknown = Reverse(columns.iter().filter(|it| it.is_none()).count());
         let mut required = self.columns.iter().filter(|column| column.usage == Required);
         let is_complete =

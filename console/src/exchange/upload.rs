@@ -321,7 +321,7 @@ impl Upload {
     }
 }
 
-/// Makes the session read times without an offset as UTC, whatever the role's default is.
+/// Makes the session read times without an offset as UTC, regardless of the role's default.
 const UTC: &str = "SET TimeZone = 'UTC'";
 
 /// Returns whether the role can see that the fleet is empty.

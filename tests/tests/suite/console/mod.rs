@@ -5,6 +5,7 @@ mod board;
 mod cluster;
 mod concurrent_users;
 mod editing;
+mod empty_to_export;
 mod files;
 mod flights_page;
 mod forms;

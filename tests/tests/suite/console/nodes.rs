@@ -6,7 +6,7 @@ use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::{http, tool};
 
-use super::{CLOSE, Client, asked, enter};
+use super::{CLOSE, Client, enter};
 
 /// Returns the text of the cells in the Cluster page's table with this label, row by row.
 fn table(client: &Client, label: &str) -> Vec<Vec<String>> {
@@ -30,18 +30,27 @@ fn wait_for_table(client: &Client, label: &str, is_expected: impl Fn(&[Vec<Strin
     });
 }
 
+/// Repeats a command that fails while a shard has no leader.
+fn until_successful(name: &str, mut command: impl FnMut() -> tool::ProgramOutput) {
+    eventually(name, || {
+        let output = command();
+        if output.success { Ok(()) } else { Err(output.err) }
+    });
+}
+
 #[test]
 fn cluster_page_reports_every_node_and_the_header_shows_one_that_is_down() {
     let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.add_with(&["--node-type", "write"]);
     let _replica = Server::start_with(&["--replica-of", &cluster.node(2).address()]);
-    asked(cluster.node(1), "INSERT INTO airports (code) VALUES ('FRA')");
+    let insert = "INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING";
+    until_successful("the insert", || cluster.node(1).psql(insert));
     let directory = tempfile::tempdir().unwrap();
     let mut backup = Command::new(binary());
     backup
         .args(["backup", "--from", &cluster.node(3).conninfo(), "--to"])
         .arg(directory.path().join("backup"));
-    tool::run(&mut backup, "").expect_success();
+    until_successful("the backup", || tool::run(&mut backup, ""));
 
     let client = Client::with_key(cluster.node(1), "rotabase");
     wait_for_table(&client, "Nodes", |rows| {
