@@ -120,7 +120,7 @@ async fn find_committed(session: &mut Session, key: Option<String>) -> Outcome<C
 
 async fn make(
     session: &mut Session,
-    change: ChangeRequest,
+    mut change: ChangeRequest,
     correlation: String,
 ) -> Outcome<ChangeResult> {
     let mut attempt = 1;
@@ -139,6 +139,18 @@ async fn make(
                     session.run_text("ROLLBACK", &[], 0).await?;
                 }
                 return find_committed(session, change.key).await;
+            }
+            // A cluster rejects keys during a rolling upgrade, and planners must be able to work meanwhile.
+            Err(error)
+                if error.state == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
+                    && change.key.is_some() =>
+            {
+                if session.transaction_status() != b'I' {
+                    session.run_text("ROLLBACK", &[], 0).await?;
+                }
+                session.run_text("RESET rotabase.idempotency_key", &[], 0).await?;
+                session.take_notices();
+                change.key = None;
             }
             // If an earlier request committed this change, the rows differ from those that the client expects.
             Ok(made) if made.outdated.is_some() && change.key.is_some() && !change.preview => {

@@ -213,7 +213,7 @@ fn leg_verbs(leg: &Difference) -> Vec<String> {
         (std, 0) => verbs.push(format!("retimed STD {}", time::shift(std))),
         (0, sta) => verbs.push(format!("retimed STA {}", time::shift(sta))),
         (std, sta) => {
-            verbs.push(format!("retimed STD {}, STA {}", time::shift(std), time::shift(sta)))
+            verbs.push(format!("retimed STD {}, STA {}", time::shift(std), time::shift(sta)));
         }
     }
     verbs.extend(setting(leg, "aircraft_type", "type"));

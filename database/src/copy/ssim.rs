@@ -90,12 +90,15 @@ impl FiledAttributes {
 /// The number of legs written, and a warning about those that could not be written.
 pub(super) type Written = (u64, Option<Notice>);
 
+/// The rows of one batch.
+type BatchRows<'b, 'r> = &'b mut dyn Iterator<Item = &'r [Datum]>;
+
 /// Calls `visit` with each batch of the exported rows of `legs`, in flight order.
 fn each_batch(
     legs: &Arc<dyn Relation>,
     selection: Option<Arc<Plan>>,
     context: &ExecContext,
-    visit: &mut dyn FnMut(&mut dyn Iterator<Item = &[Datum]>) -> Result<()>,
+    visit: &mut dyn FnMut(BatchRows<'_, '_>) -> Result<()>,
 ) -> Result<()> {
     if let Some(plan) = selection {
         let mut cursor = Cursor::open(plan, context.clone())?;

@@ -107,7 +107,7 @@ impl Operator {
 
     /// Retires machines of one role, and starts to remove them and to add a new one.
     fn replace(self: &Arc<Self>, machines: &[Arc<Machine>]) -> bool {
-        for machine in machines.iter() {
+        for machine in machines {
             machine.retire();
         }
         let (operator, role) = (Arc::clone(self), machines[0].role);

@@ -441,12 +441,9 @@ impl SessionSettings {
             IDEMPOTENCY_KEY => self.idempotency_key = if_set(),
             "rotabase.correlation_id" => self.correlation = if_set(),
             "rotabase.read_after" => {
-                self.read_after = if value.is_empty() {
-                    None
-                } else {
-                    let token = value.parse::<PositionToken>();
-                    Some(token.map_err(|_| bad_value(setting, value))?.highest())
-                };
+                let token = if_set().map(|it| it.parse::<PositionToken>()).transpose();
+                let token = token.map_err(|_| bad_value(setting, value))?;
+                self.read_after = token.as_ref().map(PositionToken::highest);
             }
             _ => {}
         }

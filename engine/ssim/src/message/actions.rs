@@ -259,7 +259,7 @@ impl<'a> Editor<'a> {
         let first = first_leg(&legs).filter(|first| may_move && utc_date(first) == target.date);
         match first.map(local_date).filter(|new_day| *new_day != day) {
             Some(new_day) if self.day(it.flight, new_day).ad_hoc.is_none() => {
-                moved.push((new_day, legs))
+                moved.push((new_day, legs));
             }
             _ => self.insert(it.flight, day, legs),
         }
@@ -450,7 +450,9 @@ impl<'a> Editor<'a> {
         }
         for date in wanted.into_keys() {
             let mut legs = self.copied(template, *first_date, date)?;
-            legs.iter_mut().for_each(|it| it.source = None);
+            for leg in &mut legs {
+                leg.source = None;
+            }
             self.put(date, legs);
         }
         Ok(())

@@ -74,7 +74,7 @@ impl PlannedLeg {
             self.attributes = self.attributes.edited(|line, _| match *number {
                 1 => put(line, (111, 9), &joint_operation(value)),
                 OPERATING_CARRIER if first == NIL || carrier.is_some() => {
-                    operator::put(line, carrier)
+                    operator::put(line, carrier);
                 }
                 WET_LEASE_CARRIER if first == NIL || carrier.is_some() => {
                     put(line, (129, 3), first);

@@ -241,7 +241,7 @@ impl<'a> MessageWriter<'a> {
                 .filter(|it| allows_xasm(it) || !change.may_be_ad_hoc)
             {
                 Some(Described { mode, date, body }) => {
-                    singles.extend(groups.entry((body, mode)).or_default().insert(date, change))
+                    singles.extend(groups.entry((body, mode)).or_default().insert(date, change));
                 }
                 None => singles.push(change),
             }

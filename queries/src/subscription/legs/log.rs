@@ -38,7 +38,8 @@ impl Run {
             match runs.last_mut() {
                 Some(run) if id == current => run.ordinals.end += 1,
                 _ => {
-                    runs.push(Self { committed: committed.clone(), ordinals: ordinal..ordinal + 1 })
+                    let ordinals = ordinal..ordinal + 1;
+                    runs.push(Self { committed: committed.clone(), ordinals });
                 }
             }
             current = id;
