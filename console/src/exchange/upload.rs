@@ -34,6 +34,7 @@ const ENCODINGS: [&str; 3] = ["WIN1250", "WIN1251", "WIN1252"];
 /// The query parameters of an import.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent query parameter")]
 pub(crate) struct ImportOptions {
     /// `ssim`, `messages`, `xlsx`, `csv`, or `auto` to recognise the type from the content.
     format: String,

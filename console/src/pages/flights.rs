@@ -67,7 +67,9 @@ pub(super) async fn read(
     for (flight, series) in rows.into_iter().map(series) {
         flights.entry(flight).or_default().push(series);
     }
-    flights.values_mut().for_each(|series| series.sort());
+    for series in flights.values_mut() {
+        series.sort();
+    }
     Ok(Some(flights))
 }
 

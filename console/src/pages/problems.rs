@@ -6,6 +6,7 @@ use super::counted;
 
 /// A row of `rotabase.nodes`.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is a column of the view")]
 pub(super) struct Node {
     pub(super) id: String,
     pub(super) address: String,
