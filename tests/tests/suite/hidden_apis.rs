@@ -11,8 +11,13 @@ const ITEM_KEYWORDS: [&str; 8] =
     ["fn", "mod", "struct", "enum", "trait", "type", "const", "static"];
 
 /// Hidden names that the workspace uses only for a documented item of the same name.
-const HOMONYMS: &[(&str, &str)] =
-    &[("serde", "from_utf8_lossy"), ("serde", "size_hint"), ("tokio", "RecvError"), ("uuid", "v1")];
+const HOMONYMS: &[(&str, &str)] = &[
+    ("rustls-pki-types", "remainder"),
+    ("serde", "from_utf8_lossy"),
+    ("serde", "size_hint"),
+    ("tokio", "RecvError"),
+    ("uuid", "v1"),
+];
 
 fn rust_sources(directory: &Path, texts: &mut Vec<String>) {
     for entry in std::fs::read_dir(directory).expect("a readable directory") {
