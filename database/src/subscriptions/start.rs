@@ -15,7 +15,7 @@ pub(super) fn parse_token(access: &Access, text: Option<&str>) -> Result<Positio
     let invalid = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     let token: PositionToken = text.parse().map_err(|error| {
         invalid(format!("{error}"))
-            .with_hint("Use a position from a heartbeat or from SHOW rotabase.position.")
+            .with_hint("Use a position that the subscription has returned, such as that of a heartbeat.")
     })?;
     let shards = access.database.shards_count();
     let unknown = token.highest().iter().find(|(shard, _)| shard.0 >= shards);

@@ -10,6 +10,7 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Discard, Utility};
 
+use crate::idempotency::statements::explain_failure;
 use crate::node::channels::VIOLATIONS_CHANNEL;
 use crate::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
 use crate::roles::Privilege;
@@ -85,7 +86,11 @@ impl Session {
             Utility::Notify { channel, payload } => {
                 access.settings.shared().notifications.request(channel, payload)?;
             }
-            Utility::Nothing("SET CONSTRAINTS") => check_deferred(access, statement).await?,
+            Utility::Nothing("SET CONSTRAINTS") => {
+                if let Err(error) = check_deferred(access, statement).await {
+                    return Err(explain_failure(access, error, statement).await);
+                }
+            }
             Utility::Nothing(_) => {}
             _ => {
                 define(access, utility)?;

@@ -3,7 +3,8 @@
 use rotabase_tests::cluster::Cluster;
 
 use super::{
-    QUERY, WRITERS, insert_assignment, insert_leg, insert_rotation, run, try_run, wait_for_rows,
+    QUERY, WRITERS, assert_fails, insert_assignment, insert_leg, insert_rotation, run, try_run,
+    wait_for_rows,
 };
 
 const CONSTRAINT: &str = "changes_idempotency_key";
@@ -41,4 +42,7 @@ pub(super) fn one_attempt_commits(cluster: &Cluster) {
         );
     }
     wait_for_rows(cluster.node(QUERY), "SELECT count(*) FROM rotations WHERE name = 'keyed'", "5");
+    // The first attempt's leg overlaps that of the retry, but the duplicate error takes precedence.
+    let checked = format!("BEGIN; {}; SET CONSTRAINTS ALL IMMEDIATE", changes[4]);
+    assert_fails(cluster.node(WRITERS[0]), &keyed("write-4", &checked), &[CONSTRAINT]);
 }
