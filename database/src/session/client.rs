@@ -86,6 +86,7 @@ impl Session {
         }
         // An earlier statement may have called `set_config` while its rows were being streamed.
         self.apply_requested()?;
+        let earlier_notices = self.access.notices.count();
         let mut result = self.run_prepared(prepared, parameters, !options.ends_transaction).await;
         if idempotency::end_statement(&mut self.access, result.is_ok()) {
             result = Box::pin(self.finish_keyed(result)).await;
@@ -101,7 +102,10 @@ impl Session {
                 self.notify()?;
                 self.after_write().await;
             }
-            Err(error) => self.statement_failed(error),
+            Err(error) => {
+                self.access.notices.discard_if_duplicate(earlier_notices, error);
+                self.statement_failed(error);
+            }
         }
         idempotency::clear_if_spent(&mut self.access);
         if !self.access.in_transaction() && self.access.transaction.is_idle() && !was_open {
@@ -369,6 +373,7 @@ impl Session {
     }
 
     async fn end_copy(&mut self, options: ExecuteOptions) -> Result<String> {
+        let earlier_notices = self.access.notices.count();
         let mut result = self.carry_out_copy().await;
         if idempotency::end_statement(&mut self.access, result.is_ok()) {
             result = Box::pin(self.finish_keyed(result)).await;
@@ -380,7 +385,10 @@ impl Session {
         }
         match &mut result {
             Ok(_) => self.after_write().await,
-            Err(error) => self.statement_failed(error),
+            Err(error) => {
+                self.access.notices.discard_if_duplicate(earlier_notices, error);
+                self.statement_failed(error);
+            }
         }
         idempotency::clear_if_spent(&mut self.access);
         result

@@ -31,6 +31,19 @@ impl Notices {
         self.add(Severity::Warning, SqlError::new(state, message));
     }
 
+    /// Returns the number of queued notices.
+    pub(crate) fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Drops the notices after the first `count` if `error` reports a used idempotency key. They describe a repeated
+    /// write that stored nothing.
+    pub(crate) fn discard_if_duplicate(&mut self, count: usize, error: &SqlError) {
+        if crate::sqlstate::is_used_key(error) {
+            self.0.truncate(count);
+        }
+    }
+
     /// Removes and returns all queued notices.
     pub(crate) fn take(&mut self) -> Vec<Notice> {
         std::mem::take(&mut self.0)
