@@ -18,13 +18,13 @@ use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_ssim::{FlightVersions, MessageWriter, SsimAttributes};
 
 use super::progress::Entry;
-use super::ssim::{Pieces, Written, filed_attributes, stream, warning};
+use super::ssim::{Pieces, Written, stream, warning};
 use crate::read::{reading, snapshot_as_of, wait_until_current};
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::running;
-use crate::ssim_merge::{filing, missing_zones, with_offsets};
+use crate::ssim_merge::{FiledAttributes, filing, missing_zones, with_offsets};
 
 /// The protocol version from which nodes know the layers of a filing.
 const AD_HOC_LAYER_PROTOCOL: u16 = 6;
@@ -93,11 +93,14 @@ impl MessageExport {
         let flights =
             now.flights_changed_since(&self.past, self.since, &|| cancel.check().is_err())?;
         cancel.check()?;
+        let (mut filed_then, mut filed_now) =
+            (FiledAttributes::new(&self.past), FiledAttributes::new(now));
         let written = with_offsets(now, |offsets| {
             let mut writer = MessageWriter::new(self.utc, offsets);
             for flight in flights {
                 cancel.check()?;
-                let (before, after) = (self.legs(&self.past, flight)?, self.legs(now, flight)?);
+                let before = self.legs(&self.past, flight, &mut filed_then)?;
+                let after = self.legs(now, flight, &mut filed_now)?;
                 let is_same = |(old, new): (&(Leg, _), &(Leg, _))| {
                     old.0.eq_ignoring_revision(&new.0) && old.1 == new.1
                 };
@@ -116,18 +119,25 @@ impl MessageExport {
             pieces.send(chunk.concat().into_bytes())?;
         }
         entry.rows(written.legs);
-        Ok((written.legs, warning(&written.left_out)))
+        Ok((
+            written.legs,
+            warning(&written.left_out).into_iter().chain(filed_now.warning()).collect(),
+        ))
     }
 
     /// Returns the legs of a flight that match the condition, with their attributes.
-    fn legs(&self, snapshot: &Snapshot, flight: FlightId) -> Result<Vec<(Leg, SsimAttributes)>> {
-        let mut attributes = filed_attributes(snapshot, flight)?;
+    fn legs(
+        &self,
+        snapshot: &Snapshot,
+        flight: FlightId,
+        filed: &mut FiledAttributes<'_>,
+    ) -> Result<Vec<(Leg, SsimAttributes)>> {
         let mut legs = Vec::new();
         for row in snapshot.legs_of_flight(flight)? {
             if self.is_selected(snapshot, &row)? {
                 legs.push((
                     row.leg,
-                    attributes.remove(&row.leg.id).unwrap_or_else(SsimAttributes::blank),
+                    filed.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank),
                 ));
             }
         }

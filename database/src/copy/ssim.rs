@@ -5,17 +5,15 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use rotabase_engine::schedule::{FlightId, Leg, LegId, UtcTime};
+use rotabase_engine::schedule::UtcTime;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{AggregateKind, Cursor, ExecContext};
 use rotabase_queries::plan::Plan;
-use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation::{self, Bound, Relation};
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
-use rotabase_ssim::{SsimAttributes, SsimLeftOut, SsimWriter};
-use rustc_hash::FxHashMap;
+use rotabase_ssim::{SsimLeftOut, SsimWriter};
 use tokio::sync::mpsc;
 
 use super::progress::Entry;
@@ -24,7 +22,7 @@ use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity};
 use crate::session::running;
-use crate::ssim_merge::filing;
+use crate::ssim_merge::FiledAttributes;
 
 /// The number of legs scanned at a time.
 const SCAN_ROWS: usize = 4096;
@@ -56,39 +54,8 @@ pub(crate) async fn copy_ssim_out(
     }))
 }
 
-/// Returns the attributes that files and messages have given the legs of a flight.
-pub(super) fn filed_attributes(
-    snapshot: &Snapshot,
-    flight: FlightId,
-) -> Result<FxHashMap<LegId, SsimAttributes>> {
-    let mut attributes = FxHashMap::default();
-    for run in snapshot.filing(flight)?.effective_legs().map_err(filing::malformed)? {
-        let of_run = SsimAttributes::from_stored(&run.attributes).map_err(filing::malformed)?;
-        attributes.extend(run.dated().map(|leg| (leg.id, of_run.clone())));
-    }
-    Ok(attributes)
-}
-
-/// The filed SSIM attributes of the legs of one flight.
-#[derive(Default)]
-struct FiledAttributes {
-    flight: Option<FlightId>,
-    attributes: FxHashMap<LegId, SsimAttributes>,
-}
-
-impl FiledAttributes {
-    /// Returns the filed attributes of a leg, if any. Legs arrive in flight order, so only one flight is cached.
-    fn of(&mut self, leg: &Leg, context: &ExecContext) -> Result<Option<&SsimAttributes>> {
-        let flight = leg.designator.flight;
-        if self.flight.replace(flight) != Some(flight) {
-            self.attributes = filed_attributes(&context.snapshot, flight)?;
-        }
-        Ok(self.attributes.get(&leg.id))
-    }
-}
-
-/// The number of legs written, and a warning about those that could not be written.
-pub(super) type Written = (u64, Option<Notice>);
+/// The number of legs written, and the warnings about omitted legs and fields.
+pub(super) type Written = (u64, Vec<Notice>);
 
 /// The rows of one batch.
 type BatchRows<'b, 'r> = &'b mut dyn Iterator<Item = &'r [Datum]>;
@@ -142,11 +109,11 @@ fn write(
     entry: &Entry,
 ) -> Result<Written> {
     let (mut out, mut count) = (Vec::new(), 0);
-    let mut filed = FiledAttributes::default();
+    let mut filed = FiledAttributes::new(&context.snapshot);
     each_batch(legs, selection, context, &mut |rows| {
         for row in rows {
             let (leg, _) = legs::read_leg(row)?;
-            writer.leg_with(&leg, filed.of(&leg, context)?, &mut out);
+            writer.leg_with(&leg, filed.of(&leg)?, &mut out);
             count += 1;
         }
         entry.rows(count);
@@ -154,7 +121,7 @@ fn write(
     })?;
     let left_out = writer.finish_with(&mut out);
     pieces.send(out)?;
-    Ok((count - left_out.count, warning(&left_out)))
+    Ok((count - left_out.count, warning(&left_out).into_iter().chain(filed.warning()).collect()))
 }
 
 /// Returns a warning about the legs that could not be written as SSIM, if there are any.
@@ -215,8 +182,8 @@ impl SsimExport {
         let count = writing
             .await
             .map_err(|error| SqlError::internal(format!("COPY worker thread failed: {error}")))?;
-        let (count, notice) = count.map_err(|error| self.statement.explain(error))?;
-        self.notices.extend(notice);
+        let (count, notices) = count.map_err(|error| self.statement.explain(error))?;
+        self.notices.extend(notices);
         Ok(CopyStep::Done(format!("COPY {count}")))
     }
 }

@@ -55,6 +55,14 @@ pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
             SqlState::FEATURE_NOT_SUPPORTED,
             "Systems interpret this form differently. Send the whole flight as RPL, in local time and with one flight line.",
         ),
+        MessageErrorKind::ReturnToNormal => (
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "Omit RTNS to apply the action as an ad hoc change. To return the date to the basic schedule, send an SSM with XASM.",
+        ),
+        MessageErrorKind::Rerouted => (
+            SqlState::NO_DATA_FOUND,
+            "Name the route that filed_legs shows, or send the new routing as RPL or RRT.",
+        ),
         MessageErrorKind::NotOperating => (
             SqlState::NO_DATA_FOUND,
             "Check the dates and the time mode, and that all earlier messages were applied.",

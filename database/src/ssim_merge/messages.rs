@@ -12,18 +12,19 @@ use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{LegRow, Snapshot};
 use rotabase_ssim::{
     ERRORS_MAX, Instruction, LayeredLeg, MessageErrorKind, MessageOutcome, MessageReport,
-    MessageSchedule, Messages, MessagesRefused, SourceLeg, SsimAttributes, UtcOffsets, leg_id,
-    leg_id_bounds,
+    MessageSchedule, Messages, MessagesRefused, PlannerEdit, SourceLeg, SsimAttributes, UtcOffsets,
+    leg_id, leg_id_bounds,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::counts::ImportCounts;
 use super::flight::{FileLeg, FlightMerge, LegChange, free_id, merged};
 use super::message_input::{listed, missing_zones, refusal};
-use super::{Import, ImportState, LoadOptions, MergedFlight, filing};
+use super::{FiledAttributes, Import, ImportState, LoadOptions, MergedFlight, filing};
 use crate::copy::input::CommandSink;
 use crate::leg_ids::LegIdSource;
 use crate::session::api::Severity;
+use crate::sqlstate::describe;
 
 /// Calls `run` with the UTC offsets of the airports in `snapshot`.
 pub(crate) fn with_offsets<T>(
@@ -63,10 +64,16 @@ pub(crate) fn apply_messages(
     for source in sources.iter().filter(|it| !it.is_continued) {
         merge.cancel(source, flights.entry(source.leg.designator.flight).or_default());
     }
+    let mut restored = Vec::new();
     for flight in merge.filings.keys() {
         cancel.check()?;
         let legs = filings.remove(flight).unwrap_or_default();
-        merge.flight(*flight, legs, &sources, flights.entry(*flight).or_default())?;
+        restored.extend(merge.flight(
+            *flight,
+            legs,
+            &sources,
+            flights.entry(*flight).or_default(),
+        )?);
     }
     let mut state = ImportState::default();
     let changes: Vec<_> = flights.values().flat_map(|it| it.changes.iter().cloned()).collect();
@@ -83,6 +90,8 @@ pub(crate) fn apply_messages(
     let ImportCounts { scheduled, retimed, changed, cancelled, .. } = state.tally;
     let affected = scheduled + retimed + changed + cancelled;
     notify(state.tally.notice(affected), &report, messages, output);
+    notify_restored(&restored, output);
+    warn_about_remarks(messages, output);
     Ok(affected)
 }
 
@@ -154,13 +163,40 @@ fn notify(
         output.notice(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     };
     let ignored = messages.ignored.iter().take(ERRORS_MAX);
-    let ignored = ignored.map(|(number, code)| format!("message {number}: {code} changes nothing"));
+    let ignored = ignored.map(|(number, code)| match messages.repeated.get(number) {
+        Some(line) => format!("message {number}: {code} changes nothing; the message that it repeats from line {line} is skipped"),
+        None => format!("message {number}: {code} changes nothing"),
+    });
     report.remarks.iter().cloned().chain(ignored).for_each(&mut notice);
     let omitted = report.remark_count.saturating_sub(ERRORS_MAX)
         + messages.ignored.len().saturating_sub(ERRORS_MAX);
     if omitted > 0 {
         notice(format!("{omitted} more notices about single messages are omitted"));
     }
+}
+
+/// Lists the legs that the messages have added again after a planner had removed them from their flight.
+fn notify_restored(restored: &[Leg], output: &mut CommandSink) {
+    if restored.is_empty() {
+        return;
+    }
+    let legs = restored.iter().take(ERRORS_MAX).map(describe).collect();
+    let message = "the messages add legs again that a planner had deleted or renumbered";
+    let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+    output.notice(Severity::Notice, notice.with_detail(listed(legs, restored.len(), "\n")));
+}
+
+/// Lists the lines that were read as free text although they do not start with `SI`.
+fn warn_about_remarks(messages: &Messages, output: &mut CommandSink) {
+    if messages.remark_lines.is_empty() {
+        return;
+    }
+    let lines = messages.remark_lines.iter().map(|(number, text)| format!("line {number}: {text}"));
+    let warning =
+        SqlError::new(SqlState::WARNING, "lines after SI were read as a remark and not applied")
+            .with_detail(listed(lines.collect(), messages.remark_line_count, "\n"))
+            .with_hint("If the lines are an action, correct it and put a line // before it.");
+    output.notice(Severity::Warning, warning);
 }
 
 /// The stored state of the flights that messages refer to.
@@ -180,13 +216,13 @@ impl MessageMerge<'_> {
     ) -> Result<()> {
         let before = self.snapshot.filing(flight)?;
         let stored = self.snapshot.legs_of_flight(flight)?;
-        let stored_ids: FxHashSet<LegId> = stored.iter().map(|row| row.leg.id).collect();
+        let by_id: FxHashMap<LegId, Leg> = stored.iter().map(|row| (row.leg.id, row.leg)).collect();
         let filed = filing::dated(&before)?;
         let mut filed_ids = FxHashSet::default();
         for day in filed.chunk_by(|one, next| one.day() == next.day()) {
             let is_effective = |it: &&FileLeg| FilingLayer::split(&it.attributes).0.is_effective();
             let ids: Vec<LegId> = day.iter().filter(is_effective).map(|it| it.leg.id).collect();
-            let is_deleted = !ids.is_empty() && !ids.iter().any(|id| stored_ids.contains(id));
+            let is_deleted = !ids.is_empty() && !ids.iter().any(|id| by_id.contains_key(id));
             if is_deleted
                 && wiped.is_some_and(|(first, last)| (*first..=*last).contains(&day[0].day()))
             {
@@ -195,16 +231,24 @@ impl MessageMerge<'_> {
             filed_ids.extend(ids);
             for FileLeg { leg, attributes, .. } in day {
                 let (layer, attributes) = FilingLayer::split(attributes);
+                let now = match by_id.get(&leg.id) {
+                    None if layer.is_effective() => self.snapshot.leg(leg.id)?.map(|row| row.leg),
+                    now => now.copied(),
+                };
                 schedule.add(
                     *leg,
                     SsimAttributes::from_stored(attributes).map_err(filing::malformed)?,
                     Some(layer),
+                    PlannerEdit::between(leg, now.as_ref()),
                 );
             }
         }
+        let mut renumbered = FiledAttributes::new(self.snapshot);
         for row in stored {
             if !filed_ids.contains(&row.leg.id) {
-                schedule.add(Leg { revision: 1, ..row.leg }, SsimAttributes::blank(), None);
+                let attributes =
+                    renumbered.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank);
+                schedule.add(Leg { revision: 1, ..row.leg }, attributes, None, None);
             }
             self.stored.insert(row.leg.id, row);
         }
@@ -224,21 +268,30 @@ impl MessageMerge<'_> {
         merge.changes.push((0, LegChange::Cancelled(*now)));
     }
 
-    /// Merges the new filing of one flight into its stored legs.
+    /// Merges the new filing of one flight into its stored legs. Returns the legs that it adds again although a
+    /// planner had deleted or renumbered them.
     fn flight(
         &self,
         flight: FlightId,
-        legs: Vec<LayeredLeg>,
+        mut legs: Vec<LayeredLeg>,
         sources: &[SourceLeg],
         merge: &mut FlightMerge,
-    ) -> Result<()> {
+    ) -> Result<Vec<Leg>> {
+        let mut restored = Vec::new();
+        for stated in legs.iter_mut().filter(|it| it.is_stated) {
+            if let Some(source) = stated.source.take_if(|it| self.stored(&sources[*it]).is_none()) {
+                stated.leg.id = sources[source].leg.id;
+                merge.tally.overruled += 1;
+                restored.push(stated.leg);
+            }
+        }
         let (first, last) = leg_id_bounds(&flight);
         let mut taken: FxHashSet<LegId> = FxHashSet::default();
         if legs.iter().any(|it| it.layer.is_effective() && it.source.is_none()) {
             taken.extend(self.snapshot.legs_between(first, last)?.iter().map(|row| row.leg.id));
             taken.extend(legs.iter().filter_map(|it| it.source).map(|it| sources[it].leg.id));
         }
-        for LayeredLeg { mut leg, attributes, layer, source, is_named } in legs {
+        for LayeredLeg { mut leg, attributes, layer, source, is_named, .. } in legs {
             if let Some(source) = source.map(|it| &sources[it]) {
                 leg.id = source.leg.id;
                 if is_named || leg != source.leg {
@@ -258,7 +311,7 @@ impl MessageMerge<'_> {
                 record: 0,
             });
         }
-        Ok(())
+        Ok(restored)
     }
 
     /// Merges the new filed values `leg` of a leg that was in effect before the messages.

@@ -16,6 +16,7 @@
 //! The crate `rotabase_ssim` parses the file, and [`crate::copy`] stores the commands.
 
 mod ad_hoc;
+mod attributes;
 mod counts;
 pub(crate) mod filing;
 mod flight;
@@ -53,6 +54,7 @@ use crate::copy::spool::disk_error;
 use crate::leg_ids::LegIdSource;
 use crate::session::api::Severity;
 use ad_hoc::AdHocDays;
+pub(crate) use attributes::FiledAttributes;
 use counts::ImportCounts;
 use flight::{FileLeg, FlightMerge, LegChange, MergeOptions, Period, compare};
 pub(crate) use message_input::{missing_zones, read_messages};

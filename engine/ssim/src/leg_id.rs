@@ -18,7 +18,9 @@
 //!
 //! Older databases contain hashed ids (UUID version 5), which [`LegIds::named`] computes.
 
-use rotabase_engine::schedule::{DayOfOrigin, FlightDesignator, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{
+    DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, LegId,
+};
 use uuid::{Builder, Uuid};
 
 /// The UUID namespace of hashed ids. It must never change, or a reload would not find existing legs.
@@ -88,6 +90,26 @@ pub fn leg_id_bounds(flight: &FlightId) -> (LegId, LegId) {
 /// Whether an id is a structured id of this flight.
 pub(super) fn is_of(LegId(id): LegId, flight: &FlightId) -> bool {
     id.get_version_num() == 8 && id.as_u128() >> 80 == flight_bits(flight)
+}
+
+/// Returns the flight that a structured id encodes. A renumbered leg keeps the id of its original flight.
+pub fn flight_of_leg_id(id: LegId) -> Option<FlightId> {
+    let bits = id.0.as_u128() >> 80;
+    let character = |alphabet: &str, code: u128| {
+        alphabet.chars().nth(usize::try_from(code.checked_sub(1)?).ok()?)
+    };
+    let carrier = (bits >> 19) & 0xffff;
+    let carrier: String = [carrier / (37 * 37), carrier / 37 % 37, carrier % 37]
+        .into_iter()
+        .filter_map(|code| character("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ", code))
+        .collect();
+    let suffix: String = character("ABCDEFGHIJKLMNOPQRSTUVWXYZ", bits & 0x1f).into_iter().collect();
+    let flight = FlightId {
+        carrier: carrier.parse().ok()?,
+        number: FlightNumber::new(i64::try_from((bits >> 5) & 0x3fff).ok()?)?,
+        suffix: suffix.parse().ok()?,
+    };
+    is_of(id, &flight).then_some(flight)
 }
 
 /// Returns the first 48 bits of the ids of a flight's legs.

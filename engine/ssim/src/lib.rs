@@ -74,11 +74,12 @@ pub use carrier_record::SsimCarrier;
 pub use error::{ERRORS_MAX, SsimError, SsimRefused, SsimWarning};
 pub use expansion::{PERIOD_DAYS_MAX, SsimRecord};
 pub use grouping::{FlightSeries, flight_series};
-pub use leg_id::{is_from_ssim, leg_id, leg_id_bounds, named_leg_id};
+pub use leg_id::{flight_of_leg_id, is_from_ssim, leg_id, leg_id_bounds, named_leg_id};
 pub use message::{
     FlightVersions, Instruction, LayeredLeg, MESSAGE_LEGS_MAX, MessageError, MessageErrorKind,
     MessageOptions, MessageOutcome, MessageReport, MessageSchedule, MessageWriter, Messages,
-    MessagesRefused, SourceLeg, UtcOffsets, WrittenMessages, is_schedule_message, parse_messages,
+    MessagesRefused, PlannerEdit, SourceLeg, UtcOffsets, WrittenMessages, is_schedule_message,
+    parse_messages,
 };
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
 pub use writer::{SsimExportError, SsimLeftOut, SsimWriter};

@@ -20,6 +20,9 @@ pub const LEGS_MAX: u64 = 50_000_000;
 /// still recognised.
 const FORM_BYTES: usize = 2 * (RECORD_BYTES + 2);
 
+/// The line that psql sends after data that is part of a script.
+const END_OF_DATA: &[u8] = b"\\.";
+
 /// Options for a [`SsimReader`].
 #[derive(Clone, Copy, Debug)]
 pub struct SsimOptions {
@@ -69,6 +72,8 @@ pub struct SsimReader {
     line: Vec<u8>,
     repaired: Box<RepairedRecord>,
     records: u64,
+    /// Whether the latest line is [`END_OF_DATA`], which is valid only as the last line.
+    has_end_marker: bool,
     findings: Findings,
     grammar: Grammar,
 }
@@ -92,6 +97,7 @@ impl SsimReader {
             line: Vec::new(),
             repaired: Box::default(),
             records: 0,
+            has_end_marker: false,
             findings: Findings::new(options.strict),
             grammar: Grammar::new(options),
         }
@@ -207,10 +213,19 @@ impl SsimReader {
     }
 
     fn record(&mut self, line: &[u8], has_end: bool, sink: &mut impl FnMut(SsimRecord)) {
-        self.records += 1;
-        self.findings.at(self.records);
         let line = &line[..line.len().min(LINE_BYTES_MAX + 1)];
         let line = line.strip_suffix(b"\r").unwrap_or(line);
+        if std::mem::replace(&mut self.has_end_marker, line == END_OF_DATA) {
+            self.parse_line(END_OF_DATA, true, sink);
+        }
+        if !self.has_end_marker {
+            self.parse_line(line, has_end, sink);
+        }
+    }
+
+    fn parse_line(&mut self, line: &[u8], has_end: bool, sink: &mut impl FnMut(SsimRecord)) {
+        self.records += 1;
+        self.findings.at(self.records);
         let result = match line::record(line, has_end, &mut self.repaired, &mut self.findings) {
             Ok(Some(record)) => self.grammar.record(record, &mut self.findings, sink),
             Ok(None) => Ok(()),

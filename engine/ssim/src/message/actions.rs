@@ -10,6 +10,7 @@ use super::days::{
     DATE_DISTANCE_MAX, FlightDay, FlightDays, PlannedLeg, Selection, departures, first_leg,
     inherit_sources, select,
 };
+use super::edits::EditFinder;
 use super::elements::set_segments;
 use super::error::{Cause, MessageErrorKind};
 use super::instruction::{Action, DatePeriod, Element, Kind, LegLine};
@@ -32,6 +33,7 @@ struct Target<'a> {
 pub(super) struct Editor<'a> {
     pub(super) router: Router<'a>,
     pub(super) flights: &'a mut BTreeMap<FlightId, FlightDays>,
+    pub(super) edits: EditFinder<'a>,
 }
 
 impl<'a> Editor<'a> {
@@ -69,7 +71,10 @@ impl<'a> Editor<'a> {
             _ => format!("flight {flight} does not operate these legs"),
         };
         let is_repeated = it.action == Action::Rin && !targets.is_empty();
-        if !(is_applied || is_repeated || matches!(it.action, Action::Cnl | Action::Skd)) {
+        let has_failed =
+            !(is_applied || is_repeated || matches!(it.action, Action::Cnl | Action::Skd));
+        self.report_edits(has_failed, &mut absent)?;
+        if has_failed {
             let dates = if absent.is_empty() {
                 "any date of the period".to_owned()
             } else {
@@ -79,6 +84,32 @@ impl<'a> Editor<'a> {
         }
         if !absent.is_empty() && it.action != Action::Skd {
             self.router.report.remark(it, &format!("{subject} on {}", describe(absent)));
+        }
+        Ok(())
+    }
+
+    /// Reports the planners' edits that kept the instruction from changing legs, and removes the dates that they
+    /// explain from `absent`.
+    fn report_edits(&mut self, has_failed: bool, absent: &mut Vec<i32>) -> Result<(), Cause> {
+        let it = self.router.instruction;
+        let (flight, code) = (AggregateId::Flight(it.flight), it.action.code());
+        for (edit, dates) in std::mem::take(&mut self.edits.rerouted) {
+            absent.retain(|date| !dates.contains(date));
+            let text = format!(
+                "{code} does not match the filed route of flight {flight} on {}: a planner has rerouted leg {edit}",
+                describe(dates)
+            );
+            if has_failed {
+                return Err(Cause(MessageErrorKind::Rerouted, text));
+            }
+            self.router.report.remark(it, &text);
+        }
+        for (edit, dates) in std::mem::take(&mut self.edits.removed) {
+            let text = format!(
+                "{code} does not affect the legs of flight {flight} on {} that a planner has {edit}",
+                describe(dates)
+            );
+            self.router.report.remark(it, &text);
         }
         Ok(())
     }
@@ -132,19 +163,30 @@ impl<'a> Editor<'a> {
     /// Removes the legs of a departure from the layer that the instruction changes, and returns them in flight order.
     fn take(&mut self, selection: Selection) -> Vec<PlannedLeg> {
         let it = self.router.instruction;
-        let day = self.day(it.flight, selection.day);
+        let day = self.flights.entry(it.flight).or_default().entry(selection.day).or_default();
+        // A leg that a planner entered in place of a deleted one is continued, so that the flight does not get both.
+        let is_replaceable = |planned: &PlannedLeg| {
+            it.states_operation() && !it.legs.is_empty() && self.edits.is_removed(planned)
+        };
         let is_whole =
             matches!(it.action, Action::Cnl | Action::Skd | Action::Flt) && it.stations.is_empty();
         let is_filed = |day: &FlightDay, airport| {
-            day.effective().iter().any(|it| it.leg.designator.departure_airport == airport)
+            day.effective()
+                .iter()
+                .any(|it| it.leg.designator.departure_airport == airport && !is_replaceable(it))
         };
         let named =
             it.legs.iter().map(|line| line.departure.airport).chain(it.stations.iter().copied());
         let named: Vec<AirportCode> = named.filter(|airport| !is_filed(day, *airport)).collect();
+        let entered = day.manual.iter().map(|it| it.leg.designator.departure_airport);
+        let entered: Vec<AirportCode> = entered.filter(|airport| named.contains(airport)).collect();
         day.adopt(it.kind, |airport| is_whole || named.contains(&airport));
         let is_hidden = it.kind == Kind::Ssm && day.ad_hoc.is_some();
         let mut legs: Vec<_> =
             day.layer(it.kind).extract_if(.., |it| selection.contains(it)).collect();
+        legs.retain(|it| {
+            !(is_replaceable(it) && entered.contains(&it.leg.designator.departure_airport))
+        });
         legs.sort_by_key(|it| {
             (it.leg.itinerary_variation, it.leg.leg_sequence, it.leg.block.departure())
         });
@@ -222,7 +264,7 @@ impl<'a> Editor<'a> {
                 old.first().map_or(1, |it| it.leg.itinerary_variation);
         }
         self.insert(it.flight, day, legs);
-        !old.is_empty()
+        old.iter().any(|planned| !self.edits.is_removed(planned))
     }
 
     /// Applies the action to one departure. Returns `false` if the departure lacks the legs that the action names.
@@ -236,6 +278,7 @@ impl<'a> Editor<'a> {
         let day = target.selection.day;
         let was_basic = self.day(it.flight, day).ad_hoc.is_none();
         let mut legs = self.take(target.selection);
+        self.edits.record(it, target.date, &legs);
         let was_on_its_day = first_leg(&legs).is_some_and(|first| local_date(first) == day);
         let is_applied = match it.action {
             Action::Cnl | Action::Skd | Action::Rin => {
@@ -275,6 +318,13 @@ impl<'a> Editor<'a> {
             selection.contains(planned)
                 && it.lists(planned.leg.designator.departure_airport, planned.leg.arrival_airport)
         };
+        let mut is_restored = false;
+        for planned in legs.iter_mut().filter(|_| it.action == Action::Rin) {
+            if is_listed(planned) && self.edits.is_removed(planned) {
+                planned.is_stated = true;
+                is_restored = true;
+            }
+        }
         let mut discarded = Vec::new();
         let ad_hoc =
             self.day(it.flight, selection.day).ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm);
@@ -282,8 +332,13 @@ impl<'a> Editor<'a> {
         let (from, to) =
             if it.action == Action::Rin { (cancelled, legs) } else { (legs, cancelled) };
         let before = to.len();
-        to.extend(from.extract_if(.., is_listed).map(|it| PlannedLeg { is_named: true, ..it }));
-        to.len() > before || it.withdraws_ad_hoc
+        let is_stated = it.states_operation();
+        to.extend(from.extract_if(.., is_listed).map(|it| PlannedLeg {
+            is_named: true,
+            is_stated,
+            ..it
+        }));
+        to.len() > before || is_restored || it.withdraws_ad_hoc
     }
 
     fn retime(&mut self, target: Target<'_>, legs: &mut [PlannedLeg]) -> Result<bool, Cause> {
@@ -355,6 +410,7 @@ impl<'a> Editor<'a> {
         let mut taken = Vec::with_capacity(targets.len());
         for target in targets {
             let legs = self.take(target.selection);
+            self.edits.record(it, target.date, &legs);
             if let Some(ad_hoc) = self
                 .day(it.flight, target.selection.day)
                 .ad_hoc
@@ -452,6 +508,7 @@ impl<'a> Editor<'a> {
             let mut legs = self.copied(template, *first_date, date)?;
             for leg in &mut legs {
                 leg.source = None;
+                leg.is_stated = true;
             }
             self.put(date, legs);
         }

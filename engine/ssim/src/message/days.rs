@@ -24,6 +24,8 @@ pub(super) struct PlannedLeg {
     pub(super) source: Option<usize>,
     /// Whether a message has specified values for the leg.
     pub(super) is_named: bool,
+    /// Whether a message has stated that the leg operates.
+    pub(super) is_stated: bool,
 }
 
 /// The legs of a day that an ASM has changed.

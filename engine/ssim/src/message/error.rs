@@ -13,6 +13,10 @@ pub enum MessageErrorKind {
     NeedsHorizon,
     /// The meaning of the form is not publicly documented.
     Unconfirmed,
+    /// An ASM has the reason `RTNS`, whose effect on the ad hoc state is not publicly documented.
+    ReturnToNormal,
+    /// The message names a leg by the route that a planner gave it, instead of the filed route.
+    Rerouted,
     /// The message changes a flight that operates on none of its dates.
     NotOperating,
     /// The message renumbers a flight to one that already operates.

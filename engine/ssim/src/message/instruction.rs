@@ -181,6 +181,11 @@ impl Instruction {
         Some((self.flight, first, periods().filter_map(|it| it.to).max()?))
     }
 
+    /// Returns whether the action states that its legs operate, which overrules a planner's cancellation.
+    pub(super) fn states_operation(&self) -> bool {
+        matches!(self.action, Action::New | Action::Rpl | Action::Rrt | Action::Rin)
+    }
+
     /// Returns whether the leg list, if there is one, contains the leg between two airports.
     pub(super) fn lists(&self, departure: AirportCode, arrival: AirportCode) -> bool {
         self.stations.is_empty() || self.stations.windows(2).any(|it| it == [departure, arrival])

@@ -5,7 +5,8 @@
 //! - Reading: `envelope` finds the messages in the input, `syntax` parses single lines, and `parse` assembles them into
 //!   [`Instruction`]s.
 //! - Applying: `days` holds the basic and the ad hoc layer of a flight, `actions` applies an instruction to them, and
-//!   `schedule` traces each resulting leg to the leg that it continues.
+//!   `schedule` traces each resulting leg to the leg that it continues. `edits` finds the planners' edits that keep an
+//!   instruction from taking effect.
 //! - Writing: `difference` chooses the action for one flight and day, and `writer` groups equal actions into series.
 
 mod actions;
@@ -13,6 +14,7 @@ mod clock;
 mod dates;
 mod days;
 mod difference;
+mod edits;
 mod elements;
 mod envelope;
 mod error;
@@ -25,6 +27,7 @@ mod writer;
 
 pub use clock::UtcOffsets;
 pub use dates::MessageOptions;
+pub use edits::PlannerEdit;
 pub use envelope::is_schedule_message;
 pub use error::{MessageError, MessageErrorKind, MessagesRefused};
 pub use instruction::Instruction;

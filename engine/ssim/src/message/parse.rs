@@ -1,10 +1,13 @@
 //! Assembles the lines of messages into instructions. Lines are recognised by their form, not by their position.
 
+use std::collections::BTreeMap;
+
 use super::dates::{MessageOptions, resembles_date};
 use super::envelope::{self, InputLine, MessageText};
-use super::error::{Cause, MessagesRefused};
+use super::error::{Cause, MessageErrorKind, MessagesRefused};
 use super::instruction::{Action, DatePeriod, Instruction, Kind};
 use super::syntax;
+use crate::error::ERRORS_MAX;
 use crate::value::TimeMode;
 
 /// The maximum number of legs of one flight.
@@ -20,6 +23,12 @@ pub struct Messages {
     pub instructions: Vec<Instruction>,
     /// The message number and the code of each ACK, NAC and RSD. These change nothing.
     pub ignored: Vec<(usize, &'static str)>,
+    /// The first line of the skipped message that a NAC repeats, by the number of the NAC.
+    pub repeated: BTreeMap<usize, u64>,
+    /// The number and text of the first [`ERRORS_MAX`] lines that were read as the continuation of an `SI` remark.
+    pub remark_lines: Vec<(u64, String)>,
+    /// The number of all such lines.
+    pub remark_line_count: usize,
 }
 
 /// Parses any number of SSM and ASM messages, with or without envelopes.
@@ -36,6 +45,7 @@ pub fn parse_messages(input: &[u8], options: MessageOptions) -> Result<Messages,
     let mut is_repeated = false;
     for text in &texts {
         if std::mem::take(&mut is_repeated) {
+            parser.messages.repeated.insert(parser.number - 1, text.line);
             continue;
         }
         is_repeated = parser.message(text);
@@ -104,10 +114,11 @@ impl Parser {
             rest.split_first().filter(|it| action(it.0) == Some(Action::Nac))
         {
             self.messages.ignored.push((self.number, Action::Nac.code()));
-            let has_repeated = reasons.iter().any(|line| {
+            let repeated = reasons.iter().find(|line| {
                 is_bare_action(line) || is_reference(line) || matches!(&*line.text, "UTC" | "LT")
             });
-            return !has_repeated && !text.is_terminated();
+            self.messages.repeated.extend(repeated.map(|line| (self.number, line.number)));
+            return repeated.is_none() && !text.is_terminated();
         }
         if rest.first().and_then(action) == Some(Action::Ack) {
             self.messages.ignored.push((self.number, Action::Ack.code()));
@@ -121,11 +132,17 @@ impl Parser {
                 following.split_at(following.iter().position(ends).unwrap_or(following.len()));
             if first.text == "//" {
                 rest = following;
-            } else if !is_remark(first) {
+            } else if is_remark(first) {
+                self.remark(own, rest.first());
+            } else {
                 has_action = true;
-                let own = &own[..own.iter().position(is_remark).unwrap_or(own.len())];
+                let (own, remark) =
+                    own.split_at(own.iter().position(is_remark).unwrap_or(own.len()));
                 if let Err(cause) = self.sub_message((text.kind, mode), first, own) {
                     self.fail(first.number, cause);
+                }
+                if !remark.is_empty() {
+                    self.remark(remark, rest.first());
                 }
             }
         }
@@ -134,6 +151,25 @@ impl Parser {
         }
         self.check_envelope(text.trailer);
         false
+    }
+
+    /// Records the `lines` of a remark that lack `SI`, because they may be a mistyped sub-message. Rejects an action
+    /// as the `next` line, because it may be free text or belong to a message with a mistyped heading.
+    fn remark(&mut self, lines: &[InputLine], next: Option<&InputLine>) {
+        /// The maximum number of characters that are kept of a line.
+        const QUOTED_MAX: usize = 70;
+        for line in lines.iter().filter(|line| !is_remark(line)) {
+            self.messages.remark_line_count += 1;
+            if self.messages.remark_lines.len() < ERRORS_MAX {
+                self.messages
+                    .remark_lines
+                    .push((line.number, line.text.chars().take(QUOTED_MAX).collect()));
+            }
+        }
+        if let Some(line) = next.filter(|line| is_bare_action(line)) {
+            let expected = "a line //, SSM or ASM between an SI remark and the next action";
+            self.fail(line.number, Cause::invalid("line", &line.text, expected));
+        }
     }
 
     /// Parses a sub-message. Returns the error of the action line, and records those of other lines.
@@ -210,7 +246,8 @@ fn action_line(line: &InputLine, kind: Kind) -> Result<(Action, bool), Cause> {
         (_, []) => Ok((action, false)),
         (Kind::Ssm, ["XASM"]) => Ok((action, true)),
         (Kind::Asm, [reasons]) if reasons.split('/').any(|reason| reason == "RTNS") => {
-            Err(Cause::unconfirmed("the reason RTNS (return to the normal schedule)"))
+            let text = "the reason RTNS (return to the normal schedule) is not supported";
+            Err(Cause(MessageErrorKind::ReturnToNormal, text.to_owned()))
         }
         (Kind::Asm, [reasons]) if *reasons != "XASM" && is_bare_action(line) => Ok((action, false)),
         _ => Err(invalid()),

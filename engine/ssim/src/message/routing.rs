@@ -51,8 +51,37 @@ impl MessageReport {
 /// A departure or arrival in minutes since 2000-01-01 00:00 UTC, with the airport's UTC offset.
 #[derive(Clone, Copy, Debug)]
 struct ResolvedCall {
+    airport: AirportCode,
+    /// The time as the message specifies it, in the message's time mode.
+    written: i64,
     minutes: i64,
     offset: i32,
+    /// Whether a clock change skips the written local time.
+    is_skipped: bool,
+}
+
+impl ResolvedCall {
+    /// Describes the local time if a clock change skips it.
+    fn skipped_time(&self) -> Option<String> {
+        self.is_skipped.then(|| {
+            let (date, time) =
+                (DayOfOrigin(clock::date(self.written)), self.written.rem_euclid(DAY_MINUTES));
+            format!(
+                "local time {:02}:{:02} does not exist at {} on {date} because of a clock change",
+                time / 60,
+                time % 60,
+                self.airport
+            )
+        })
+    }
+}
+
+/// Returns the error `text` for two calls with an impossible interval, and names a nonexistent time among them.
+fn impossible_times(text: String, calls: [ResolvedCall; 2]) -> Cause {
+    match calls.iter().find_map(ResolvedCall::skipped_time) {
+        Some(skipped) => Cause::syntax(format!("{text}: {skipped}")),
+        None => Cause::syntax(text),
+    }
 }
 
 /// The times of one leg.
@@ -110,7 +139,29 @@ impl Router<'_> {
         if offset.is_none() {
             self.report.missing_zones.insert(call.airport);
         }
-        Ok(ResolvedCall { minutes, offset: offset.unwrap_or(0) })
+        let is_skipped = !is_utc && offset.is_some_and(|it| minutes + i64::from(it) != written);
+        Ok(ResolvedCall {
+            airport: call.airport,
+            written,
+            minutes,
+            offset: offset.unwrap_or(0),
+            is_skipped,
+        })
+    }
+
+    /// Returns whether `call` is before `other`, and would also be without a clock change within a day of `other`.
+    fn precedes(&self, call: ResolvedCall, other: ResolvedCall) -> bool {
+        let precedes_at = |at: i64| {
+            let utc = |it: ResolvedCall| {
+                it.written
+                    - i64::from((self.offsets)(it.airport, clock::timestamp(at)).unwrap_or(0))
+            };
+            utc(call) < utc(other)
+        };
+        call.minutes < other.minutes
+            && (self.instruction.mode == TimeMode::Utc
+                || (precedes_at(other.minutes - DAY_MINUTES)
+                    && precedes_at(other.minutes + DAY_MINUTES)))
     }
 
     /// Resolves a call. One without a day moves to the first day on which it is not before `earliest`.
@@ -118,12 +169,13 @@ impl Router<'_> {
         &mut self,
         call: &Call,
         date: i32,
-        earliest: Option<i64>,
+        earliest: Option<ResolvedCall>,
         known: &[PlannedLeg],
     ) -> Result<ResolvedCall, Cause> {
         let mut resolved = self.resolve(call, date, known)?;
         for days in 1..=INFERRED_DAYS_MAX {
-            if call.day != CallDay::Unspecified || earliest.is_none_or(|it| resolved.minutes >= it)
+            if call.day != CallDay::Unspecified
+                || earliest.is_none_or(|it| !self.precedes(resolved, it))
             {
                 break;
             }
@@ -145,11 +197,20 @@ impl Router<'_> {
         let mut previous = None;
         let mut times = Vec::with_capacity(lines.len());
         for line in lines {
-            let departure =
-                self.resolve_from(&line.departure, date, previous.filter(|_| has_no_days), known)?;
-            let arrival =
-                self.resolve_from(&line.arrival, date, Some(departure.minutes + 1), known)?;
-            previous = Some(arrival.minutes);
+            let departure = self.resolve_from(&line.departure, date, previous, known)?;
+            let (from, to) = (line.departure.airport, line.arrival.airport);
+            if let Some(previous) = previous
+                && departure.minutes < previous.minutes
+                && self.report.missing_zones.is_empty()
+            {
+                let text = format!(
+                    "leg {from}-{to} would depart before the previous leg arrives on {}",
+                    DayOfOrigin(date)
+                );
+                return Err(impossible_times(text, [previous, departure]));
+            }
+            let arrival = self.resolve_from(&line.arrival, date, Some(departure), known)?;
+            previous = has_no_days.then_some(arrival);
             let minutes = arrival.minutes - departure.minutes;
             // Without the time zones the block time is unknown. The input is then rejected for that reason.
             let minutes = if self.report.missing_zones.is_empty() {
@@ -162,12 +223,16 @@ impl Router<'_> {
                 clock::timestamp(departure.minutes + minutes),
             );
             let block = block.filter(|_| minutes <= DAY_MINUTES).ok_or_else(|| {
-                let (from, to) = (line.departure.airport, line.arrival.airport);
-                Cause::syntax(format!(
+                let text = format!(
                     "leg {from}-{to} would take {minutes} minutes on {}",
                     DayOfOrigin(date)
-                ))
+                );
+                impossible_times(text, [departure, arrival])
             })?;
+            for skipped in [departure, arrival].iter().filter_map(ResolvedCall::skipped_time) {
+                let text = format!("{skipped}; leg {from}-{to} takes {minutes} minutes");
+                self.report.remark(self.instruction, &text);
+            }
             times.push(LegTimes { block, offsets: (departure.offset, arrival.offset) });
         }
         Ok(times)
@@ -209,6 +274,7 @@ impl Router<'_> {
                 attributes: SsimAttributes::blank(),
                 source: None,
                 is_named: true,
+                is_stated: true,
             };
             if it.action == Action::Rrt {
                 keep_equipment(&mut planned, replaced);

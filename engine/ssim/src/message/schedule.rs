@@ -10,6 +10,7 @@ use rotabase_engine::schedule::{FilingLayer, FlightId, Leg};
 use super::actions::Editor;
 use super::clock::{UtcOffsets, utc_date};
 use super::days::{FlightDay, FlightDays, PlannedLeg, first_leg, inherit_sources};
+use super::edits::{EditFinder, PlannerEdit};
 use super::error::{Cause, MessageError, MessageErrorKind};
 use super::instruction::{Action, Instruction, Kind};
 use super::routing::{MessageReport, Router};
@@ -31,6 +32,8 @@ pub struct LayeredLeg {
     pub source: Option<usize>,
     /// Whether a message has specified values for the leg.
     pub is_named: bool,
+    /// Whether a message has stated that the leg operates, which overrules a planner's cancellation.
+    pub is_stated: bool,
 }
 
 /// A leg that was in effect before the messages.
@@ -60,6 +63,8 @@ pub struct MessageOutcome {
 pub struct MessageSchedule {
     flights: BTreeMap<FlightId, FlightDays>,
     sources: Vec<SourceLeg>,
+    /// The planner's edit of each source.
+    edits: Vec<Option<PlannerEdit>>,
     report: MessageReport,
     /// The number of dated legs that the instructions so far describe.
     described: u64,
@@ -68,9 +73,16 @@ pub struct MessageSchedule {
 impl MessageSchedule {
     /// Adds a leg of a flight's filing, or with `layer` `None` a stored leg that was never filed. All legs must be
     /// added before the first instruction.
-    pub fn add(&mut self, leg: Leg, attributes: SsimAttributes, layer: Option<FilingLayer>) {
+    pub fn add(
+        &mut self,
+        leg: Leg,
+        attributes: SsimAttributes,
+        layer: Option<FilingLayer>,
+        edit: Option<PlannerEdit>,
+    ) {
         let source = layer.is_none_or(FilingLayer::is_effective).then_some(self.sources.len());
         if source.is_some() {
+            self.edits.push(edit);
             self.sources.push(SourceLeg {
                 leg,
                 attributes: attributes.clone(),
@@ -85,7 +97,7 @@ impl MessageSchedule {
             Some(FilingLayer::AdHoc) => &mut day.ad_hoc.get_or_insert_default().operating,
             Some(FilingLayer::Cancelled) => &mut day.ad_hoc.get_or_insert_default().cancelled,
         };
-        legs.push(PlannedLeg { leg, attributes, source, is_named: false });
+        legs.push(PlannedLeg { leg, attributes, source, is_named: false, is_stated: false });
         day.original_date = first_leg(day.visible(Kind::Asm)).map(utc_date);
     }
 
@@ -121,7 +133,9 @@ impl MessageSchedule {
             );
         }
         let router = Router { instruction, offsets, report: &mut self.report };
-        Editor { router, flights: &mut self.flights }.apply().map_err(located)
+        Editor { router, flights: &mut self.flights, edits: EditFinder::new(&self.edits) }
+            .apply()
+            .map_err(located)
     }
 
     /// Returns the new filings.
@@ -144,13 +158,14 @@ impl MessageSchedule {
                 };
                 for (layer, planned) in layers {
                     legs.extend(planned.into_iter().map(|it| {
-                        let PlannedLeg { leg, attributes, source, is_named } = it;
+                        let PlannedLeg { leg, attributes, source, is_named, is_stated } = it;
                         LayeredLeg {
                             leg,
                             attributes,
                             layer,
                             source: source.filter(|_| layer.is_effective()),
                             is_named,
+                            is_stated,
                         }
                     }));
                 }
@@ -185,6 +200,7 @@ impl MessageSchedule {
                 attributes: attributes.clone(),
                 source: Some(at),
                 is_named: false,
+                is_stated: false,
             };
             removed.entry((leg.designator.flight, date(leg))).or_default().push(planned);
         }

@@ -2,7 +2,9 @@
 
 mod actions;
 mod export;
+mod input;
 mod merging;
+mod planner_edits;
 mod round_trip;
 
 use rotabase_tests::server::Server;
@@ -90,6 +92,13 @@ fn load_file(server: &Server, file: &str, options: &str) -> String {
     let printed = server.psql(&format!("\\copy ssim from '{}' {options}\n", path.display()));
     assert!(printed.success, "{}", printed.err);
     printed.err
+}
+
+/// Asserts that a COPY affected `legs` legs and sent a notice or warning with `text`.
+#[track_caller]
+fn assert_reports(printed: &ProgramOutput, legs: u32, text: &str) {
+    let is_expected = printed.out == format!("COPY {legs}\n") && printed.err.contains(text);
+    assert!(is_expected, "expected {legs} legs with {text:?}:\n{}{}", printed.out, printed.err);
 }
 
 #[track_caller]
