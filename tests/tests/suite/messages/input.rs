@@ -1,7 +1,7 @@
 //! Clock changes, remarks, responses, retries and inline data.
 
 use super::{
-    RB100, apply, assert_fails, assert_reports, copy_in, copy_out, on_day, query, send, verbose,
+    RB100, assert_fails, assert_reports, copy_in, copy_out, on_day, query, send, verbose,
     with_airports, with_flight,
 };
 

@@ -88,7 +88,8 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
     query(&server, "UPDATE legs SET flight_number = 101");
     let changes = format!("COPY schedule_messages TO STDOUT (SINCE '{since}')");
     let messages = copy_out(&server, &changes);
-    assert!(messages.contains("C12Y150") && messages.contains("10/ZZ900"), "{messages}");
+    // FLT leaves the fields of a receiver intact, whereas NEW would have to repeat them.
+    assert_eq!(messages.trim_end(), "SSM\nUTC\nFLT\nRB100\n02NOV26 29NOV26 1234567\nRB101");
     apply(&server, "SSM|TIM|RB101|02NOV26 15NOV26 1234567|FRA0805 MUC0905");
     let file = copy_out(&server, "COPY ssim TO STDOUT");
     let mut legs = file.lines().filter(|record| record.starts_with('3'));
