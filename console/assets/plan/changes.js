@@ -16,7 +16,7 @@ import { now, worded } from './words.js';
 /**
  * The response of `/api/change`. `outdated` is the index of a statement that matched other rows than expected, or the
  * number of statements if the effects differ from the preview. `effects` is null if an earlier request saved the change.
- * @typedef {{ results: { tag: string }[], effects: import('./effects.js').Effects|null, change: string|null,
+ * @typedef {{ results: { tag: string, rows?: (string|null)[][] }[], effects: import('./effects.js').Effects|null, change: string|null,
  *    outdated: number|null, position?: string|null, notices: { message: string, detail: string|null }[] }} Answer
  */
 /**
@@ -184,7 +184,7 @@ export class Changes {
      */
     #conflict(change, states) {
         report(this.board, 'error', `${change.title} · not saved: another change has affected these legs.`);
-        if (!change.moves.length || isAsSeen(change.moves, states)) change.onOutdated?.();
+        if (change.scope || !change.moves.length || isAsSeen(change.moves, states)) change.onOutdated?.();
         else withDialogs(this.board, dialogs => dialogs.showConflict(this.board, this, change, states));
     }
 

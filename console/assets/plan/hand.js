@@ -18,11 +18,12 @@ import { newId, newRotation, place } from './statements.js';
  * A change to submit. `moves` are drawn as pending until it is saved, and `prelude` holds the first statements, which
  * create the rotations that the moves need. `expected` holds the violations shown while dragging, and `previewed` the
  * counts shown in a dialog. `onOutdated` runs if the change is not saved because it no longer matches its preview.
+ * `scope` is a SQL condition for the legs that a dialog must save exactly as previewed.
  * `onSaved` runs once the board shows the change. `onRefused` returns true if it has handled an error.
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
  * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
  *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onSaved?: (answer: Answer) => void,
- *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry,
+ *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, scope?: string,
  *    actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**

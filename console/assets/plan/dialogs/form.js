@@ -4,7 +4,7 @@
 import { ApiError } from '../../board/fetch.js';
 import { button, make } from '../../board/page.js';
 import { isChange, outcomeOf } from '../effects.js';
-import { asText } from '../statements.js';
+import { asText, readChecksum, requireChecksum } from '../statements.js';
 import { showDialog } from './dialog.js';
 import { changesOf, warningsOf } from './preview.js';
 
@@ -119,11 +119,14 @@ export class Form {
             if (signal.aborted) return;
             this.#sql.textContent = typeof change === 'string' ? '' : asText(change.statements);
             if (typeof change === 'string') return this.#show('prompt', change);
-            const answer = await this.changes.preview(change, signal);
+            const { scope, statements } = change;
+            const answer = await this.changes.preview({ ...change, statements: scope ? [...statements, readChecksum(scope)] : statements }, signal);
             if (signal.aborted) return;
             const { effects } = answer;
             if (!effects) return this.#show('refused', 'Another user has changed these legs. Close this dialog and start again.');
-            if (isChange(effects.counts)) this.#previewed = { ...change, previewed: effects.counts };
+            // Equal counts do not imply equal times, because a shift also applies to a leg that another user has moved.
+            const checks = scope ? [requireChecksum(scope, answer.results.at(-1)?.rows?.[0]?.[0] ?? '')] : [];
+            if (isChange(effects.counts)) this.#previewed = { ...change, statements: [...statements, ...checks], previewed: effects.counts };
             const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
             this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warningsOf(effects), ...details]);
             if (this.#isWanted) this.#submit();

@@ -6,11 +6,12 @@ import { MINUTE, Zone, clock, dayName, dayOf, isoDay } from '../../board/time.js
 import { dateActions } from '../dates.js';
 import { laterRotations } from '../hand.js';
 import { movedDeparture, readMoment, shiftName } from '../moments.js';
-import { place, push, retimeFrom, retimeSeason } from '../statements.js';
+import { instant, ofSeason, place, push, quoted, retimeFrom, retimeSeason } from '../statements.js';
 import { counted, nameOfLeg } from '../words.js';
 import { dateInput, field, fieldRow, textInput, tick, weekdayTicks } from './fields.js';
 import { Form } from './form.js';
 import { periodName, readPeriod } from './series.js';
+import { READ_MAX, readLegs, withIds } from './stored.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
@@ -61,7 +62,7 @@ export function openRetime(board, changes, legs, preset = null) {
     if (isOne) fields.push(days.element, fieldRow(field('Period from', from), field('Period to', until)));
     if (isOne && first.rotation !== null) fields.push(behind.label, giveWay.label);
     const title = isOne ? `Retime ${flightOf(first)}` : `Retime ${counted(legs.length, 'leg')}`;
-    return new Form(board, changes, title, fields, () => {
+    return new Form(board, changes, title, fields, async () => {
         // These options are mutually exclusive because each determines which legs move.
         const isSeason = days.days.length > 0;
         from.disabled = !isSeason;
@@ -71,10 +72,15 @@ export function openRetime(board, changes, legs, preset = null) {
         const moment = readMoment(time.value);
         if (!moment) return time.value.trim() ? `“${time.value}” is neither a time nor a number of minutes with + or -.` : 'Enter a time.';
         if ('by' in moment && moment.by === 0) return 'No legs would move.';
-        if (isOne && isSeason) return season(board, first, moment, readPeriod(from.value, until.value, days.days));
-        if (isOne && behind.input.checked) return fromHere(board, first, moment);
-        if (isOne && giveWay.input.checked) return pushed(board, first, moment);
-        return those(board, changes, legs, moment);
+        if (legs.length > READ_MAX) return `Select at most ${counted(READ_MAX, 'leg')}.`;
+        // Another user may have changed the legs since the form opened.
+        const current = await readLegs(board, withIds(legs.map(it => it.id)));
+        const [leg] = current;
+        if (!leg || current.length < legs.length) return isOne ? 'This leg no longer exists.' : 'Some of these legs no longer exist.';
+        if (isOne && isSeason) return season(board, leg, moment, readPeriod(from.value, until.value, days.days));
+        if (!behind.input.checked && !giveWay.input.checked) return those(board, changes, current, moment);
+        if (leg.rotation === null) return 'This leg is now unassigned, so no legs follow it.';
+        return (behind.input.checked ? fromHere : pushed)(board, leg, moment);
     }).open();
 }
 
@@ -94,7 +100,7 @@ function those(board, changes, legs, moment) {
     const [first] = legs;
     const what = legs.length === 1 && first ? flightOf(first) : counted(legs.length, 'leg');
     const title = `${what} retimed ${momentName(moment, first?.from ?? '')}`;
-    return { title, statements: place(moves), moves, actions: dateActions(board, changes, moves) };
+    return { title, statements: place(moves), moves, scope: withIds(legs.map(leg => leg.id)), actions: dateActions(board, changes, moves) };
 }
 
 /**
@@ -107,6 +113,17 @@ const minutesTo = (board, leg, moment) =>
     Math.round((movedDeparture(leg, moment, zoneOf(board, leg.from)) - leg.departure) / MINUTE);
 
 /**
+ * Returns a condition that matches a leg and the following legs of its aircraft after a shift.
+ * @param {Board} board
+ * @param {Leg} leg
+ * @param {number} minutes
+ */
+function following(board, leg, minutes) {
+    const rotations = [leg.rotation ?? '', ...laterRotations(board, leg)].map(quoted);
+    return `rotation_id IN (${rotations.join(', ')}) AND departure_time >= ${instant(leg.departure + Math.min(0, minutes) * MINUTE)}`;
+}
+
+/**
  * @param {Board} board
  * @param {Leg} leg
  * @param {Moment} moment
@@ -114,7 +131,8 @@ const minutesTo = (board, leg, moment) =>
  */
 function pushed(board, leg, moment) {
     const minutes = minutesTo(board, leg, moment);
-    return { title: `${flightOf(leg)} retimed ${shiftName(minutes)}, delay propagated`, statements: push(leg, minutes), moves: [] };
+    const title = `${flightOf(leg)} retimed ${shiftName(minutes)}, delay propagated`;
+    return { title, statements: push(leg, minutes), moves: [], scope: following(board, leg, minutes) };
 }
 
 /**
@@ -127,7 +145,7 @@ function fromHere(board, leg, moment) {
     const minutes = minutesTo(board, leg, moment);
     const rotations = [leg.rotation ?? '', ...laterRotations(board, leg)];
     const title = `${flightOf(leg)} on ${dayName(leg.day)} and following legs retimed ${shiftName(minutes)}`;
-    return { title, statements: retimeFrom(leg, rotations, minutes), moves: [] };
+    return { title, statements: retimeFrom(leg, rotations, minutes), moves: [], scope: following(board, leg, minutes) };
 }
 
 /**
@@ -141,5 +159,6 @@ function fromHere(board, leg, moment) {
 function season(board, leg, moment, period) {
     if (typeof period === 'string') return period;
     const title = `${flightOf(leg)} retimed ${momentName(moment, leg.from)}, ${periodName(period)}`;
-    return { title, statements: retimeSeason({ ...leg, ...period }, moment, zoneOf(board, leg.from) !== null), moves: [] };
+    const series = { ...leg, ...period };
+    return { title, statements: retimeSeason(series, moment, zoneOf(board, leg.from) !== null), moves: [], scope: ofSeason(series) };
 }
