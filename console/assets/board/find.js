@@ -17,11 +17,11 @@ const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 
 /**
  * Parses a date such as `2nov`, `2 nov 2026`, `2026-11-02`, `02.11.` or `today`. If the year is omitted, returns the
- * matching day closest to `near`.
- * @param {string} text @param {number} near a day
+ * matching day within the schedule, or else closest to it. Among several, returns the one closest to `near`.
+ * @param {string} text @param {number} near a day @param {number[]} schedule its first and last day
  * @returns {number|null}
  */
-function readDay(text, near) {
+export function readDay(text, near, [first = near, last = near]) {
     const said = text.trim().toLowerCase();
     if (said === 'today') return Math.floor(Date.now() / 86400e3);
     if (said === 'tomorrow') return Math.floor(Date.now() / 86400e3) + 1;
@@ -34,10 +34,20 @@ function readDay(text, near) {
     if (!found || month < 0 || month > 11) return null;
     const date = Number(found[1]);
     if (found[3]) return Date.UTC(Number(found[3]) + (found[3].length === 2 ? 2000 : 0), month, date) / 86400e3;
-    const [year] = dateOf(near);
-    const days = [year - 1, year, year + 1].map(it => Date.UTC(it, month, date) / 86400e3);
-    return days.sort((a, b) => Math.abs(a - near) - Math.abs(b - near))[0] ?? null;
+    const days = [];
+    // Two more years on each side always include a 29 February.
+    for (let year = dateOf(first)[0] - 2; year <= dateOf(last)[0] + 2; year++) days.push(Date.UTC(year, month, date) / 86400e3);
+    /** @param {number} day */
+    const outside = day => Math.max(0, first - day, day - last);
+    return days.filter(day => dateOf(day)[2] === date)
+        .sort((a, b) => outside(a) - outside(b) || Math.abs(a - near) - Math.abs(b - near))[0] ?? null;
 }
+
+/**
+ * Parses a date relative to the board's view and schedule.
+ * @param {Board} board @param {string} text
+ */
+const dayIn = (board, text) => readDay(text, localDay(board.span[0]), board.season.map(localDay));
 
 /** @param {Board} board */
 export function attachFind(board) {
@@ -120,7 +130,7 @@ function known(board, text) {
     const wanted = text.toUpperCase();
     /** @type {Hit[]} */
     const hits = [];
-    const day = readDay(text, localDay(board.span[0]));
+    const day = dayIn(board, text);
     if (day !== null) hits.push({ name: dayName(day, true), note: 'day', run: () => goToDay(board, day) });
     if (board.airports.has(wanted)) {
         hits.push({ name: wanted, note: 'filter by this airport', run: () => addWord(board, { kind: 'airport', value: wanted }) });
@@ -167,8 +177,7 @@ async function flights(board, text, signal) {
     } else {
         const flight = /^([A-Z][A-Z0-9]|[0-9][A-Z])?\s*(\d{1,4})([A-Z]?)(?:\s+(.+))?$/i.exec(text);
         if (!flight) return airport(board, text, columns, signal);
-        const near = localDay(from);
-        const day = flight[4] ? readDay(flight[4], near) : null;
+        const day = flight[4] ? dayIn(board, flight[4]) : null;
         if (flight[4] && day === null) return [];
         // The date may be the day of origin or the day of a later leg, so include the surrounding days.
         const [first, last] = day === null ? [dayOf(from), dayOf(from) + 28] : [day - 3, day + 3];
