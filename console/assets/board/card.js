@@ -3,7 +3,7 @@
 import { History } from './history.js';
 import { button, make } from './page.js';
 import { keepVisible } from './reveal.js';
-import { dayName, dayOf, duration, MINUTE } from './time.js';
+import { dayName, dayOf, daysName, duration, MINUTE } from './time.js';
 import { blockOf, poolStatusOf, problemsOf, serviceOf, staysOf, timeOf, titleOf } from './words.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -105,7 +105,7 @@ export class Card {
         const sorted = [...legs].sort((a, b) => a.departure - b.departure);
         const [first, last] = [sorted[0], sorted.at(-1)];
         const [start, end] = [dayOf(first?.departure ?? 0), dayOf(last?.departure ?? 0)];
-        const days = `${start === end ? '' : `${dayName(start)} – `}${dayName(end, true)}`;
+        const days = daysName(start, end);
         const list = make('ul', { class: 'legs' });
         for (const leg of sorted.slice(0, NAMED_MAX)) {
             const go = button(`${titleOf(leg)} · ${dayName(dayOf(leg.departure))} ${timeOf(leg, leg.departure)}`, () => this.board.show({ leg }));

@@ -13,7 +13,7 @@ import { choice } from './menu.js';
 import { button, make } from './page.js';
 import { SvgContext } from './svg.js';
 import { LIGHT, look as screen } from './theme.js';
-import { DAY, HOUR, dayName, timestampName } from './time.js';
+import { DAY, HOUR, daysName, timestampName } from './time.js';
 import { daysInView } from './tools.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -204,7 +204,7 @@ async function print(board, days, daysAPage, isAll) {
         const [from, to] = [screen.zone.start(day), screen.zone.start(last + 1)];
         await board.reading.load([], from, to);
         const lines = isAll ? board.rows.flying(from, to) : linesInView(board);
-        const title = titleOf(board, `${last > day ? `${dayName(day)} – ` : ''}${dayName(last, true)}`);
+        const title = titleOf(board, daysName(day, last));
         const lanes = lanesIn(board, from, to, WIDTH);
         pages.push(...split({ rows: [...lines, ...isAll ? lanes : lanes.slice(0, board.sheet.lanes)], from, to, title }));
     }

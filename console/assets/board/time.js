@@ -59,6 +59,13 @@ export function dayName(day, hasYear = false) {
 }
 
 /**
+ * Formats a range of days, or a single day once. The first day has a year only if it differs from the last day's.
+ * @param {number} first @param {number} last
+ */
+export const daysName = (first, last) =>
+    `${first === last ? '' : `${dayName(first, dateOf(first)[0] !== dateOf(last)[0])} – `}${dayName(last, true)}`;
+
+/**
  * Formats the time of a user's action in the browser's time zone: `Tue 3 Nov 2026 14:05`.
  * @param {Date} date
  */

@@ -6,7 +6,7 @@ import { PRESETS, activePreset, goToDay, goToNow, localDay, zoom } from './go.js
 import { menu } from './menu.js';
 import { button, make } from './page.js';
 import { look } from './theme.js';
-import { DAY, HOUR, Zone, dayName, dayOf, isoDay } from './time.js';
+import { DAY, HOUR, Zone, dayOf, daysName, isoDay } from './time.js';
 import { attachViews } from './views.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -22,11 +22,7 @@ export function daysInView(board) {
     const [from, to] = board.span;
     // The left edge is rounded to a pixel and may fall just before midnight.
     const edge = 2 * board.scale.perPixel;
-    const [first, last] = [localDay(from + edge), localDay(to - edge)];
-    const whole = dayName(last, true);
-    if (first === last) return whole;
-    const start = dayName(first, true);
-    return `${start.slice(-4) === whole.slice(-4) ? start.slice(0, -5) : start} – ${whole}`;
+    return daysName(localDay(from + edge), localDay(to - edge));
 }
 
 /** @param {Board} board */

@@ -119,12 +119,5 @@ export function since(time) {
  */
 export const daysOfOperation = weekdays => [1, 2, 3, 4, 5, 6, 7].map(day => (weekdays.includes(day) ? day : '.')).join('');
 
-/**
- * Formats a range of days, or a single day once.
- * @param {number} first
- * @param {number} last
- */
-export const daysName = (first, last) => `${first === last ? '' : `${dayName(first)} – `}${dayName(last, true)}`;
-
 /** Formats the current time in the browser's time zone. */
 export const now = () => new Date().toLocaleTimeString('en-GB', { timeStyle: 'short' });

@@ -2,10 +2,9 @@
 
 import { allLines, fliesIn } from '../../board/lines.js';
 import { make } from '../../board/page.js';
-import { dayOf } from '../../board/time.js';
+import { dayOf, daysName } from '../../board/time.js';
 import { report } from '../messages.js';
 import { aircraftOf, assignment } from '../rotations.js';
-import { daysName } from '../words.js';
 import { field, selectInput } from './fields.js';
 import { Form } from './form.js';
 

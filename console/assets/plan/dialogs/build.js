@@ -1,10 +1,10 @@
 // The form that builds rotations from unassigned legs, and the tables that explain its result.
 
 import { button, make } from '../../board/page.js';
-import { dayOf } from '../../board/time.js';
+import { dayOf, daysName } from '../../board/time.js';
 import { outcomeOf } from '../effects.js';
 import { chain } from '../statements.js';
-import { daysName, worded } from '../words.js';
+import { counted, worded } from '../words.js';
 import { showDialog } from './dialog.js';
 import { dateInput, field, fieldRow, readDay, textInput, tick } from './fields.js';
 import { Form } from './form.js';
@@ -22,38 +22,59 @@ const REASONS_MAX = 100;
 const NAMES_MAX = 3;
 
 /**
+ * The subject of a line in a notice's DETAIL, and the number of rotations or links that it stands for.
+ * @typedef {{ name: string, count: number }} Subject
+ */
+
+/**
+ * Parses a series of links, such as `X120 to X120 at FRA, 12 days from 2026-11-02 to 2026-11-30`. It has one link a day.
+ * @param {string} text
+ * @returns {Subject}
+ */
+function readLinks(text) {
+    const [, flights, days, from = '', to = ''] = /^(.+), ([\d,]+) days? from (\S+) to (\S+)$/.exec(text) ?? [];
+    if (!days) return { name: worded(text), count: 1 };
+    const count = Number(days.replaceAll(',', ''));
+    const period = daysName(Date.parse(from) / 86400e3, Date.parse(to) / 86400e3);
+    return { name: `${flights}, ${period}${count > 1 ? ` (${counted(count, 'link')})` : ''}`, count };
+}
+
+/**
  * Groups the lines of a notice's DETAIL, each of the form `subject: reason`, by their reason.
  * @param {string|null|undefined} detail
- * @returns {[string, string[]][]} the reasons with their subjects, most frequent first
+ * @param {(subject: string) => Subject} read
+ * @returns {{ reason: string, names: string[], count: number }[]} most frequent first
  */
-function byReason(detail) {
-    /** @type {Map<string, string[]>} */
-    const reasons = new Map();
+function byReason(detail, read) {
+    /** @type {Map<string, { reason: string, names: string[], count: number }>} */
+    const groups = new Map();
     for (const line of detail?.split('\n') ?? []) {
         const at = line.lastIndexOf(': ');
         if (at < 0) continue;
-        const subjects = reasons.get(line.slice(at + 2)) ?? [];
-        subjects.push(line.slice(0, at));
-        reasons.set(line.slice(at + 2), subjects);
+        const [reason, { name, count }] = [line.slice(at + 2), read(line.slice(0, at))];
+        const group = groups.get(reason) ?? { reason, names: [], count: 0 };
+        group.names.push(name);
+        group.count += count;
+        groups.set(reason, group);
     }
-    return [...reasons].sort((a, b) => b[1].length - a[1].length);
+    return [...groups.values()].sort((a, b) => b.count - a.count);
 }
 
 /**
  * Returns a heading and a table of the reasons in a notice's DETAIL.
  * @param {string} title
- * @param {string} heading the heading of the subjects' column
+ * @param {string[]} headings of the counts and of the subjects
  * @param {string|null|undefined} detail
- * @param {(subject: string) => string} format
+ * @param {(subject: string) => Subject} read
  */
-function reasonsOf(title, heading, detail, format) {
-    const reasons = byReason(detail);
-    const rows = reasons.slice(0, REASONS_MAX).map(([reason, subjects]) => {
-        const names = subjects.slice(0, NAMES_MAX).map(format);
-        if (subjects.length > NAMES_MAX) names.push(`and ${(subjects.length - NAMES_MAX).toLocaleString('en')} more`);
-        return [make('span', { class: 'wraps' }, worded(reason)), subjects.length.toLocaleString('en'), make('span', { class: 'wraps' }, names.join('\n'))];
+function reasonsOf(title, headings, detail, read) {
+    const reasons = byReason(detail, read);
+    const rows = reasons.slice(0, REASONS_MAX).map(({ reason, names, count }) => {
+        const listed = names.slice(0, NAMES_MAX);
+        if (names.length > NAMES_MAX) listed.push(`and ${(names.length - NAMES_MAX).toLocaleString('en')} more`);
+        return [make('span', { class: 'wraps' }, worded(reason)), count.toLocaleString('en'), make('span', { class: 'wraps' }, listed.join('\n'))];
     });
-    return rows.length ? [make('h3', {}, title), table(title, ['Reason', '#Count', heading], rows, reasons.length)] : [];
+    return rows.length ? [make('h3', {}, title), table(title, ['Reason', ...headings], rows, reasons.length)] : [];
 }
 
 /**
@@ -61,7 +82,7 @@ function reasonsOf(title, heading, detail, format) {
  * @param {Effects} effects
  * @param {Answer} answer
  */
-function resultOf({ counts, rotations }, { notices }) {
+export function resultOf({ counts, rotations }, { notices }) {
     const totals = notices.flatMap(it => it.message.split('; ')).map(part => {
         const [, count = '', text = part] = /^([\d,]+) (.*)$/.exec(part) ?? [];
         return [worded(text), count];
@@ -76,8 +97,8 @@ function resultOf({ counts, rotations }, { notices }) {
     const total = Math.max(rows.length, counts.rotations.added, counts.rotations.assigned);
     return [
         table('Totals', ['Result', '#Count'], totals),
-        ...reasonsOf('Rotations left unassigned', 'Rotations', assigned, name => name),
-        ...reasonsOf('Links not kept', 'Links', chained, worded),
+        ...reasonsOf('Rotations left unassigned', ['#Count', 'Rotations'], assigned, name => ({ name, count: 1 })),
+        ...reasonsOf('Links not kept', ['#Links', 'Series'], chained, readLinks),
         ...rows.length ? [make('h3', {}, 'Rotations'), table('Rotations', ['Rotation', '#Legs', 'Period', 'Aircraft'], rows, total)] : [],
     ];
 }

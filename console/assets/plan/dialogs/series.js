@@ -1,9 +1,9 @@
 // Series: the legs of one flight and route on the days of operation of a period.
 
 import { make } from '../../board/page.js';
-import { isoDay, weekday } from '../../board/time.js';
+import { daysName, isoDay, weekday } from '../../board/time.js';
 import { ofSeason } from '../statements.js';
-import { daysName, daysOfOperation } from '../words.js';
+import { daysOfOperation } from '../words.js';
 import { dateInput, field, fieldRow, readDay, tick, weekdayTicks } from './fields.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -40,7 +40,7 @@ export const daysOf = ({ firstDay, lastDay, weekdays }) =>
     Array.from({ length: lastDay - firstDay + 1 }, (_, at) => firstDay + at).filter(day => weekdays.includes(weekday(day) + 1));
 
 /**
- * Formats a period: `1.3.5.. Mon 2 Nov – Fri 26 Mar 2027`.
+ * Formats a period: `1.3.5.. Mon 2 Nov 2026 – Fri 26 Mar 2027`.
  * @param {Period} period
  */
 export const periodName = ({ firstDay, lastDay, weekdays }) =>
