@@ -1,7 +1,7 @@
 // Draws a section of a line: the background, the legs and the gaps between them. Works for both canvas and SVG.
 
 import { coloursOf, drawBar, font, saysAirports, widthOf } from './bar.js';
-import { drawNumber, drawTimes, outerWidth } from './labels.js';
+import { drawNumber, drawTimes, numberStart, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
 import { drawMark, isMismatch } from './marks.js';
 import { LEVEL, hasDays, hoursStep, levelOf } from './scale.js';
@@ -15,9 +15,9 @@ import { DAY, HOUR, MINUTE, dayOf, duration, weekday } from './time.js';
  *    Pixels from 1970 to the part's left edge, its width, and microseconds in a pixel.
  * @typedef {{ legs: Leg[], after: (leg: Leg) => Violation[], hidden: ReadonlySet<string>, isPool?: boolean,
  *    track?: (leg: Leg) => import('./lines.js').Track, next?: ReadonlyMap<string, Leg>, type?: string|null,
- *    day?: (day: number) => { minutes: number, worst: string|null } }} Content
- *    For overlapping rotations, `track` returns a leg's track and `next` maps its id to its successor. `type` is the
- *    aircraft's type.
+ *    simultaneous?: ReadonlySet<string>, day?: (day: number) => { minutes: number, worst: string|null } }} Content
+ *    For overlapping rotations, `track` returns a leg's track, `next` maps its id to its successor, and
+ *    `simultaneous` holds the legs that fly at the same time as another. `type` is the aircraft's type.
  */
 
 /**
@@ -89,12 +89,20 @@ export function drawLegs(context, part, content, y, height, look) {
         const x = leg.departure / perPixel - left;
         const width = (leg.arrival - leg.departure) / perPixel;
         const next = content.next ? content.next.get(leg.id) : legs[index + 1];
-        const row = content.track ? rowOf(height, look, content.track(leg)) : whole;
+        const track = content.track?.(leg) ?? WHOLE;
+        const row = track === WHOLE ? whole : rowOf(height, look, track);
         const violations = content.after(leg);
         const turns = violations.filter(it => it.kind !== 'airplane');
         if (next && turns.length) drawBand(context, turns, x + width, next.departure / perPixel - left, y + row.top, row.bar, look);
-        if (next && level >= LEVEL.numbers && !content.isPool) drawGap(context, leg, next, part, y, row, look, turns.length > 0);
+        if (next && level >= LEVEL.numbers && !content.isPool && !drawStations(context, turns, leg, next, part, y, row, look)) {
+            const reserved = content.simultaneous?.has(next.id) ? (MARKER + 4) * look.em : 0;
+            drawGap(context, leg, next, part, y, row, look, turns.length > 0, reserved);
+        }
         drawBar(context, leg, x, y + row.top, width, row.bar, { look });
+        if (track.count > 1) {
+            const hasMarker = Boolean(content.simultaneous?.has(leg.id)) && turns.length === violations.length;
+            onTop.push(() => drawOverlap(context, x, y + row.top, width, row.bar, hasMarker, look));
+        }
         // Violations take precedence over the other text below the bars.
         const [turn] = turns;
         const labelled = turn && row.below ? labelStart(turn, placeOf(turn, leg, next, part), look) : Infinity;
@@ -105,9 +113,13 @@ export function drawLegs(context, part, content, y, height, look) {
             written = Math.max(written, drawTimes(context, leg, { x, width, start, end }, y + row.middle, look));
         } else if (outer && content.isPool) {
             drawNumber(context, leg, x + Math.max(2, width) + 2 * look.em, y + row.top + row.bar / 2 + 0.5, look);
-        } else if (outer && row.below && x >= start && x + outer <= labelled) {
-            drawNumber(context, leg, x, y + row.middle, look);
-            written = x + outer - 2 * look.em;
+        } else if (outer && row.below) {
+            const following = next ? (next.departure + next.arrival) / 2 / perPixel - left : Infinity;
+            const at = numberStart(outer, { x, width, start, end: labelled }, following, look);
+            if (at !== null) {
+                drawNumber(context, leg, at, y + row.middle, look);
+                written = at + outer - 2 * look.em;
+            }
         }
         for (const violation of violations) {
             // A turn with two violations has its second marker after the first label.
@@ -120,6 +132,21 @@ export function drawLegs(context, part, content, y, height, look) {
         if (leg.isShared || isMismatch(leg, content.type)) onTop.push(() => drawCorners(context, leg, content.type, x, y + row.top, width, look));
     }
     for (const draw of onTop) draw();
+}
+
+/**
+ * Outlines a bar within an overlap of rotations, and optionally draws the overlap marker before it.
+ * @param {CanvasRenderingContext2D} context @param {number} x @param {number} y @param {number} width
+ * @param {number} height @param {boolean} hasMarker @param {Look} look
+ */
+function drawOverlap(context, x, y, width, height, hasMarker, look) {
+    const left = Math.round(x);
+    context.strokeStyle = look.theme.marks.airplane ?? look.theme.text;
+    context.lineWidth = 1;
+    context.strokeRect(left + 0.5, y + 0.5, Math.max(2, Math.round(x + width) - left) - 1, height - 1);
+    // A full-size marker would hide the previous bar when bars are narrow.
+    const size = (look.hour < LABELLED_HOUR_MIN ? MARKER / 2 : MARKER) * look.em;
+    if (hasMarker) drawMark(context, 'airplane', left - size / 2 - 2, y + height / 2, size, look);
 }
 
 /**
@@ -226,11 +253,41 @@ function drawViolation(context, violation, x, written, y, row, look) {
 }
 
 /**
+ * Draws the airports of a station mismatch inside its gap, if its marker has no labels below the bars and the gap is
+ * wide enough. Returns whether it drew them.
+ * @param {CanvasRenderingContext2D} context @param {Violation[]} turns @param {Leg} leg @param {Leg} next
+ * @param {Part} part @param {number} y @param {ReturnType<typeof rowOf>} row @param {Look} look
+ */
+function drawStations(context, turns, leg, next, part, y, row, look) {
+    const mismatch = turns.find(it => it.kind === 'continuity');
+    if (!mismatch || leg.to === next.from || (row.below && look.hour >= LABELLED_HOUR_MIN)) return false;
+    const text = `${leg.to} ≠ ${next.from}`;
+    const needed = widthOf(row.below ? text : leg.to + next.from, labelFont(look)) + (row.below ? 0 : 2 * LABEL_GAP * look.em);
+    if (needed + 2 > Math.min(DAY, next.departure - leg.arrival) / part.perPixel) return false;
+    const [x, middle] = [placeOf(mismatch, leg, next, part), y + row.top + row.bar / 2];
+    context.font = labelFont(look);
+    context.fillStyle = look.theme.marks.continuity ?? look.theme.text;
+    context.textBaseline = 'middle';
+    if (row.below) {
+        context.textAlign = 'center';
+        context.fillText(text, x, middle);
+        return true;
+    }
+    // The marker is inside the gap and serves as the sign.
+    context.textAlign = 'right';
+    context.fillText(leg.to, x - LABEL_GAP * look.em, middle);
+    context.textAlign = 'left';
+    context.fillText(next.from, x + LABEL_GAP * look.em, middle);
+    return true;
+}
+
+/**
  * Draws the ground time between two legs, or the connector of a through flight.
  * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {Leg} next @param {Part} part @param {number} y
  * @param {ReturnType<typeof rowOf>} row @param {Look} look @param {boolean} isWrong
+ * @param {number} reserved the width at the end of the gap that a marker covers
  */
-function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, isWrong) {
+function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, isWrong, reserved) {
     const start = leg.arrival / perPixel - left;
     const end = next.departure / perPixel - left;
     if (end <= start || end < 0 || start > width) return;
@@ -243,13 +300,13 @@ function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, is
     const time = duration((next.departure - leg.arrival) / MINUTE);
     const isNamed = !saysAirports(leg, (leg.arrival - leg.departure) / perPixel, look) && leg.to === next.from;
     const small = font(look, false, 10);
-    const text = [isNamed ? `${leg.to} ${time}` : time, time].find(it => widthOf(it, small) + 4 <= end - start);
+    const text = [isNamed ? `${leg.to} ${time}` : time, time].find(it => widthOf(it, small) + 4 <= end - reserved - start);
     if (!text) return;
     context.font = small;
     context.fillStyle = look.theme.quiet;
     context.textAlign = 'center';
     context.textBaseline = 'middle';
-    context.fillText(text, (start + end) / 2, y + row.top + row.bar / 2 + 0.5);
+    context.fillText(text, (start + end - reserved) / 2, y + row.top + row.bar / 2 + 0.5);
 }
 
 /**

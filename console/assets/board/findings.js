@@ -1,6 +1,9 @@
 // All violations of the schedule with the times of their legs. The season overview, the row headers and navigation
 // between violations use them.
 
+import { overlapsIn } from './lines.js';
+
+/** @typedef {import('./lines.js').Line} Line */
 /**
  * @typedef {{ kind: string, rotation: string|null, leg: string, time: number, end: number }} Finding
  *    leg: the leg at which the board draws the violation, which is the arriving leg of a turn or the first leg of the
@@ -44,27 +47,29 @@ export class Findings {
     }
 
     /**
-     * Returns the kinds of the rotations' violations that are at least partly within a time range.
-     * @param {{ id: string }[]} rotations @param {number} from @param {number} to
+     * Returns the kinds of a line's violations that are at least partly within a time range.
+     * @param {Line} line @param {number} from @param {number} to
      */
-    kinds(rotations, from, to) {
-        return this.#kinds(rotations, it => it.end > from && it.time < to);
+    kinds(line, from, to) {
+        return this.#kinds(line, from, to, it => it.end > from && it.time < to);
     }
 
     /**
-     * Returns the kinds of the rotations' violations on a day. Each violation belongs to the one day on which its leg
-     * departs.
-     * @param {{ id: string }[]} rotations @param {number} start @param {number} end
+     * Returns the kinds of a line's violations on a day. An overlap of rotations belongs to every day that it lasts.
+     * Any other violation belongs to the one day on which its leg departs.
+     * @param {Line} line @param {number} start @param {number} end
      */
-    kindsOn(rotations, start, end) {
-        return this.#kinds(rotations, it => it.time >= start && it.time < end);
+    kindsOn(line, start, end) {
+        return this.#kinds(line, start, end, it => it.time >= start && it.time < end);
     }
 
-    /** @param {{ id: string }[]} rotations @param {(finding: Finding) => boolean} matches */
-    #kinds(rotations, matches) {
+    /** @param {Line} line @param {number} from @param {number} to @param {(finding: Finding) => boolean} matches */
+    #kinds(line, from, to, matches) {
         /** @type {Set<string>} */
         const kinds = new Set();
-        for (const { id } of rotations) {
+        // The database reports an overlap once, at its start.
+        if (overlapsIn(line, from, to)) kinds.add('airplane');
+        for (const { id } of line.rotations) {
             for (const finding of this.#byRotation.get(id) ?? []) if (matches(finding)) kinds.add(finding.kind);
         }
         return kinds;

@@ -69,7 +69,7 @@ function showDay(board, card, line, day) {
     const minutes = board.reading.days.minutes(line.rotations, day);
     const name = line.registration ?? line.rotations[0]?.name ?? 'No aircraft';
     put(board, card, board.x(day * DAY), top, [`${name} · ${dayName(day, true)}`, minutes ? `Block time ${duration(minutes)} (UTC day)` : 'No legs',
-        ...titlesOf(board.findings.kindsOn(line.rotations, look.zone.start(day), look.zone.start(day + 1)))]);
+        ...titlesOf(board.findings.kindsOn(line, look.zone.start(day), look.zone.start(day + 1)))]);
 }
 
 /** @param {Board} board @param {HTMLElement} card @param {Line} line */
@@ -82,7 +82,7 @@ function showHead(board, card, line) {
     const names = flown.slice(0, NAMED_MAX).map(it => it.name ?? 'Unnamed');
     if (flown.length > NAMED_MAX) names.push(`and ${flown.length - NAMED_MAX} more`);
     put(board, card, board.headWidth + 4, top - board.lineHeight, [[title, type].filter(Boolean).join(' · '), ...names, hours ? `${hours} block hours per day` : 'No legs in view',
-        ...titlesOf(board.findings.kinds(line.rotations, from, to))]);
+        ...titlesOf(board.findings.kinds(line, from, to))]);
 }
 
 /**

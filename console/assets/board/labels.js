@@ -53,6 +53,19 @@ export function outerWidth(leg, width, look) {
 }
 
 /**
+ * Returns the left edge of a flight number below its bar, or null if it does not fit. The number is centred, or shifted
+ * to make space for its neighbours, but always lies below the middle of its bar.
+ * @param {number} outer the result of `outerWidth` @param {Space} space
+ * @param {number} following the middle of the next bar @param {Look} look
+ */
+export function numberStart(outer, { x, width, start, end }, following, look) {
+    const [middle, text, inset] = [x + width / 2, outer - 3 * look.em, 4 * look.em];
+    const preferred = Math.min(middle - text / 2, following - text / 2 - outer - look.em, end - outer);
+    const left = Math.max(preferred, start, middle + inset - text);
+    return left <= middle - inset / 2 && left + outer <= end ? left : null;
+}
+
+/**
  * Draws a flight number outside its bar, starting at `x`.
  * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {number} x @param {number} y @param {Look} look
  */

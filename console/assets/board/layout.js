@@ -144,7 +144,7 @@ export class BoardLayout {
             hidden,
             day: day => ({
                 minutes: days.minutes(line.rotations, day),
-                worst: worst(findings.kindsOn(line.rotations, look.zone.start(day), look.zone.start(day + 1))),
+                worst: worst(findings.kindsOn(line, look.zone.start(day), look.zone.start(day + 1))),
             }),
         };
     }
@@ -178,7 +178,7 @@ export class BoardLayout {
             title: line.registration ?? name, type: line.type ?? '',
             rotation: line.registration ? name : 'No aircraft',
             hours: minutes && days > 0 ? duration(minutes / days) : '',
-            worst: worst(board.findings.kinds(line.rotations, from, to)),
+            worst: worst(board.findings.kinds(line, from, to)),
         };
     }
 

@@ -229,6 +229,38 @@ export const rotationsBeside = (line, leg) => line.rotations.filter(({ id, first
     id !== leg.rotation && first !== null && last !== null && first < leg.arrival && last > leg.departure);
 
 /**
+ * Returns whether two rotations of a line overlap each other within a time range.
+ * @param {Line} line @param {number} from @param {number} to
+ */
+export function overlapsIn(line, from, to) {
+    if (!tracksOf(line)) return false;
+    let end = -Infinity;
+    for (const { first, last } of line.rotations) {
+        if (first === null || last === null) continue;
+        if (Math.max(first, from) < Math.min(last, end, to)) return true;
+        end = Math.max(end, last);
+    }
+    return false;
+}
+
+/**
+ * Returns the ids of the legs that fly at the same time as a leg of another rotation.
+ * @param {readonly Leg[]} legs of one line, by departure
+ */
+export function simultaneous(legs) {
+    /** @type {Set<string>} */
+    const ids = new Set();
+    /** @type {Leg[]} */
+    let flying = [];
+    for (const leg of legs) {
+        flying = flying.filter(it => it.arrival > leg.departure);
+        for (const other of flying) if (other.rotation !== leg.rotation) ids.add(leg.id).add(other.id);
+        flying.push(leg);
+    }
+    return ids;
+}
+
+/**
  * Maps each leg to its successor: the next leg of its rotation or, after the last leg, the first leg of the aircraft's
  * next rotation, unless the two overlap.
  * @param {Line} line @param {readonly Leg[]} legs by departure
@@ -255,10 +287,11 @@ export function followers(line, legs) {
 }
 
 /**
- * Returns the aircraft type needed to draw a line, and the tracks and successors if its rotations overlap or have no
- * aircraft.
+ * Returns the aircraft type needed to draw a line, and the tracks, successors and simultaneous legs if its rotations
+ * overlap or have no aircraft.
  * @param {Line} line @param {readonly Leg[]} legs by departure
  * @returns {Partial<import('./draw.js').Content>}
  */
 export const tracksOn = (line, legs) => (line.rotations.length > 1 && (line.registration === null || tracksOf(line))
-    ? { type: line.type, track: leg => trackOf(line, leg), next: followers(line, legs) } : { type: line.type });
+    ? { type: line.type, track: leg => trackOf(line, leg), next: followers(line, legs), simultaneous: simultaneous(legs) }
+    : { type: line.type });

@@ -1,0 +1,100 @@
+// Tests of the board's markers and labels, of dates in Find, and of the tables of "Build rotations".
+
+import { drawLegs } from '../board/draw.js';
+import { readDay } from '../board/find.js';
+import { Findings } from '../board/findings.js';
+import { tracksOn } from '../board/lines.js';
+import { SvgContext } from '../board/svg.js';
+import { LIGHT, look } from '../board/theme.js';
+import { DAY, HOUR, daysName, isoDay } from '../board/time.js';
+import { resultOf } from '../plan/dialogs/build.js';
+import { same } from './server.js';
+
+const day = date => Date.parse(date) / 86400e3;
+
+const leg = (number, rotation, hour, from = 'BZO', to = 'BZO') => ({
+    id: String(number), number, rotation, departure: hour * HOUR, arrival: (hour + 1.5) * HOUR,
+    carrier: 'BQ', suffix: '', service: 'J', type: '', day: 0, from, to,
+});
+
+/** Returns the line of one aircraft that flies the legs. */
+function lineOf(legs) {
+    const rotations = [...new Set(legs.map(it => it.rotation))].map(id => {
+        const own = legs.filter(it => it.rotation === id);
+        return { id, name: id, first: own[0].departure, last: own.at(-1).arrival };
+    });
+    return { id: 'I-BQA1', registration: 'I-BQA1', type: null, rotations };
+}
+
+/** Draws legs of a line with `hour` pixels per hour, and returns the SVG element. */
+function draw(line, legs, hour, after = () => [], height = 32) {
+    const svg = new SvgContext(4000, height);
+    const content = { legs, ...tracksOn(line, legs), after, hidden: new Set() };
+    const style = { ...look, theme: LIGHT, em: 1, hour };
+    drawLegs(svg.context, { left: 0, width: 4000, perPixel: HOUR / hour }, content, 0, height, style);
+    return svg.element;
+}
+
+const textsOf = element => [...element.querySelectorAll('text')].map(it => it.textContent);
+
+function overlapIsMarkedOnEveryDay() {
+    const legs = [
+        leg(1, 'a', 6), leg(2, 'b', 30), leg(3, 'a', 54), leg(4, 'b', 55), leg(5, 'a', 60), leg(6, 'b', 78), leg(7, 'a', 102),
+    ];
+    const line = lineOf(legs);
+    const findings = new Findings();
+    for (const method of ['kinds', 'kindsOn']) {
+        const marked = [0, 1, 2, 3, 4].filter(it => findings[method](line, it * DAY, (it + 1) * DAY).has('airplane'));
+        same(marked, [1, 2, 3], method);
+    }
+    const thirdDay = draw(line, legs.slice(2, 5), 30);
+    const count = attribute => thirdDay.querySelectorAll(`rect[${attribute}="${LIGHT.marks.airplane}"]`).length;
+    same([count('stroke'), count('fill')], [3, 2], 'outlines and markers');
+    const consecutive = lineOf([leg(1, 'a', 6), leg(2, 'b', 7.5)]);
+    same(findings.kinds(consecutive, 0, DAY).size, 0, 'consecutive rotations');
+}
+
+function weekShowsStationsAndNumbers() {
+    const legs = [leg(1956, 'a', 6), leg(2382, 'a', 25.5, 'CAG')];
+    const after = it => (it === legs[0] ? [{ kind: 'continuity', detail: 'BZO CAG' }] : []);
+    const words = height => textsOf(draw(lineOf(legs), legs, 6.5, after, height)).filter(it => !/^\d+$/.test(it));
+    same(words(32), ['BZO ≠ CAG']);
+    same(words(20), ['BZO', 'CAG'], 'dense rows');
+    const pair = [leg(1950, 'a', 6), leg(1951, 'a', 8.5)];
+    same(textsOf(draw(lineOf(pair), pair, 6.5)), ['1950', '1951']);
+}
+
+function dateWithoutYearPrefersTheSchedule() {
+    for (const [text, view, first, last, expected] of [
+        ['6jun', '2025-12-02', '2025-12-02', '2026-10-24', '2026-06-06'],
+        ['3.12.', '2026-10-20', '2025-12-02', '2026-10-24', '2025-12-03'],
+        ['6jun', '2031-01-01', '2025-12-02', '2026-10-24', '2026-06-06'],
+        ['6jun', '2027-03-01', '2025-12-02', '2027-10-24', '2027-06-06'],
+        ['26oct', '2025-12-02', '2025-12-02', '2026-10-24', '2026-10-26'],
+        ['29feb', '2027-03-01', '2027-01-01', '2028-10-24', '2028-02-29'],
+        ['6jun25', '2025-12-02', '2025-12-02', '2026-10-24', '2025-06-06'],
+    ]) same(isoDay(readDay(text, day(view), [day(first), day(last)])), expected, `${text} from ${view}`);
+}
+
+function periodsAndLinksAreExact() {
+    same(daysName(day('2025-12-02'), day('2026-08-31')), 'Tue 2 Dec 2025 – Mon 31 Aug 2026');
+    same(daysName(day('2026-01-10'), day('2026-10-24')), 'Sat 10 Jan – Sat 24 Oct 2026');
+    const reason = 'the next leg departs before the arrival';
+    const notices = [{
+        message: '90 legs chained into 2 rotations; 13 links not kept',
+        detail: `X120 to X120 at FRA, 12 days from 2005-10-03 to 2005-10-28: ${reason}
+X130 to X131 at MUC, 1 day from 2005-10-29 to 2005-10-29: ${reason}`,
+    }];
+    const tables = resultOf({ counts: { rotations: { added: 0, assigned: 0 } }, rotations: [] }, { notices });
+    same([...tables.at(-1).querySelectorAll('th, td')].map(it => it.textContent), [
+        'Reason', 'Links', 'Series', 'The next leg departs before the arrival', '13',
+        'X120 to X120 at FRA, Mon 3 Oct – Fri 28 Oct 2005 (12 links)\nX130 to X131 at MUC, Sat 29 Oct 2005',
+    ]);
+}
+
+export function run() {
+    overlapIsMarkedOnEveryDay();
+    weekShowsStationsAndNumbers();
+    dateWithoutYearPrefersTheSchedule();
+    periodsAndLinksAreExact();
+}
