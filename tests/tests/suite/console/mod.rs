@@ -20,6 +20,7 @@ mod planner_tasks;
 mod previews;
 mod proxy;
 mod resending;
+mod retiming;
 mod review_pages;
 mod views;
 
