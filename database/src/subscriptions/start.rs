@@ -14,8 +14,9 @@ pub(super) fn parse_token(access: &Access, text: Option<&str>) -> Result<Positio
     let Some(text) = text else { return Ok(PositionToken::default()) };
     let invalid = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     let token: PositionToken = text.parse().map_err(|error| {
-        invalid(format!("{error}"))
-            .with_hint("Use a position that the subscription has returned, such as that of a heartbeat.")
+        invalid(format!("{error}")).with_hint(
+            "Use a position that the subscription has returned, such as that of a heartbeat.",
+        )
     })?;
     let shards = access.database.shards_count();
     let unknown = token.highest().iter().find(|(shard, _)| shard.0 >= shards);
