@@ -74,6 +74,10 @@ async fn take_fixed_snapshot(access: &mut Access, statement: &running::Statement
             Err(error) => return Err(error),
         }
         let projections = Arc::clone(&access.database.shared().projections);
+        if access.database.node().is_in_future(projections.snapshot().newest()) {
+            // A change with a future timestamp has arrived. Reading as of `at` would hide it, but show its successors.
+            continue;
+        }
         let cancel = statement.cancel();
         let base = blocking(move || {
             projections.as_of_lately(at, &|| cancel.check().is_err()).map_err(past_error)

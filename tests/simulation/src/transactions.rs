@@ -18,6 +18,9 @@ use crate::machine::{Process, wait_for};
 use crate::random::SeededRandom;
 use rotabase_tests::isolation::{End, ForbiddenCycles, History, Operation, Transaction, Value};
 
+/// The distance between two timestamps that only a clock which is off by years can cause: a day.
+const WRONG_CLOCK_MICROSECONDS: i64 = 86_400_000_000;
+
 /// The recorded operations and outcomes of all list transactions.
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
@@ -170,6 +173,12 @@ pub(crate) async fn look(process: Process, lists: Vec<RotationId>) -> Option<Vec
     }
     let closed = process.node.timestamp_barrier(at, DEADLINE).await.ok()?;
     if !wait_for(&process, &closed, DEADLINE).await {
+        return None;
+    }
+    if process.projections().snapshot().newest().microseconds() - at.microseconds()
+        > WRONG_CLOCK_MICROSECONDS
+    {
+        // Such a timestamp has arrived meanwhile. Reading as of `at` would hide its change, but show later ones.
         return None;
     }
     let seen = process.projections().as_of_lately(at, &|| false).ok()??;
