@@ -13,6 +13,7 @@ use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use rotabase_database::session::inspection::Side;
 use rotabase_database::session::{CancelHandle, CopyStep, Notice, Reply, Session, SessionApi as _};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
@@ -213,6 +214,18 @@ pub(crate) async fn texts(
     parameters: &[Option<String>],
 ) -> std::result::Result<Vec<TextRow>, SqlError> {
     let reply = ask(session, sql, parameters).await?;
+    Ok(reply.text_rows(session))
+}
+
+/// Like [`texts`], for a query on one state of the open transaction, if there is one. The rows that it reads cause no
+/// conflicts at COMMIT.
+pub(crate) async fn inspected(
+    session: &mut Session,
+    side: Side,
+    sql: &str,
+    parameters: &[Option<String>],
+) -> std::result::Result<Vec<TextRow>, SqlError> {
+    let reply = session.inspect(side, sql, parameters).await?;
     Ok(reply.text_rows(session))
 }
 

@@ -57,8 +57,13 @@ export const isEdited = form => [...form.querySelectorAll('input')].some(input =
 export async function register(form) {
     // Airports that only lack a time zone may exist already, and keep their minimum ground time.
     const updates = form.hasAttribute('data-updates');
-    const rows = [...form.querySelectorAll('[data-code]')].map(row => [
-        row.getAttribute('data-code') ?? '', typed(row, '.zone'),
+    const airports = [...form.querySelectorAll('[data-code]')].map(row => ({ row, code: row.getAttribute('data-code') ?? '' }));
+    // A picker can hold a city instead of the name of its time zone.
+    const entered = airports.map(({ row, code }) => [code, typed(row, '.zone')]).filter(([, text]) => text);
+    const zones = await part('/data/airports/zones', { method: 'POST', body: new URLSearchParams(entered) });
+    if (zones.getAttribute('data-state') !== 'resolved') return zones;
+    const rows = airports.map(({ row, code }) => [
+        code, typed(zones, `[name="${CSS.escape(code)}"]`),
         ...updates ? [] : [typed(row, '.minutes') || typed(form, '.default-minutes') || '0'],
     ]).filter(([, zone]) => zone || !updates);
     const quoted = (/** @type {string} */ text) => text && `"${text.replaceAll('"', '""')}"`;

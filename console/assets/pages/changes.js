@@ -14,7 +14,7 @@ if (since && news) {
     const text = news.querySelector('span');
     if (found.length > 0 && link && text && !new URLSearchParams(location.search).has('since')) {
         const number = found.length === rows.length ? `At least ${found.length}` : String(found.length);
-        text.textContent = `${number} by other users since your last visit, ${said(new Date(since))}.`;
+        text.textContent = `${number} ${found.length === 1 ? 'change' : 'changes'} by other users since your last visit, ${said(new Date(since))}.`;
         link.href = `/changes?who=others&since=${encodeURIComponent(since)}`;
         news.hidden = false;
     }

@@ -242,7 +242,7 @@ function queryOf(fields, more) {
     const query = new URLSearchParams(FORMATS.includes(type) ? { format: type } : { format: 'csv', table: type });
     query.set('replace', String(type === 'ssim' && fields.has('replace')));
     for (const name of ['update', 'overwrite']) query.set(name, String(fields.has(name)));
-    const texts = { note: text('note'), horizon: text('horizon'), sent_on: text('sent_on'), ...more };
+    const texts = { note: text('note'), horizon: text('horizon'), sent_on: text('sent_on'), seen: text('seen'), ...more };
     for (const [name, value] of Object.entries(texts)) if (value) query.set(name, value);
     return query;
 }

@@ -128,9 +128,13 @@ impl Action {
         }
         let effects = Effects::since(&violations, session).await?;
         let outcome = format!("{:?} {rows} {probes:?} {}", self.statements, effects.render().0);
-        let checksum = format!("{:08x}", crc32c::crc32c(outcome.as_bytes()));
-        Ok(Preview { rows, probes, effects, checksum })
+        Ok(Preview { rows, probes, effects, checksum: checksum(&outcome) })
     }
+}
+
+/// Returns the checksum of the description of an outcome.
+pub(super) fn checksum(outcome: &str) -> String {
+    format!("{:08x}", crc32c::crc32c(outcome.as_bytes()))
 }
 
 /// Returns the row count of a command tag, or 0 if it has none.

@@ -7,7 +7,7 @@ use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
-use rotabase_queries::error::SqlState;
+use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -64,7 +64,8 @@ async fn facts(visit: &AuthenticatedRequest, change: &ChangeRow, buttons: &Marku
     html! {
         (layout::title(&change.description(visit).await, "", buttons))
         p.facts {
-            (change.extent.to_string()) " · " b { (change.by) } ", " (time::done(&change.at))
+            @if !change.extent.is_empty() { (change.extent.to_string()) " · " }
+            b { (change.by) } ", " (time::done(&change.at))
             @if !change.application.is_empty() { " via " (change.application) }
             @if !change.note.is_empty() { ": " q { (change.note) } }
             " " (undo_links(change))
@@ -244,25 +245,31 @@ async fn respond(visit: &AuthenticatedRequest, id: &str, decision: Decision) -> 
         }
         Ok(Outcome::Previewed(preview)) => html! {
             @if note.is_some() { (action::outdated()) }
-            h2 { "The undo reverts " (change.extent.to_string()) }
+            h2 { @if change.extent.is_empty() { "Preview" } @else { "The undo reverts " (change.extent.to_string()) } }
             p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
             (preview.effects.render())
             (preview.controls("Undo this change", false, note.as_deref(), &format!("/changes/{}", change.id)))
         },
         Err(refusal) if note.is_some() => return not_undone(visit, id, &refusal).await,
         Err(refusal) => {
-            html! { h2 { "This change cannot be undone now" } (layout::error(&refusal.error)) }
+            html! { h2 { "Preview" } (undo_error(id, refusal.error)) }
         }
     };
     let body = html! { main.page { (facts(visit, &change, &html! {}).await) form.box.preview method="post" { (content) } } };
     layout::page(visit, "/changes", "Undo", html! {}, body).await
 }
 
+/// Renders the error of an undo. Its heading omits the change's id, because the page identifies the change.
+fn undo_error(id: &str, mut error: SqlError) -> Markup {
+    error.message = error.message.replace(&format!("change {}", id.to_lowercase()), "this change");
+    layout::error(&error)
+}
+
 async fn not_undone(visit: &AuthenticatedRequest, id: &str, refusal: &HttpError) -> Response {
     let body = html! {
         main.page {
             (layout::title("The change was not undone", "", &html! {}))
-            (layout::error(&refusal.error))
+            (undo_error(id, refusal.error.clone()))
             p.actions { a.button href={ "/changes/" (id) } { "View change" } }
         }
     };

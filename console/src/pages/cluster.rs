@@ -208,6 +208,12 @@ fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
     }
 }
 
+/// Returns the label for a part of `rotabase.storage`.
+fn part_label(part: &str) -> String {
+    let name = if part == "past" { "history" } else { part };
+    name.split_at_checked(1).map(|(first, rest)| first.to_uppercase() + rest).unwrap_or_default()
+}
+
 fn storage(rows: Vec<TextRow>) -> Markup {
     let bytes = |text: &String| text.parse::<u64>().unwrap_or(0);
     let rows: Vec<[String; 4]> = rows.into_iter().map(values).collect();
@@ -216,7 +222,7 @@ fn storage(rows: Vec<TextRow>) -> Markup {
         table.rows {
             thead { tr { th { "Part" } th.number { "Size" } } }
             tbody {
-                @for row in &rows { tr { td { (row[0]) } td.number { (size(bytes(&row[1]))) } } }
+                @for row in &rows { tr { td { (part_label(&row[0])) } td.number { (size(bytes(&row[1]))) } } }
                 tr { td { b { "Total" } } td.number { b { (size(total)) } } }
             }
         }

@@ -25,8 +25,11 @@ const UNREGISTERED_MAX: usize = 40;
 /// The maximum number of suggestions for a field.
 const SUGGESTIONS_MAX: usize = 2000;
 
+/// The page that previews a change to the tail assignment.
+const ASSIGNMENT_PREVIEW: &str = "/data/airplane_rotations/preview";
+
 /// The submitted form fields, by name.
-type Fields = BTreeMap<String, String>;
+pub(super) type Fields = BTreeMap<String, String>;
 
 /// The query parameters of a table's page.
 #[derive(Debug, Default, Deserialize)]
@@ -251,7 +254,13 @@ impl View<'_> {
                     @let initial = if column.kind == Kind::Key { self.asked.add.as_str() } else { "" };
                     td { @if column.kind.is_entered() { (self.field(column, self.entered("insert", column).unwrap_or(initial), "new")) } }
                 }
-                td.links { form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } } }
+                td.links {
+                    @if self.table.name == "airplane_rotations" {
+                        form #new action=(ASSIGNMENT_PREVIEW) { button.main type="submit" name="do" value="insert" { "Add…" } }
+                    } @else {
+                        form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } }
+                    }
+                }
             }
         }
     }
@@ -298,7 +307,7 @@ impl View<'_> {
                         @if self.may_assign { a href={ "/data/rotations/assign?key=" (key) } { "Assign…" } }
                         @if rights.update { a href=(edit) { "Edit" } }
                         @if rights.delete && table.update.is_empty() {
-                            form method="post" { (hidden) button.danger type="submit" name="do" value="delete" { "Unassign" } }
+                            a.bad href=(Address::new(ASSIGNMENT_PREVIEW, [("do", "delete"), ("key", key.as_str())])) { "Unassign…" }
                         } @else if rights.delete {
                             a.bad href={ "/data/" (table.name) "/delete?key=" (encoded(&key)) } { "Delete…" }
                         }
@@ -337,14 +346,23 @@ pub(super) async fn change(
         Ok(change) => {
             Redirect::to(&asked.address(table).with("saved", change).to_string()).into_response()
         }
-        Err(refusal) => {
-            // After a conflict, the form shows the other user's values instead of the rejected ones.
-            let none = Fields::new();
-            let fields = if refusal.status == StatusCode::CONFLICT { &none } else { &fields };
-            let body = body(&visit, table, &asked, Some((&refusal.error, fields))).await;
-            layout::rejection(&visit, "/data", table.title, &refusal, body).await
-        }
+        Err(refusal) => rejected(&visit, table, &asked, &fields, &refusal).await,
     }
+}
+
+/// Shows the table with the error of a rejected form.
+pub(super) async fn rejected(
+    visit: &AuthenticatedRequest,
+    table: &'static Table,
+    asked: &PageParams,
+    fields: &Fields,
+    refusal: &HttpError,
+) -> Response {
+    // After a conflict, the form shows the other user's values instead of the rejected ones.
+    let none = Fields::new();
+    let fields = if refusal.status == StatusCode::CONFLICT { &none } else { fields };
+    let body = body(visit, table, asked, Some((&refusal.error, fields))).await;
+    layout::rejection(visit, "/data", table.title, refusal, body).await
 }
 
 /// Runs the statement of a submitted form and returns the id of the change.

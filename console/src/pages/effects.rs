@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use rotabase_database::session::Session;
+use rotabase_database::session::inspection::Side;
 use rotabase_queries::error::SqlError;
 
-use super::labels::{PATTERN, Pattern, VIOLATIONS, sign};
+use super::labels::{PATTERN, Pattern, VIOLATION_KEYS, VIOLATIONS, sign};
 use super::{array, counted, grouped, listing, time, values};
-use crate::sessions::{TextRow, texts};
+use crate::sessions::{TextRow, inspected, texts};
 
 /// The maximum number of series shown per list. The list's heading counts all violations.
 const SERIES_MAX: usize = 50;
@@ -33,16 +34,21 @@ pub(super) async fn violations(session: &mut Session) -> Result<Vec<TextRow>, Sq
 
 impl Effects {
     /// Computes the difference between the violations before and after a change.
-    pub(super) fn between(before: &[TextRow], after: &[TextRow]) -> Self {
+    fn between(before: &[TextRow], after: &[TextRow]) -> Self {
         let cloned = |rows: Vec<&TextRow>| rows.into_iter().cloned().collect();
         Self { added: cloned(missing(after, before)), resolved: cloned(missing(before, after)) }
+    }
+
+    /// Computes the difference between the two states of the session's open transaction.
+    pub(super) async fn of_transaction(session: &mut Session) -> Result<Self, SqlError> {
+        let before = inspected(session, Side::Before, &select(), &[]).await?;
+        Ok(Self::between(&before, &inspected(session, Side::After, &select(), &[]).await?))
     }
 
     /// Computes the difference between `before` and the violations that the session sees now. It reads the legs of
     /// only the new violations, because looking up legs is slow in a transaction that has written.
     pub(super) async fn since(before: &[TextRow], session: &mut Session) -> Result<Self, SqlError> {
-        const KEYS: &str = "SELECT kind, leg_id, other_leg_id FROM schedule_violations";
-        let keys = texts(session, KEYS, &[]).await?;
+        let keys = texts(session, VIOLATION_KEYS, &[]).await?;
         let legs: BTreeSet<&str> =
             missing(&keys, before).into_iter().filter_map(|row| row[1].as_deref()).collect();
         let mut after = Vec::new();

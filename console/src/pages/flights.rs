@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use rotabase_database::session::Session;
+use rotabase_database::session::inspection::Side;
 use rotabase_queries::error::SqlError;
 
 use super::{array, counted, grouped, time, values};
-use crate::sessions::{TextRow, texts};
+use crate::sessions::{TextRow, inspected};
 
 /// The number of legs above which the comparison is not attempted.
 const LEGS_MAX: u64 = 300_000;
@@ -44,6 +45,7 @@ pub(super) type Flights = BTreeMap<Flight, Vec<Series>>;
 /// Reads the series of `carriers`, or of all carriers if that list is empty. Returns `None` if they have too many legs.
 pub(super) async fn read(
     session: &mut Session,
+    side: Side,
     carriers: &str,
 ) -> Result<Option<Flights>, SqlError> {
     let (condition, parameters) = match carriers {
@@ -51,17 +53,17 @@ pub(super) async fn read(
         _ => (" WHERE carrier = ANY ($1)", vec![array(carriers.split(','))]),
     };
     let too_many = format!("SELECT 1 FROM legs{condition} HAVING count(*) > {LEGS_MAX}");
-    if !texts(session, &too_many, &parameters).await?.is_empty() {
+    if !inspected(session, side, &too_many, &parameters).await?.is_empty() {
         return Ok(None);
     }
     let mut rows = Vec::new();
     if carriers.is_empty() {
-        rows = texts(session, SERIES, &[]).await?;
+        rows = inspected(session, side, SERIES, &[]).await?;
     }
     // The view skips the other carriers' flights only for an equality.
     let of_carrier = format!("{SERIES} WHERE carrier = $1");
     for carrier in carriers.split_terminator(',') {
-        rows.extend(texts(session, &of_carrier, &[Some(carrier.to_owned())]).await?);
+        rows.extend(inspected(session, side, &of_carrier, &[Some(carrier.to_owned())]).await?);
     }
     let mut flights = Flights::new();
     for (flight, series) in rows.into_iter().map(series) {
@@ -125,6 +127,11 @@ fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<(&'f Flight, Effe
     changes
 }
 
+/// Describes all series that differ, including those that the table omits, for a checksum.
+pub(super) fn fingerprint(before: &Flights, after: &Flights) -> String {
+    format!("{:?}", changes(before, after))
+}
+
 /// Renders the series that differ as a table.
 pub(super) fn render(before: &Flights, after: &Flights) -> Markup {
     let changes = changes(before, after);
@@ -161,7 +168,7 @@ fn row((carrier, number, suffix, route): &Flight, effect: Effect, series: &Serie
                     Effect::Added => span.badge.good { "Added" },
                 }
             }
-            td data-sort=(first) { (time::day(first)) @if first != last { " – " (time::day(last)) } }
+            td data-sort=(first) { (time::period(first, last)) }
             td.mono { (days) }
             @for (time, offset) in times.iter().zip(utc_offsets) { td title={ "UTC offset: " (offset) " min" } { (time) } }
             td { (aircraft_type) }

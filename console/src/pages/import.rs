@@ -1,15 +1,18 @@
 //! Runs a file import from the Data page and renders its result. A preview runs the import in a transaction that is
-//! rolled back.
+//! rolled back. The confirmed import runs in the same way, and commits only if its outcome has the preview's checksum.
 
 use axum::body::Body;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
-use rotabase_database::session::{Notice, Session, Severity};
+use rotabase_database::session::inspection::Side;
+use rotabase_database::session::{Notice, Session, SessionApi as _, Severity};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
+use tokio::sync::oneshot;
 
-use super::effects::{self, Effects};
+use super::action;
+use super::effects::Effects;
 use super::flights::{self, Flights};
 use super::missing_airports::{self, MissingAirport};
 use super::sql::notice;
@@ -20,12 +23,14 @@ use crate::exchange::upload::{Copied, FileType, ImportOptions, Imported, Upload}
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::texts;
 
-/// The facts that the browser extracted from the file before uploading it.
+/// The query parameters that the upload form adds to the options of an import.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct FileFacts {
+pub(super) struct FormParams {
     /// The carriers in an SSIM file, separated by commas. Empty if they are unknown.
     carriers: String,
+    /// The checksum of the confirmed preview. Without one, the file is imported unconditionally.
+    seen: Option<String>,
 }
 
 /// The part of an import's result that differs between a preview and a commit.
@@ -45,13 +50,23 @@ struct Preview {
     /// The flights before and after the import, unless there are too many.
     flights: Option<(Flights, Flights)>,
     missing_airports: Vec<MissingAirport>,
+    checksum: String,
+    /// Whether this preview replaces a confirmed one that had another outcome.
+    replaces_outdated: bool,
+}
+
+/// The result of an import or its preview.
+struct Report {
+    imported: Imported,
+    outcome: Outcome,
+    notices: Vec<Notice>,
 }
 
 /// Imports a file or previews the import. A script calls this and shows the response in the upload form.
 pub(super) async fn answer(
     Reader(visit): Reader,
     Query(options): Query<ImportOptions>,
-    Query(facts): Query<FileFacts>,
+    Query(form): Query<FormParams>,
     body: Body,
 ) -> Response {
     let (upload, _request) = match Upload::open(options.clone(), body).await {
@@ -59,7 +74,7 @@ pub(super) async fn answer(
         Err(error) => return refused(error.into(), None),
     };
     let file_type = upload.file_type;
-    match load(&visit, &options, upload, facts).await {
+    match load(&visit, &options, upload, form).await {
         Ok(result) => layout::bare("Import", result).into_response(),
         Err(refusal) => refused(refusal, Some(file_type)),
     }
@@ -103,7 +118,7 @@ async fn load(
     visit: &AuthenticatedRequest,
     options: &ImportOptions,
     mut upload: Upload,
-    facts: FileFacts,
+    form: FormParams,
 ) -> Result<Markup> {
     let (file_type, is_preview) = (upload.file_type, options.preview);
     upload.counts_new_rows = true;
@@ -111,51 +126,77 @@ async fn load(
     let mut settings = settings();
     settings.extend(options.settings());
     settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
-    let result = visit
-        .work(settings, move |session| {
-            Box::pin(async move {
-                if is_preview {
-                    preview(session, upload, &facts.carriers).await
-                } else {
-                    store(session, upload, &correlation).await
-                }
-            })
+    // The channel closes when the browser cancels the request.
+    let (request, _guard) = oneshot::channel::<()>();
+    let result = visit.work(settings, move |session| {
+        Box::pin(async move {
+            if is_preview {
+                let (imported, preview, notices) = observe(session, upload, &form.carriers).await?;
+                session.run_text("ROLLBACK", &[], 0).await?;
+                return Ok(Report { imported, outcome: Outcome::Previewed(preview), notices });
+            }
+            store(session, upload, &form, &correlation, &request).await
         })
-        .await?;
-    let (imported, outcome) = &result.value;
-    Ok(render(file_type, imported, outcome, &result.notices))
+    });
+    let result = result.await?;
+    let Report { imported, outcome, mut notices } = result.value;
+    notices.extend(result.notices);
+    Ok(render(file_type, &imported, &outcome, &notices))
 }
 
-async fn preview(
+/// Runs the import in a transaction that stays open, and measures its outcome.
+async fn observe(
     session: &mut Session,
     upload: Upload,
     carriers: &str,
-) -> std::result::Result<(Imported, Outcome), SqlError> {
+) -> std::result::Result<(Imported, Preview, Vec<Notice>), SqlError> {
     let has_legs = upload.file_type.has_legs();
-    let violations = effects::violations(session).await?;
-    let before = if has_legs { flights::read(session, carriers).await? } else { None };
-    session.run_text("BEGIN", &[], 0).await?;
+    // One snapshot keeps other users' changes out of the comparison.
+    session.run_text("BEGIN ISOLATION LEVEL REPEATABLE READ", &[], 0).await?;
     let imported = upload.store(session).await?;
-    let effects = Effects::between(&violations, &effects::violations(session).await?);
-    let missing_airports =
-        if has_legs { missing_airports::read(session).await? } else { Vec::new() };
-    let after = if before.is_some() { flights::read(session, carriers).await? } else { None };
-    session.run_text("ROLLBACK", &[], 0).await?;
-    Ok((
-        imported,
-        Outcome::Previewed(Preview { effects, flights: before.zip(after), missing_airports }),
-    ))
+    let effects = Effects::of_transaction(session).await?;
+    let (mut before, mut after, mut missing_airports) = (None, None, Vec::new());
+    if has_legs {
+        missing_airports = missing_airports::read(session).await?;
+        before = flights::read(session, Side::Before, carriers).await?;
+    }
+    if before.is_some() {
+        after = flights::read(session, Side::After, carriers).await?;
+    }
+    let (flights, notices) = (before.zip(after), session.take_notices());
+    let counts: Vec<_> = imported.parts.iter().map(|part| (part.rows, part.new)).collect();
+    let summary = notices.iter().find_map(|it| figures(&it.error.message));
+    let series = flights.as_ref().map(|(before, after)| flights::fingerprint(before, after));
+    let checksum =
+        action::checksum(&format!("{counts:?} {summary:?} {series:?} {}", effects.render().0));
+    let preview =
+        Preview { effects, flights, missing_airports, checksum, replaces_outdated: false };
+    Ok((imported, preview, notices))
 }
 
+/// Commits the import, unless its outcome differs from the confirmed preview.
 async fn store(
     session: &mut Session,
     upload: Upload,
+    form: &FormParams,
     correlation: &str,
-) -> std::result::Result<(Imported, Outcome), SqlError> {
+    request: &oneshot::Sender<()>,
+) -> std::result::Result<Report, SqlError> {
     const ANY_LEG: &str = "SELECT 1 FROM legs LIMIT 1";
     const FIRST_DAY: &str = "SELECT min(departure_time)::date FROM legs";
     let is_first = upload.file_type.has_legs() && texts(session, ANY_LEG, &[]).await?.is_empty();
-    let imported = upload.store(session).await?;
+    let (imported, notices) = if let Some(seen) = &form.seen {
+        let (imported, preview, notices) = observe(session, upload, &form.carriers).await?;
+        if preview.checksum != *seen || request.is_closed() {
+            session.run_text("ROLLBACK", &[], 0).await?;
+            let outcome = Outcome::Previewed(Preview { replaces_outdated: true, ..preview });
+            return Ok(Report { imported, outcome, notices });
+        }
+        session.run_text("COMMIT", &[], 0).await?;
+        (imported, notices)
+    } else {
+        (upload.store(session).await?, Vec::new())
+    };
     // The import has committed, so a failure of these lookups must not be reported as a failure of the import.
     let change = change_of(session, correlation, "1 hour").await.unwrap_or(Some(String::new()));
     let days = if is_first {
@@ -163,10 +204,8 @@ async fn store(
     } else {
         Vec::new()
     };
-    Ok((
-        imported,
-        Outcome::Stored { change, first_day: days.into_iter().flatten().flatten().next() },
-    ))
+    let first_day = days.into_iter().flatten().flatten().next();
+    Ok(Report { imported, outcome: Outcome::Stored { change, first_day }, notices })
 }
 
 fn render(
@@ -187,7 +226,10 @@ fn render(
     html! {
         section data-part data-state=(state) data-type=(file_type.name()) data-board=[board] {
             @match outcome {
-                Outcome::Previewed(_) => h3 { "Preview: the file has not been imported yet" },
+                Outcome::Previewed(preview) => {
+                    @if preview.replaces_outdated { (action::outdated()) }
+                    h3 { "Preview: the file has not been imported yet" }
+                },
                 Outcome::Stored { change: None, .. } => p.success { "The file was imported. It contained no changes." },
                 Outcome::Stored { change: Some(id), .. } => p.success {
                     "The file was imported. "
@@ -201,7 +243,8 @@ fn render(
             }
             @for sheet in &imported.skipped { p.notice { "Sheet \"" (sheet) "\" is skipped, because it has no known headings." } }
             (render_notices(notices, summary.is_some(), offers_airports))
-            @if let Outcome::Previewed(Preview { effects, flights, missing_airports }) = outcome {
+            @if let Outcome::Previewed(Preview { effects, flights, missing_airports, checksum, .. }) = outcome {
+                input type="hidden" name="seen" value=(checksum);
                 // Omit "no violations" if the summary already reports that.
                 @if summary.is_none() || !effects.is_none() { (effects.render()) }
                 (missing_airports::form(missing_airports))

@@ -12,21 +12,35 @@ pub(super) const KINDS: [(&str, &str, &str); 4] = [
     ("airplane", "‖", "Overlap"),
 ];
 
-/// A query with one row per row of `schedule_violations`, extended by its legs and its ground times in minutes.
-/// An overlap begins with the later rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.
-pub(super) const VIOLATIONS: &str = "SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
-        l.carrier || l.flight_number || l.suffix AS flight, l.departure_airport AS origin, l.arrival_airport AS destination,
-        o.carrier || o.flight_number || o.suffix AS next_flight, o.departure_airport AS next_origin,
-        o.arrival_airport AS next_destination
-    FROM (SELECT kind, leg_id, other_leg_id, rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
+/// A subquery with one row per row of `schedule_violations`, with ground times in minutes. An overlap begins with the
+/// later rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.
+macro_rules! located {
+    () => {
+        "(SELECT kind, leg_id, other_leg_id, rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
             FROM schedule_violations WHERE kind IN ('continuity', 'designator')
         UNION ALL SELECT kind, coalesce(other_leg_id, leg_id), CASE WHEN other_leg_id IS NOT NULL THEN leg_id END,
                 rotation_id, registration, NULL::int8, NULL::int8
             FROM schedule_violations WHERE kind = 'airplane'
         UNION ALL SELECT 'ground_time', leg_id, next_leg_id, rotation_id, registration,
                 extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60
-            FROM ground_time_violations) v
-    JOIN legs l ON l.id = v.leg_id LEFT JOIN legs o ON o.id = v.other_leg_id";
+            FROM ground_time_violations) v"
+    };
+}
+
+/// A query for all violations, extended by their legs.
+pub(super) const VIOLATIONS: &str = concat!(
+    "SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
+        l.carrier || l.flight_number || l.suffix AS flight, l.departure_airport AS origin, l.arrival_airport AS destination,
+        o.carrier || o.flight_number || o.suffix AS next_flight, o.departure_airport AS next_origin,
+        o.arrival_airport AS next_destination
+    FROM ",
+    located!(),
+    " JOIN legs l ON l.id = v.leg_id LEFT JOIN legs o ON o.id = v.other_leg_id"
+);
+
+/// A query for the columns that identify the rows of [`VIOLATIONS`]. It reads no legs.
+pub(super) const VIOLATION_KEYS: &str =
+    concat!("SELECT kind, leg_id, other_leg_id FROM ", located!());
 
 /// The columns of [`VIOLATIONS`] that [`Pattern::new`] reads.
 pub(super) const PATTERN: &str = "kind, flight, origin, destination, next_flight, next_origin, next_destination, ground, minimum";
@@ -37,7 +51,7 @@ pub(super) struct Pattern {
     pub(super) kind: String,
     /// The flight, departure airport and arrival airport of the leg.
     leg: [String; 3],
-    /// The same for the other leg. Empty if the violation has only one leg.
+    /// The same for the other leg. Empty for a duplicate, and if the violation has only one leg.
     other: [String; 3],
     /// The actual and the minimum ground time in minutes.
     ground: [String; 2],
@@ -46,12 +60,10 @@ pub(super) struct Pattern {
 impl Pattern {
     pub(super) fn new(columns: [String; 9]) -> Self {
         let [kind, flight, from, to, next, next_from, next_to, ground, minimum] = columns;
-        Self {
-            kind,
-            leg: [flight, from, to],
-            other: [next, next_from, next_to],
-            ground: [ground, minimum],
-        }
+        // The other leg of a duplicate depends on generated ids, which differ between a preview and its confirmation.
+        let other =
+            if kind == "designator" { Default::default() } else { [next, next_from, next_to] };
+        Self { kind, leg: [flight, from, to], other, ground: [ground, minimum] }
     }
 
     /// Renders the rule that is broken, as in `Ground time at DEL 1:45, minimum 2:00`.
@@ -76,7 +88,7 @@ impl Pattern {
         };
         html! {
             (leg(&self.leg, day))
-            @if self.kind != "designator" && !self.other[0].is_empty() { (if self.kind == "airplane" { " and " } else { " → " }) (leg(&self.other, other_day)) }
+            @if !self.other[0].is_empty() { (if self.kind == "airplane" { " and " } else { " → " }) (leg(&self.other, other_day)) }
         }
     }
 }

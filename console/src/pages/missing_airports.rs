@@ -4,10 +4,11 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use maud::{Markup, html};
 use rotabase_database::session::Session;
+use rotabase_database::session::inspection::Side;
 use rotabase_queries::error::{SqlError, SqlState};
 
 use super::{Reader, array, counted, grouped, layout, settings, time, values};
-use crate::sessions::texts;
+use crate::sessions::inspected;
 
 /// The maximum number of airports in the form. The busiest come first, and the others follow once they are registered.
 const AIRPORTS_MAX: usize = 200;
@@ -28,17 +29,17 @@ pub(super) async fn read(session: &mut Session) -> Result<Vec<MissingAirport>, S
         "SELECT code, legs FROM unregistered_airports ORDER BY legs DESC, code LIMIT $1";
     const OFFSETS: &str = "SELECT departure_airport, departure_utc_offset, min(departure_time)
         FROM legs WHERE departure_airport = ANY ($1) GROUP BY 1, 2";
-    if texts(session, MAY_REGISTER, &[]).await?.is_empty() {
+    if inspected(session, Side::After, MAY_REGISTER, &[]).await?.is_empty() {
         return Ok(Vec::new());
     }
-    let rows = texts(session, AIRPORTS, &[Some(AIRPORTS_MAX.to_string())]).await?;
+    let rows = inspected(session, Side::After, AIRPORTS, &[Some(AIRPORTS_MAX.to_string())]).await?;
     let airports: Vec<[String; 2]> = rows.into_iter().map(values).collect();
     if airports.is_empty() {
         return Ok(Vec::new());
     }
     let codes = array(airports.iter().map(|[code, _]| code.as_str()));
     let offsets: Vec<[String; 3]> =
-        texts(session, OFFSETS, &[codes]).await?.into_iter().map(values).collect();
+        inspected(session, Side::After, OFFSETS, &[codes]).await?.into_iter().map(values).collect();
     let airport = |[code, legs]: [String; 2]| {
         let own = offsets.iter().filter(|[airport, ..]| *airport == code);
         let own: Vec<String> =

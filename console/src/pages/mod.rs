@@ -29,7 +29,9 @@ mod series;
 mod sql;
 mod summary;
 mod tables;
+mod tail_assignment;
 mod time;
+mod time_zones;
 mod unchecked;
 mod violations;
 
@@ -66,6 +68,11 @@ pub(crate) fn router() -> Router<Console> {
         .route("/cluster/cancel", post(cluster::cancel))
         .route("/data", get(loads::page))
         .route("/data/airports/missing", get(missing_airports::part))
+        .route("/data/airports/zones", post(time_zones::resolve))
+        .route(
+            "/data/airplane_rotations/preview",
+            get(tail_assignment::page).post(tail_assignment::save),
+        )
         .route("/data/export/{file}", get(loads::export))
         .route("/data/load", post(import::answer).layer(DefaultBodyLimit::disable()))
         .route("/data/{table}", get(data::page).post(data::change))

@@ -34,6 +34,13 @@ pub(super) struct Extent {
     pub(super) others: [u64; 3],
 }
 
+impl Extent {
+    /// Returns whether the change affected no rows, as the import of an unchanged file does.
+    pub(super) fn is_empty(self) -> bool {
+        self.legs == 0 && self.others == [0; 3]
+    }
+}
+
 impl std::fmt::Display for Extent {
     /// Writes the counts, as in `24 legs, 2 rotations`.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -42,7 +49,11 @@ impl std::fmt::Display for Extent {
             .chain(self.others.into_iter().zip(OTHERS.map(|it| it.1)));
         let some: Vec<String> =
             all.filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun)).collect();
-        f.write_str(&if some.is_empty() { "no rows".to_owned() } else { some.join(", ") })
+        f.write_str(&if some.is_empty() {
+            "No changes to the schedule".to_owned()
+        } else {
+            some.join(", ")
+        })
     }
 }
 

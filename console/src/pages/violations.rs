@@ -125,6 +125,16 @@ fn times(all: &[Tally], filter: &Filter) -> Markup {
     }
 }
 
+/// Renders a name so that a line does not break inside a date, as in `RB100 FRA 2026-11-02`.
+fn with_whole_dates(name: &str) -> Markup {
+    html! {
+        @for (index, word) in name.split(' ').enumerate() {
+            @if index > 0 { " " }
+            @if word.len() == 10 && time::day_number(word).is_some() { span.tight { (word) } } @else { (word) }
+        }
+    }
+}
+
 fn group(group: &Group, filter: &Filter) -> Markup {
     let selected = match group.name {
         "airport" => &filter.airport,
@@ -136,7 +146,7 @@ fn group(group: &Group, filter: &Filter) -> Markup {
         html! {
             li {
                 a href=(filter.address().with(group.name, if is_selected { "" } else { value })) aria-current=[is_selected.then_some("true")] {
-                    (named(shown)) " " b { (grouped(*count)) }
+                    span { (with_whole_dates(named(shown))) } " " b { (grouped(*count)) }
                 }
             }
         }
@@ -185,7 +195,7 @@ fn row(series: &Series, filter: &Filter, may_insert: bool) -> Markup {
         ],
     );
     let some = |(first, count): &(String, u64)| {
-        html! { @if *count > 0 { (named(first)) } @if *count > 1 { " +" (grouped(count - 1)) } }
+        html! { @if *count > 0 { (with_whole_dates(named(first))) } @if *count > 1 { " +" (grouped(count - 1)) } }
     };
     html! {
         tr {

@@ -1,6 +1,6 @@
 //! The pages that create, copy, edit and cancel a series. Each shows the form, then a preview, and then saves.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Form;
 use axum::extract::{Path, Query};
@@ -17,7 +17,7 @@ use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
 use crate::pages::action::{self, Decision, Outcome, Preview};
 use crate::pages::address::Address;
-use crate::pages::{Reader, counted, layout, listing, query, read, values};
+use crate::pages::{Reader, counted, layout, listing, query, read, time, values};
 use crate::sessions::TextRow;
 
 /// The operations: the name in URLs, the verb of the page's title, and the participle for the preview.
@@ -226,6 +226,9 @@ impl<'v> Editor<'v> {
             current.extend(only_in(before, after).map(|series| ("Current", "", series)));
             new.extend(only_in(after, before).map(|series| ("New", "good", series)));
         }
+        let copied = self.series().filter(|_| self.operation == Operation::Copy);
+        let warning =
+            copied.map(|source| block_time_warning(source, series, new.iter().map(|it| &it.2)));
         let rows = [current, new].concat();
         let is_cancel = self.operation == Operation::Cancel;
         let legs = counted(preview.rows, "leg");
@@ -236,10 +239,14 @@ impl<'v> Editor<'v> {
             @else {
                 p { b { (legs) } " would be " (self.participle) "." }
                 (table("Series before and after the change", &rows))
+                @if let Some(warning) = warning { (warning) }
                 @for (end, clock) in [&series.departure, &series.arrival].into_iter().zip(clocks) {
-                    @if *clock == Clock::Unknown {
+                    @let is_copied = self.operation == Operation::Copy && matches!(clock, Clock::Offset(_));
+                    @if *clock == Clock::Unknown || is_copied {
                         p.notice {
-                            (end.airport) " has no time zone, so its time is read as UTC. "
+                            (end.airport) " has no time zone, so "
+                            @if is_copied { "it keeps the UTC offset of the selected series, even across a clock change. " }
+                            @else { "its time is read as UTC. " }
                             a href=(Address::new("/data/airports", [("find", end.airport.as_str())])) { "Set the time zone" }
                         }
                     }
@@ -247,6 +254,32 @@ impl<'v> Editor<'v> {
                 @if !is_cancel { (action::type_mismatches(preview.counts(0)[1])) }
                 (preview.effects.render())
                 (preview.controls(&if is_cancel { format!("Cancel {legs}") } else { "Save".to_owned() }, is_cancel, Some(note), "/flights"))
+            }
+        }
+    }
+}
+
+/// Renders a warning if clock changes give the `new` series of a copy other block times than the `entered` local times
+/// have in the period of `source`.
+fn block_time_warning<'s>(
+    source: &Series,
+    entered: &Series,
+    new: impl Iterator<Item = &'s Series>,
+) -> Markup {
+    let route = |it: &Series| [it.departure.airport.clone(), it.arrival.airport.clone()];
+    let times = |it: &Series| [it.departure.local_minutes(), it.arrival.local_minutes()];
+    let [departure, arrival] = times(entered);
+    let expected =
+        (arrival - source.arrival.utc_offset) - (departure - source.departure.utc_offset);
+    let copies = new.filter(|it| route(it) == route(source) && times(it) == times(entered));
+    let others: BTreeSet<i64> =
+        copies.map(Series::block_time).filter(|it| *it != expected).collect();
+    let others: Vec<String> = others.into_iter().map(time::duration).collect();
+    html! {
+        @if !others.is_empty() {
+            p.notice {
+                b { "The block time changes from " (time::duration(expected)) " to " (others.join(" or ")) }
+                " on the days on which a clock change affects only one of the airports."
             }
         }
     }

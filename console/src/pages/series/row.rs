@@ -122,6 +122,11 @@ impl Series {
         }
     }
 
+    /// Returns the block time in minutes.
+    pub(super) fn block_time(&self) -> i64 {
+        self.arrival.utc_minutes() - self.departure.utc_minutes()
+    }
+
     /// Renders the cells of [`COLUMNS`]. With `link`, a click on the row follows it.
     pub(super) fn cells(&self, link: Option<&str>) -> Markup {
         let Self { period: [first, last], departure, arrival, .. } = self;
@@ -137,7 +142,7 @@ impl Series {
             td.tight { (departure.airport) "–" (arrival.airport) }
             td.tight { (departure.render()) }
             td.tight { (arrival.render()) }
-            td { (time::duration(arrival.utc_minutes() - departure.utc_minutes())) }
+            td { (time::duration(self.block_time())) }
             td { (self.aircraft_type) }
             td { (self.service_type) }
             td.number {

@@ -56,7 +56,7 @@ fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
     choose(&browser, &directory, "first.ssim", &open_ended(480));
     set_horizon(&browser);
     let row = |change: &str, times: &str| {
-        format!("RB100|FRA–MUC|{change}|Mon 2 Nov 2026 – Wed 25 Nov 2026|1.3....|{times}|320|J|8")
+        format!("RB100|FRA–MUC|{change}|Mon 2 Nov – Wed 25 Nov 2026|1.3....|{times}|320|J|8")
     };
     assert_eq!(series(&browser), [row("Added", "08:00|09:00")]);
 
@@ -103,7 +103,7 @@ fn messages_ask_for_missing_time_zones_and_are_previewed() {
     browser.press("Save time zones");
     assert_eq!(
         series(&browser),
-        ["RB100|FRA–MUC|Added|Mon 2 Nov 2026 – Wed 11 Nov 2026|1.3....|08:00|09:00|320|J|4"]
+        ["RB100|FRA–MUC|Added|Mon 2 Nov – Wed 11 Nov 2026|1.3....|08:00|09:00|320|J|4"]
     );
     browser.click("#accept");
     browser.wait("location.pathname === '/'");

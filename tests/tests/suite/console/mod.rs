@@ -13,6 +13,8 @@ mod import_page;
 mod live;
 mod modules;
 mod nodes;
+mod page_labels;
+mod page_previews;
 mod pages;
 mod parameters;
 mod picture;

@@ -47,7 +47,7 @@ fn planner_reviews_violations_and_recent_changes() {
         "1"
     );
     browser.press("Changes");
-    browser.wait_for_text("1 by other users since your last visit");
+    browser.wait_for_text("1 change by other users since your last visit");
     browser.wait_for_text("fog");
 }
 
