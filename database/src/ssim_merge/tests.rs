@@ -125,7 +125,7 @@ fn planner_edits_are_kept_where_the_file_is_unchanged() {
     let (compared, legs) = next_file(&MergeOptions::default(), &last, &now, &file);
     assert_eq!(
         compared.tally,
-        ImportCounts { same: 1, retimed: 3, kept: 2, ..ImportCounts::default() }
+        ImportCounts { same: 1, retimed: 3, kept: 2, overruled: 1, ..ImportCounts::default() }
     );
     assert_eq!(legs, [file[0], Leg { aircraft_type: now[1].aircraft_type, ..file[2] }, file[3]]);
     let overwrite = MergeOptions { overwrite: true, ..MergeOptions::default() };

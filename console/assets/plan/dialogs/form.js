@@ -135,7 +135,9 @@ export class Form {
             if (!(error instanceof ApiError)) throw error;
             const remedies = this.options.remedies?.(error) ?? [];
             const lines = [error.detail, remedies.length ? null : error.hint].flatMap(text => (text ? [make('p', {}, text)] : []));
-            this.#show('refused', error.message.charAt(0).toUpperCase() + error.message.slice(1), [...lines, ...remedies]);
+            // A change's id means nothing to a planner.
+            const message = error.message.replace(/^change [0-9a-f-]{36}/, 'this change');
+            this.#show('refused', message.charAt(0).toUpperCase() + message.slice(1), [...lines, ...remedies]);
         }
     }
 
