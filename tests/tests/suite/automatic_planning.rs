@@ -280,9 +280,11 @@ async fn a_through_flight_keeps_its_airplane_unless_a_leg_is_in_a_rotation() {
     assert_eq!(client.rows(CHAINED).await, ["10", "20 20", "30", "30"]);
 }
 
-/// Returns an SSIM file of single legs, each given as flight, leg sequence, day of November 2026, airports, local
-/// minutes, and the onward flight with its layover.
-fn file_with_onward_flights(legs: &[(u32, u32, u32, [&str; 2], [u32; 2], &str)]) -> String {
+/// A flight, leg sequence, day of November 2026, airports, local minutes, and the onward flight with its layover.
+type SingleLeg<'a> = (u32, u32, u32, [&'a str; 2], [u32; 2], &'a str);
+
+/// Returns an SSIM file of single legs.
+fn file_with_onward_flights(legs: &[SingleLeg<'_>]) -> String {
     let dates: Vec<String> = legs.iter().map(|leg| ssim::date((2026, 11, leg.2))).collect();
     let records =
         legs.iter().zip(&dates).map(|(&(flight, sequence, _, route, times, _), day)| Record {

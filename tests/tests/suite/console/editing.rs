@@ -10,7 +10,7 @@ use super::previews::{
 };
 use super::{BOARD, asked, bar, enter, line, look, said};
 
-/// The WebDriver codes of two more keys.
+/// The `WebDriver` codes of two more keys.
 const DELETE: char = '\u{E017}';
 const F10: char = '\u{E03A}';
 

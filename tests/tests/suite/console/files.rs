@@ -157,7 +157,7 @@ fn bad_workbooks_store_nothing() {
     let (target, importer) = empty();
     // The legs are imported after the airports and the fleet.
     let bad_leg = edited(&workbook, |xl| {
-        replace(&xl.join("worksheets/sheet1.xml"), "<t>MUC</t>", "<t>Munich</t>")
+        replace(&xl.join("worksheets/sheet1.xml"), "<t>MUC</t>", "<t>Munich</t>");
     });
     let answer = upload(&importer, "", &bad_leg);
     assert_eq!(answer.status, 400, "{}", answer.body);
@@ -179,7 +179,7 @@ fn bad_workbooks_store_nothing() {
         "not a readable Excel",
     );
     let inflated = edited(&workbook, |xl| {
-        fs::File::create(xl.join("sharedStrings.xml")).unwrap().set_len(129 << 20).unwrap()
+        fs::File::create(xl.join("sharedStrings.xml")).unwrap().set_len(129 << 20).unwrap();
     });
     assert_rejected(&upload(&importer, "", &inflated), "54000", "too large after decompression");
     assert_eq!(asked(&target, "SELECT count(*) FROM changes"), "0");
