@@ -243,9 +243,7 @@ impl FaultInjector {
             Fault::ClockYears => {
                 let years = *random.pick(&[-3, -1, 2, 20]);
                 machine.clock.jump(years * 365 * 86_400_000_000);
-                if years < 0 {
-                    self.world.transactions.ignore_readers();
-                }
+                self.world.transactions.note_clock_jump(years);
                 self.out_of_time = Some(Arc::clone(&machine));
                 tokio::time::sleep(random.milliseconds(20, 3000)).await;
                 if self.random.chance(700) {

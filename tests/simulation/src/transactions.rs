@@ -71,11 +71,11 @@ impl Transactions {
         }
     }
 
-    /// Stops recording read-only transactions, because a clock is behind by more than the tolerated offset. Until its
+    /// Stops recording read-only transactions if a clock jumps back by `years`, which exceeds the tolerated offset. Until its
     /// node yields, that node can give a change an earlier timestamp than a change that it depends on. A reader as of a
     /// timestamp between the two then sees only the later change. Seed 118 shows this known fault.
-    pub(crate) fn ignore_readers(&self) {
-        self.ignores_readers.store(true, Ordering::Relaxed);
+    pub(crate) fn note_clock_jump(&self, years: i64) {
+        self.ignores_readers.fetch_or(years < 0, Ordering::Relaxed);
     }
 
     fn push(&self, transaction: Transaction) {
