@@ -3,12 +3,12 @@
 Usage: write_scenario.py CONNECTION_STRING REGISTRATION
 """
 import sys
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timedelta
 
 import psycopg
 
 LEGS = 200
-START = datetime(2027, 1, 1, tzinfo=timezone.utc)
+START = datetime.fromisoformat("2027-01-01T00:00+00:00")
 INSERT_LEG = ("INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,"
               " departure_time, arrival_time) VALUES (%s, 'PY', %s, %s, 'FRA', 'FRA', %s, %s)")
 

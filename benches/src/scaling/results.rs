@@ -81,7 +81,7 @@ fn heading(title: &str, columns: &[&str]) -> String {
     columns.iter().fold(format!("{title:<46}"), |line, column| format!("{line}{column:>9}"))
 }
 
-/// Returns the legend and the heading of the table that [`line`] continues.
+/// Returns the legend and the heading of the table that [`line()`] continues.
 pub(super) fn header() -> String {
     let legend = "cost: CPU time of the busiest node per statement, relative to a single node at the same time\n\
                   write, query: the cost of the busiest write node and of the query node\n\
