@@ -13,7 +13,7 @@ const CLICK_MAX = 4;
 export class Input {
     /** @type {Map<number, Point>} */
     #pointers = new Map();
-    /** @type {{ start: Point, what: 'view'|'pool'|'time'|'frame', hasMoved: boolean }|null} */
+    /** @type {{ start: Point, dragKind: 'view'|'pool'|'time'|'frame', hasMoved: boolean }|null} */
     #press = null;
     /**
      * The id of the leg at which a range selection starts.
@@ -49,8 +49,8 @@ export class Input {
         const { y, inPool } = board.hit(event);
         // Rectangle selection needs individual legs, so a drag pans when they are not shown.
         const isView = event.button === 1 || event.pointerType === 'touch' || board.isFar;
-        const what = y < board.sheet.axisHeight ? 'time' : !isView ? 'frame' : inPool ? 'pool' : 'view';
-        this.#press = { start: point, what, hasMoved: false };
+        const dragKind = y < board.sheet.axisHeight ? 'time' : !isView ? 'frame' : inPool ? 'pool' : 'view';
+        this.#press = { start: point, dragKind, hasMoved: false };
         if (event.button === 1) event.preventDefault();
     }
 
@@ -66,21 +66,21 @@ export class Input {
             if (Math.hypot(point.x - press.start.x, point.y - press.start.y) < CLICK_MAX) return;
             const { leg, x } = this.board.hit({ clientX: press.start.x, clientY: press.start.y });
             // A selection rectangle cannot start on a row header or, without Shift, on a leg, even a read-only one.
-            if (press.what === 'frame' && (x < this.board.headWidth || (leg && !event.shiftKey))) return this.#end(event);
+            if (press.dragKind === 'frame' && (x < this.board.headWidth || (leg && !event.shiftKey))) return this.#end(event);
             press.hasMoved = true;
             this.board.surface.setPointerCapture(event.pointerId);
         }
         const before = [...this.#pointers.values()];
         this.#pointers.set(event.pointerId, point);
         if (before.length === 2) return pinch(this.board, before, [...this.#pointers.values()]);
-        if (press.what === 'frame') {
+        if (press.dragKind === 'frame') {
             const frame = this.board.surface.getBoundingClientRect();
             this.overlay.frame = [press.start.x - frame.x, press.start.y - frame.y, point.x - frame.x, point.y - frame.y];
             return this.board.redraw();
         }
         this.board.scale.scroll(last.x - point.x);
-        if (press.what === 'view') this.board.sheet.top += last.y - point.y;
-        if (press.what === 'pool') this.board.sheet.poolTop += last.y - point.y;
+        if (press.dragKind === 'view') this.board.sheet.top += last.y - point.y;
+        if (press.dragKind === 'pool') this.board.sheet.poolTop += last.y - point.y;
         this.board.moved();
     }
 

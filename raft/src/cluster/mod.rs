@@ -559,7 +559,7 @@ impl Inner {
                 self.yield_leaderships().await;
                 self.count_shards(&state).await;
                 self.apply_write_nodes(&self.view.state());
-                // Every member stores the system shard, whatever its type.
+                // Members of both types store the system shard.
                 let write_nodes = [&Voters::new(), &state.write_nodes];
                 for ((node, voters), write_nodes) in self.nodes(&state).into_iter().zip(write_nodes)
                 {

@@ -22,7 +22,7 @@ const REASONS_MAX = 100;
 const NAMES_MAX = 3;
 
 /**
- * The subject of a line in a notice's DETAIL, and the number of rotations or links that it stands for.
+ * The subject of a line in a notice's DETAIL, and the number of rotations or links that the line counts.
  * @typedef {{ name: string, count: number }} Subject
  */
 
