@@ -44,6 +44,7 @@ pub(crate) mod key;
 mod leg_ids;
 mod lookup;
 mod merge;
+mod neighbours;
 mod new_violations;
 mod overlay;
 mod parallel;

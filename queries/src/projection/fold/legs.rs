@@ -144,6 +144,9 @@ impl<R: WriteRows> Fold<R> {
         if same_place {
             return Ok(());
         }
+        if let Some(rotation) = before.rotation().filter(|it| Some(*it) == after.rotation()) {
+            return self.retime_in_rotation(rotation, &before.leg, &after.leg);
+        }
         if let Some(rotation) = before.rotation() {
             self.leave_rotation(rotation, &before.leg)?;
         }

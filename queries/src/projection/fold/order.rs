@@ -30,6 +30,11 @@ impl LegOrderCache {
         self.by_rotation.get(&rotation).map(Vec::as_slice)
     }
 
+    /// Returns the approximate memory use in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        (self.legs + self.by_rotation.len()) * size_of::<RotationLeg>()
+    }
+
     /// Returns whether another rotation can be cached. If not, counts a miss and may clear the cache.
     pub(super) fn has_capacity(&mut self) -> bool {
         if self.legs < CACHED_LEGS_MAX && self.by_rotation.len() < CACHED_LEGS_MAX {
@@ -72,6 +77,14 @@ impl LegOrderCache {
         } else {
             self.legs -= legs.len();
             self.by_rotation.remove(&leg.rotation);
+        }
+    }
+
+    /// Replaces a leg that keeps its position, if its rotation is cached.
+    pub(super) fn replace(&mut self, was: &RotationLeg, is: &RotationLeg) {
+        let Some(legs) = self.by_rotation.get_mut(&was.rotation) else { return };
+        if let Ok(at) = find(legs, was) {
+            legs[at] = *is;
         }
     }
 

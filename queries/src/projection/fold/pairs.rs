@@ -7,13 +7,16 @@ use rotabase_engine::schedule::{
 
 use super::super::count::Count;
 use super::super::key::{Key, table};
-use super::super::row::{self, Fields, RotationLeg};
+use super::super::row::{Fields, RotationLeg};
 use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::super::violation::{
     ContinuityViolation, GroundTimeViolation, check_continuity, check_ground_time,
 };
 use super::order::{self, ROTATION_LEGS_MAX};
 use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
+
+/// The number of legs that a scan reads in the time of one lookup of a leg's neighbours.
+const LEGS_PER_LOOKUP: usize = if cfg!(test) { 2 } else { 64 };
 
 /// Whether two legs become consecutive or stop being consecutive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,6 +83,34 @@ impl<R: WriteRows> Fold<R> {
             row.last_arrival = previous.map(|previous| previous.arrival);
         }
         self.put_rotation(row);
+        Ok(())
+    }
+
+    /// Changes the times or airports of a leg that stays in its rotation. Usually it also keeps its neighbours.
+    pub(super) fn retime_in_rotation(
+        &mut self,
+        rotation: RotationId,
+        before: &Leg,
+        after: &Leg,
+    ) -> Result<()> {
+        let (was, is) = (RotationLeg::of(rotation, before), RotationLeg::of(rotation, after));
+        let keeps_order = |(previous, next): &(RotationLeg, RotationLeg)| {
+            previous.departure < is.departure && is.departure < next.departure
+        };
+        let (previous, next) = self.neighbours(&was)?;
+        let Some((previous, next)) = previous.zip(next).filter(keeps_order) else {
+            self.leave_rotation(rotation, before)?;
+            return self.enter_rotation(rotation, after);
+        };
+        if was.departure != is.departure {
+            self.rows.delete(was.key());
+        }
+        self.rows.put(is.key(), &is.encode());
+        self.orders.replace(&was, &is);
+        for (leg, change) in [(&was, PairChange::Ends), (&is, PairChange::Begins)] {
+            self.pair(&previous, leg, change)?;
+            self.pair(leg, &next, change)?;
+        }
         Ok(())
     }
 
@@ -234,7 +265,7 @@ impl<R: WriteRows> Fold<R> {
 
     /// Returns the legs before and after `leg`, which need not be in the rotation yet.
     fn neighbours(&mut self, leg: &RotationLeg) -> Result<Neighbours> {
-        if self.orders.get(leg.rotation).is_none() && self.is_worth_remembering(leg.rotation) {
+        if self.orders.get(leg.rotation).is_none() && self.is_worth_remembering(leg.rotation)? {
             self.remember_order(leg.rotation)?;
         }
         match self.orders.get(leg.rotation) {
@@ -243,31 +274,23 @@ impl<R: WriteRows> Fold<R> {
         }
     }
 
-    /// Returns whether to load and cache all legs of a rotation. A short-lived fold cannot know how many of them will
-    /// change, so it looks up neighbours individually until that has cost about as much as loading them.
-    fn is_worth_remembering(&mut self, rotation: RotationId) -> bool {
-        const LOOKUPS_MAX: usize = if cfg!(test) { 2 } else { 16 };
-        if self.remembers_orders {
-            return true;
-        }
+    /// Returns whether to load and cache all legs of a rotation. The fold cannot know how many of them will change, so
+    /// it looks up neighbours individually until that has cost about as much as loading them.
+    fn is_worth_remembering(&mut self, rotation: RotationId) -> Result<bool> {
+        let legs = self.rotation(rotation)?.and_then(|row| usize::try_from(row.legs).ok());
+        let Some(legs) = legs.filter(|legs| *legs < ROTATION_LEGS_MAX) else { return Ok(false) };
         if self.lookups.len() >= CACHED_ROTATIONS_MAX {
             self.lookups.clear();
         }
-        let lookups = self.lookups.entry(rotation).or_default();
-        *lookups += 1;
-        *lookups == LOOKUPS_MAX
+        let lookups = self.lookups.remove(&rotation).unwrap_or(0) + 1;
+        if lookups * LEGS_PER_LOOKUP >= legs {
+            return Ok(self.orders.has_capacity());
+        }
+        self.lookups.insert(rotation, lookups);
+        Ok(false)
     }
 
     fn remember_order(&mut self, rotation: RotationId) -> Result<()> {
-        if !self.orders.has_capacity() {
-            return Ok(());
-        }
-        let key = Key::rotation(rotation);
-        let legs = self.rows.get(&key, |value| Fields(&value[row::rotation::LEGS..]).uint8())?;
-        let few = legs.and_then(|legs| usize::try_from(legs).ok());
-        if few.is_none_or(|legs| legs >= ROTATION_LEGS_MAX) {
-            return Ok(());
-        }
         let mut range = Range::prefix(Key::legs_of(rotation));
         let legs = self.rows.chunk(&mut range, ROTATION_LEGS_MAX, RotationLeg::decode)?;
         if range.is_empty() {

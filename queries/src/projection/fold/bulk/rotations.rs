@@ -6,6 +6,7 @@ use rotabase_engine::schedule::RotationId;
 use super::super::super::assignment::Ends;
 use super::super::super::batch::Batched;
 use super::super::super::key::Key;
+use super::super::super::neighbours::legs_around;
 use super::super::super::parallel::threads_for;
 use super::super::super::row::RotationLeg;
 use super::super::super::rows::{ReadRows, Result};
@@ -27,6 +28,12 @@ const ROTATIONS_AT_ONCE: usize = if cfg!(test) { 2 } else { 32 };
 /// bulk load, whose rotations rarely change again soon.
 const CACHED_CHANGES_MAX: usize = if cfg!(test) { 4 } else { 1 << 15 };
 
+/// The number of legs that a scan reads in the time that finding the neighbours of the first change takes.
+const LEGS_PER_SEEK: u64 = 64;
+
+/// A rotation with more legs than this per change is read only around its changes.
+const LEGS_PER_CHANGE: u64 = 4;
+
 /// The result of merging changes into one rotation. `ends` and `begins` are the removed and added pairs of consecutive
 /// legs.
 #[derive(Debug, Default)]
@@ -34,6 +41,9 @@ struct Reordered {
     ends: Vec<Pair>,
     begins: Vec<Pair>,
     legs: u64,
+    // The number of unchanged legs that the merge skipped. If there are any, `first` and `last` are the rotation's ends
+    // only if one of them changed.
+    skipped: u64,
     first: Option<RotationLeg>,
     last: Option<RotationLeg>,
     was_first: Option<RotationLeg>,
@@ -100,8 +110,19 @@ pub(super) fn sort_moves(places: &mut [LegMove]) {
     places.sort_unstable_by_key(|place| (order(&place.leg), place.is_insertion));
 }
 
-/// The changes of one rotation, and its previous legs if they are cached.
-type Changing<'p> = (&'p [LegMove], Option<Vec<RotationLeg>>);
+/// The changes of one rotation, and its previous legs.
+type Changing<'p> = (&'p [LegMove], PreviousLegs);
+
+/// The source of the legs that a rotation had before its changes.
+#[derive(Debug)]
+enum PreviousLegs {
+    /// All legs, in order.
+    Known(Vec<RotationLeg>),
+    /// All legs must be read.
+    Unread,
+    /// The rotation has this many legs, and only the neighbours of its changes must be read.
+    Sparse(u64),
+}
 
 /// The result of one work item of rotations.
 #[derive(Debug, Default)]
@@ -118,15 +139,10 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         let mut changing: Vec<Vec<Changing<'_>>> = Vec::new();
         for changes in by_rotation {
             let rotation = changes[0].leg.rotation;
-            let mut remembered = self.orders.forget(rotation);
-            // An empty rotation needs no read from the store.
-            if remembers && remembered.is_none() {
-                let is_empty = self.rotation(rotation)?.is_some_and(|row| row.legs == 0);
-                remembered = is_empty.then(Vec::new);
-            }
+            let previous = self.previous_legs(rotation, changes.len(), remembers)?;
             match changing.last_mut().filter(|few| few.len() < ROTATIONS_AT_ONCE) {
-                Some(few) => few.push((changes, remembered)),
-                None => changing.push(vec![(changes, remembered)]),
+                Some(few) => few.push((changes, previous)),
+                None => changing.push(vec![(changes, previous)]),
             }
         }
         let base = &self.rows.base;
@@ -141,8 +157,12 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
                 self.replace_pairs(ends, begins, &mut violations)?;
                 // After the merge, `was_before` is the last leg of the old order.
                 let was = ends_of(reordered.was_first, reordered.was_before);
-                self.ends_replaced(rotation, was, ends_of(reordered.first, reordered.last))?;
-                self.take_order(rotation, &reordered)?;
+                let is = ends_of(reordered.first, reordered.last);
+                let has_ends = reordered.skipped == 0 || was != is;
+                if has_ends {
+                    self.ends_replaced(rotation, was, is)?;
+                }
+                self.take_order(rotation, &reordered, has_ends)?;
                 if let Some(legs) = reordered.all.take() {
                     self.orders.take(rotation, legs);
                 }
@@ -152,28 +172,65 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         Ok(())
     }
 
-    /// Updates the leg count, first departure and last arrival in a rotation's row.
-    fn take_order(&mut self, rotation: RotationId, reordered: &Reordered) -> Result<()> {
+    /// Chooses the cheapest source of the previous legs of a rotation with this number of changes.
+    fn previous_legs(
+        &mut self,
+        rotation: RotationId,
+        changes: usize,
+        remembers: bool,
+    ) -> Result<PreviousLegs> {
+        if let Some(legs) = self.orders.forget(rotation) {
+            return Ok(PreviousLegs::Known(legs));
+        }
+        let sparse_from = LEGS_PER_SEEK + LEGS_PER_CHANGE * count(changes);
+        Ok(match self.rotation(rotation)?.map(|row| row.legs) {
+            Some(0) if remembers => PreviousLegs::Known(Vec::new()),
+            Some(legs) if legs > sparse_from => PreviousLegs::Sparse(legs),
+            _ => PreviousLegs::Unread,
+        })
+    }
+
+    /// Updates the leg count in a rotation's row. With `has_ends`, also updates the first departure and last arrival.
+    fn take_order(
+        &mut self,
+        rotation: RotationId,
+        reordered: &Reordered,
+        has_ends: bool,
+    ) -> Result<()> {
         let Some(mut row) = self.rotation(rotation)? else { return Ok(()) };
-        row.legs = reordered.legs;
-        row.first_departure = reordered.first.map(|leg| leg.departure);
-        row.last_arrival = reordered.last.map(|leg| leg.arrival);
+        row.legs = reordered.legs + reordered.skipped;
+        if has_ends {
+            row.first_departure = reordered.first.map(|leg| leg.departure);
+            row.last_arrival = reordered.last.map(|leg| leg.arrival);
+        }
         self.put_rotation(row);
         Ok(())
     }
 }
 
+fn count(length: usize) -> u64 {
+    u64::try_from(length).expect("usize fits in u64")
+}
+
 impl AllReordered {
-    fn of(rows: &impl ReadRows, rotations: Vec<Changing<'_>>, remembers: bool) -> Result<Self> {
-        let (changes, mut orders): (Vec<&[LegMove]>, Vec<Option<Vec<RotationLeg>>>) =
-            rotations.into_iter().unzip();
-        read_orders(rows, &changes, &mut orders)?;
+    fn of(rows: &impl ReadRows, mut rotations: Vec<Changing<'_>>, remembers: bool) -> Result<Self> {
+        read_orders(rows, &mut rotations)?;
         let mut all = Self::default();
-        for (changes, before) in changes.into_iter().zip(orders) {
+        for (changes, previous) in rotations {
             let rotation = changes[0].leg.rotation;
-            let before = before.unwrap_or_default();
-            let legs = remembers.then(|| Vec::with_capacity(before.len() + changes.len()));
-            let mut reordered = Reordered { all: legs, ..Reordered::default() };
+            let (before, skipped) = match previous {
+                PreviousLegs::Known(legs) => (legs, 0),
+                PreviousLegs::Unread => (Vec::new(), 0),
+                PreviousLegs::Sparse(legs) => {
+                    let positions: Vec<Key> = changes.iter().map(|it| it.leg.key()).collect();
+                    let around = legs_around(rows, rotation, &positions)?;
+                    let skipped = legs.saturating_sub(count(around.len()));
+                    (around, skipped)
+                }
+            };
+            let is_cached = remembers && skipped == 0;
+            let legs = is_cached.then(|| Vec::with_capacity(before.len() + changes.len()));
+            let mut reordered = Reordered { all: legs, skipped, ..Reordered::default() };
             reordered.change(changes, before, &mut all.run);
             all.each.push((rotation, reordered));
         }
@@ -181,18 +238,17 @@ impl AllReordered {
     }
 }
 
-/// Reads the ordered legs of each rotation that has no cached order.
-fn read_orders(
-    rows: &impl ReadRows,
-    rotations: &[&[LegMove]],
-    orders: &mut [Option<Vec<RotationLeg>>],
-) -> Result<()> {
-    let unknown = (0..).zip(rotations).filter(|(number, _)| orders[*number].is_none());
-    let (numbers, prefixes): (Vec<usize>, Vec<Key>) =
-        unknown.map(|(number, changes)| (number, Key::legs_of(changes[0].leg.rotation))).unzip();
+/// Reads the ordered legs of each [`PreviousLegs::Unread`] rotation. One without legs keeps that value.
+fn read_orders(rows: &impl ReadRows, rotations: &mut [Changing<'_>]) -> Result<()> {
+    let unread = rotations.iter_mut().filter(|(_, legs)| matches!(legs, PreviousLegs::Unread));
+    let (mut orders, prefixes): (Vec<&mut PreviousLegs>, Vec<Key>) =
+        unread.map(|(changes, legs)| (legs, Key::legs_of(changes[0].leg.rotation))).unzip();
     rows.walk_prefixes(&prefixes, &mut |at, key, value| {
-        let legs = orders[numbers[at]].get_or_insert_default();
-        legs.push(RotationLeg::decode(key, value)?);
+        let leg = RotationLeg::decode(key, value)?;
+        match &mut *orders[at] {
+            PreviousLegs::Known(legs) => legs.push(leg),
+            unread => *unread = PreviousLegs::Known(vec![leg]),
+        }
         Ok(())
     })
 }
