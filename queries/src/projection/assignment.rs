@@ -129,42 +129,63 @@ pub(crate) fn check_rotations(
     mut flown: Vec<AssignedRotation>,
     airport: &mut dyn FnMut(AirportCode) -> Result<Option<MinimumGroundTime>>,
 ) -> Result<ViolationRows> {
-    let mut rows = ViolationRows::new();
-    flown.retain(|it| it.ends.is_some());
+    let (mut rows, mut overlaps_max) = (ViolationRows::new(), OVERLAPS_REPORTED_MAX);
     flown.sort_by_key(AssignedRotation::order);
-    let ends: Vec<Ends> = flown.iter().filter_map(|it| it.ends).collect();
-    let mut told = 0;
-    for (at, (it, Ends { first, last })) in flown.iter().zip(&ends).enumerate() {
-        let mut clash = |other_leg: Option<LegId>| {
-            let rotation = it.rotation;
-            let violation = AirplaneViolation { rotation, registration, leg: first.id, other_leg };
-            rows.push((violation.key(), violation.encode()));
-        };
-        if it.is_taken {
-            clash(None);
-        }
-        let later = &ends[at + 1..];
-        let overlapping = later.iter().take_while(|next| next.first.departure < last.arrival);
-        for next in overlapping.take(OVERLAPS_REPORTED_MAX - told) {
-            clash(Some(next.first.id));
-            told += 1;
-        }
-        let Some(next) = later.first().filter(|next| next.first.departure >= last.arrival) else {
-            continue;
-        };
-        if let Some(violation) = check_continuity(last, &next.first) {
-            let key = Key::continuity(it.rotation, last.departure, last.id, Some(registration));
-            rows.push((key, violation.encode()));
-        }
-        let airport = airport(last.arrival_airport)?;
-        let airplane = Some((registration, minimum));
-        if let Some(violation) = check_ground_time(last, &next.first, airport, airplane) {
-            let key = Key::step_ground_time(it.rotation, last.departure, last.id, registration);
-            rows.push((key, violation.encode()));
-        }
+    let mut check = StepCheck { registration, minimum, airport };
+    for (at, rotation) in flown.iter().enumerate() {
+        check.rotation(rotation, flown[at + 1..].iter(), &mut overlaps_max, &mut rows)?;
     }
     rows.sort_unstable();
     Ok(rows)
+}
+
+/// The airplane and the minimum ground times against which consecutive rotations are checked.
+pub(crate) struct StepCheck<'a> {
+    pub(crate) registration: Registration,
+    pub(crate) minimum: MinimumGroundTime,
+    /// Returns an airport's minimum, or `None` if it is not registered.
+    pub(crate) airport: &'a mut dyn FnMut(AirportCode) -> Result<Option<MinimumGroundTime>>,
+}
+
+impl StepCheck<'_> {
+    /// Appends the violations between a rotation and the airplane's `later` ones, which must be in order. Reports at
+    /// most `overlaps_max` overlaps, and subtracts their number from it.
+    pub(crate) fn rotation<'r>(
+        &mut self,
+        assigned: &AssignedRotation,
+        later: impl Iterator<Item = &'r AssignedRotation>,
+        overlaps_max: &mut usize,
+        rows: &mut ViolationRows,
+    ) -> Result<()> {
+        let Some(Ends { first, last }) = &assigned.ends else { return Ok(()) };
+        let (registration, rotation) = (self.registration, assigned.rotation);
+        let mut conflict = |other_leg: Option<LegId>| {
+            let violation = AirplaneViolation { rotation, registration, leg: first.id, other_leg };
+            rows.push((violation.key(), violation.encode()));
+        };
+        if assigned.is_taken {
+            conflict(None);
+        }
+        let mut later = later.map_while(|it| Some(it.ends?.first)).peekable();
+        let Some(next) = later.next_if(|next| next.departure >= last.arrival) else {
+            for next in later.take_while(|next| next.departure < last.arrival).take(*overlaps_max) {
+                conflict(Some(next.id));
+                *overlaps_max -= 1;
+            }
+            return Ok(());
+        };
+        if let Some(violation) = check_continuity(last, &next) {
+            let key = Key::continuity(rotation, last.departure, last.id, Some(registration));
+            rows.push((key, violation.encode()));
+        }
+        let airport = (self.airport)(last.arrival_airport)?;
+        let airplane = Some((registration, self.minimum));
+        if let Some(violation) = check_ground_time(last, &next, airport, airplane) {
+            let key = Key::step_ground_time(rotation, last.departure, last.id, registration);
+            rows.push((key, violation.encode()));
+        }
+        Ok(())
+    }
 }
 
 /// Hypothetical first and last legs for some rotations. `None` means that the rotation has no legs.

@@ -77,10 +77,8 @@ impl<R: WriteRows> Fold<R> {
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
         self.rows.delete(Key::assignment(registration, rotation));
-        self.flown.update(registration, rotation, None);
         self.count(Count::AirplaneRotations, -1);
-        self.mark_airplane_due(registration);
-        self.mark_rotation_due(rotation);
+        self.mark_unassigned(registration, rotation);
         let minimum = Some(row.minimum_ground_time);
         self.set_rotation_airplane(rotation, registration, minimum, None)
     }

@@ -10,19 +10,21 @@ use rotabase_engine::schedule::{Registration, RotationId};
 use rustc_hash::FxHashMap;
 
 use super::super::assignment::{
-    AssignedRotation, Ends, assignments_of, check_rotations, decode_keys, encode_keys,
+    AssignedRotation, Ends, StepCheck, assignments_of, decode_keys, encode_keys,
 };
 use super::super::count::Count;
 use super::super::key::{Key, table};
 use super::super::row::{RotationLeg, corrupted};
 use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
+use super::flown::{AirplaneSteps, ViolationChange};
 
 /// The airplanes and rotations to recompute in the next [`Fold::settle`].
 #[derive(Debug, Default)]
 pub(super) struct PendingRecomputation {
-    /// Airplanes whose violations between rotations may have changed.
-    airplanes: BTreeSet<Registration>,
+    /// Airplanes whose violations between rotations may have changed, each with whether all of its rotations must be
+    /// rechecked. Otherwise only its assignments have changed.
+    airplanes: BTreeMap<Registration, bool>,
     /// Rotations whose first leg, last leg or set of airplanes changed.
     rotations: BTreeSet<RotationId>,
     /// The first and last legs of rotations changed by the bulk fold, whose writes cannot be read back.
@@ -40,7 +42,14 @@ impl PendingRecomputation {
 impl<R: WriteRows> Fold<R> {
     /// Marks the violations between an airplane's rotations for recomputation.
     pub(super) fn mark_airplane_due(&mut self, registration: Registration) {
-        self.due.airplanes.insert(registration);
+        self.due.airplanes.insert(registration, true);
+    }
+
+    /// Records that an assignment was deleted.
+    pub(super) fn mark_unassigned(&mut self, registration: Registration, rotation: RotationId) {
+        self.flown.update(registration, rotation, None);
+        self.due.airplanes.entry(registration).or_default();
+        self.mark_rotation_due(rotation);
     }
 
     /// Marks a rotation's assignments for recomputation.
@@ -95,10 +104,12 @@ impl<R: WriteRows> Fold<R> {
                 let flown = AssignedRotation { registration, rotation, ends, is_taken };
                 self.rows.put(flown.key(), &flown.encode());
                 self.flown.update(registration, rotation, Some(flown));
-                airplanes.insert(registration);
+                airplanes.entry(registration).or_default();
             }
         }
-        airplanes.into_iter().try_for_each(|registration| self.settle_airplane(registration))
+        airplanes
+            .into_iter()
+            .try_for_each(|(registration, all)| self.settle_airplane(registration, all))
     }
 
     /// Returns a rotation's first and last leg, or `None` if it has no legs.
@@ -115,43 +126,43 @@ impl<R: WriteRows> Fold<R> {
         Ok(ends.map(|(first, last)| Ends { first, last }))
     }
 
-    /// Recomputes the violations between an airplane's rotations, and replaces the stored ones.
-    fn settle_airplane(&mut self, registration: Registration) -> Result<()> {
-        let mut flown = match self.flown.take(registration) {
-            Some(flown) => flown,
-            None => assignments_of(&self.rows, registration)?,
+    /// Recomputes the violations between an airplane's rotations, and replaces the stored ones. Without `checks_all`, a
+    /// cached airplane is rechecked only around its changed assignments.
+    fn settle_airplane(&mut self, registration: Registration, checks_all: bool) -> Result<()> {
+        let list = Key::steps_of(registration);
+        let cached = self.flown.take(registration);
+        let checks_all = checks_all || cached.is_none();
+        let mut steps = match cached {
+            Some(steps) => steps,
+            None => AirplaneSteps::new(
+                assignments_of(&self.rows, registration)?,
+                self.rows.get(&list, decode_keys)?.unwrap_or_default(),
+            ),
         };
-        if self.remembers_orders {
-            // Sorting here leaves the next sort, and that of `check_rotations`, almost nothing to move.
-            flown.sort_by_key(AssignedRotation::order);
-            self.flown.remember(registration, &flown);
-        }
         let row = self.airplane(registration)?;
         let minimum = row.map(|row| row.minimum_ground_time).unwrap_or_default();
-        let found =
-            check_rotations(registration, minimum, flown, &mut |airport| self.airport(airport))?;
-        let list = Key::steps_of(registration);
-        let before = self.rows.get(&list, decode_keys)?.unwrap_or_default();
-        if before.is_empty() && found.is_empty() {
-            return Ok(());
-        }
-        let mut gone: BTreeSet<Key> = before.into_iter().collect();
-        let found: BTreeMap<Key, Key> = found.into_iter().collect();
-        for (key, value) in &found {
-            if !gone.remove(key) {
-                self.count(counted(key)?, 1);
+        let airport = &mut |airport| self.airport(airport);
+        let changes = steps.check(&mut StepCheck { registration, minimum, airport }, checks_all)?;
+        if changes.iter().any(|change| !matches!(change, ViolationChange::Updated(..))) {
+            match encode_keys(steps.violation_keys()).as_slice() {
+                [] => self.rows.delete(list),
+                keys => self.rows.put(list, keys),
             }
-            self.rows.put(key.clone(), value);
         }
-        for key in gone {
-            self.count(counted(&key)?, -1);
-            self.rows.delete(key);
+        for change in changes {
+            match change {
+                ViolationChange::Added(key, value) => {
+                    self.count(counted(&key)?, 1);
+                    self.rows.put(key, &value);
+                }
+                ViolationChange::Updated(key, value) => self.rows.put(key, &value),
+                ViolationChange::Removed(key) => {
+                    self.count(counted(&key)?, -1);
+                    self.rows.delete(key);
+                }
+            }
         }
-        if found.is_empty() {
-            self.rows.delete(list);
-        } else {
-            self.rows.put(list, &encode_keys(found.keys()));
-        }
+        self.flown.remember(registration, steps);
         Ok(())
     }
 }
