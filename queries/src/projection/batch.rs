@@ -34,7 +34,8 @@ enum BufferKind {
 
 fn table_buffer_kind(table: u8) -> BufferKind {
     match table {
-        table::VERSIONS
+        table::COUNTS
+        | table::VERSIONS
         | table::AIRPORTS
         | table::AIRPLANES
         | table::ROTATIONS

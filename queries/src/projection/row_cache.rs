@@ -34,8 +34,14 @@ const ROW_BYTES_MAX: usize = 208;
 const INVALIDATED_ROWS_MAX: usize = 1 << 14;
 
 /// The tables whose rows are cached.
-pub(super) const TABLES: [u8; 4] =
-    [table::AIRPORTS, table::AIRPLANES, table::ROTATIONS, table::LEGS];
+pub(super) const TABLES: [u8; 6] = [
+    table::COUNTS,
+    table::VERSIONS,
+    table::AIRPORTS,
+    table::AIRPLANES,
+    table::ROTATIONS,
+    table::LEGS,
+];
 
 /// A set-associative cache of rows by key.
 #[derive(Debug)]
@@ -225,8 +231,8 @@ mod tests {
     fn oversized_rows_and_other_tables_are_not_cached() {
         let rows = RowCache::default();
         rows.put(&key(1), &[0; ROW_BYTES_MAX], 0);
-        rows.put(&[table::VERSIONS, 1], b"1", 0);
-        assert!(rows.get(&key(1), 0).is_none() && rows.get(&[table::VERSIONS, 1], 0).is_none());
+        rows.put(&[table::DESIGNATORS, 1], b"1", 0);
+        assert!(rows.get(&key(1), 0).is_none() && rows.get(&[table::DESIGNATORS, 1], 0).is_none());
         for number in 0..=u8::MAX {
             for other in 0..=u8::MAX {
                 rows.put(&[table::LEGS, number, other], &[number], 0);
