@@ -42,7 +42,7 @@ pub(super) fn cascade_in_transaction(access: &mut Access, first: usize) -> Resul
     if requests.is_empty() {
         return Ok(());
     }
-    txn.decide(&requests).map(drop).map_err(|error| -> SqlError {
+    txn.decide(&requests, None).map(drop).map_err(|error| -> SqlError {
         match error {
             SubmitError::Write(error) => sqlstate::write_error(error),
             SubmitError::Transaction(error) => error,

@@ -32,6 +32,8 @@ pub(super) struct StatementCommands {
     pub(super) computed: bool,
     /// Where the ids of the inserted legs come from.
     pub(super) leg_ids: LegIdSource,
+    /// The snapshot from which the changed rows were read, if it is known.
+    pub(super) source: Option<Snapshot>,
     /// The order of the commands, if it differs from the order of the rows.
     order: Option<Vec<Place>>,
 }
@@ -46,7 +48,7 @@ pub(super) struct ChangedRow {
 impl StatementCommands {
     /// Wraps `rows`, with their commands in row order.
     pub(super) fn of(rows: Vec<ChangedRow>, computed: bool) -> Self {
-        Self { rows, computed, leg_ids: LegIdSource::Generated, order: None }
+        Self { rows, computed, leg_ids: LegIdSource::Generated, source: None, order: None }
     }
 
     /// Reorders the commands so that legs can swap time slots. Only overlaps that remain at the end of the statement

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::command::Target;
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, Request, WriteError};
@@ -77,7 +78,12 @@ pub(super) async fn try_submit(
     if requests.is_empty() {
         return Ok(Decided::default());
     }
-    send(access, requests, statement.timeout(), changes.computed, changes.leg_ids).await
+    let origin = Origin {
+        computed: changes.computed,
+        leg_ids: changes.leg_ids,
+        source: changes.source.as_ref(),
+    };
+    send_from(access, requests, statement.timeout(), origin).await
 }
 
 /// Decides commands, and either stores their events or adds them to the open write or transaction. `computed` specifies
@@ -88,6 +94,22 @@ pub(crate) async fn send(
     timeout: Option<Duration>,
     computed: bool,
     leg_ids: LegIdSource,
+) -> Result<Decided, SubmitError> {
+    send_from(access, requests, timeout, Origin { computed, leg_ids, source: None }).await
+}
+
+/// Where the values in a statement's commands come from. See the fields of [`StatementCommands`].
+struct Origin<'s> {
+    computed: bool,
+    leg_ids: LegIdSource,
+    source: Option<&'s Snapshot>,
+}
+
+async fn send_from(
+    access: &mut Access,
+    requests: Vec<Request<Schedule>>,
+    timeout: Option<Duration>,
+    Origin { computed, leg_ids, source }: Origin<'_>,
 ) -> Result<Decided, SubmitError> {
     access.check_time_zone_changes(&requests)?;
     let patience = running::write_timeouts(timeout);
@@ -122,13 +144,14 @@ pub(crate) async fn send(
     }
     txn.note_leg_ids(leg_ids);
     if requests.len() <= DECIDED_INLINE_MAX {
-        let decided = ensure_snapshot(access, &mut txn).and_then(|()| txn.decide(&requests));
+        let decided =
+            ensure_snapshot(access, &mut txn).and_then(|()| txn.decide(&requests, source));
         access.transaction.put_back(txn);
         return decided;
     }
-    let prepared = ensure_snapshot(access, &mut txn);
+    let (prepared, source) = (ensure_snapshot(access, &mut txn), source.cloned());
     let deciding = blocking(move || {
-        let decided = prepared.and_then(|()| txn.decide(&requests));
+        let decided = prepared.and_then(|()| txn.decide(&requests, source.as_ref()));
         Ok((txn, decided))
     });
     let (txn, decided) = deciding.await?;

@@ -169,6 +169,7 @@ fn changed_rows(
 ) -> Result<(StatementCommands, bool)> {
     let wanted = wanted_version(work.expected_version(), context)?;
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
+    changes.source = Some(context.snapshot.clone());
     let time_zones = context.snapshot.time_zones()?;
     let mut is_behind = false;
     for row in rows {

@@ -65,6 +65,7 @@ mod tests;
 #[cfg(test)]
 mod tests_transactions;
 mod time_zones;
+mod uncommitted;
 pub(crate) mod verdict;
 mod verify;
 pub(crate) mod violation;
@@ -76,6 +77,7 @@ pub use assignment::{AssignedRotation, Ends, OtherEnds};
 pub use changes::{CHANGES_MAX, Changes, Since, part_of};
 pub use count::{Count, Estimates};
 pub use flight_changes::LegEdit;
+pub use fold::caches::FoldCaches;
 pub use follower::Folded;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};
 pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds, key_lock_aggregate};
@@ -91,6 +93,7 @@ pub use row::{AirplaneRow, AirportRow, LegOwner, LegRow, RotationLeg, RotationRo
 pub use snapshot::Snapshot;
 pub use store::PROJECTION_VERSION;
 pub use time_zones::TimeZones;
+pub use uncommitted::{LegCommits, Reversal};
 pub use verdict::Verdict;
 pub use verify::{Report, verify, verify_rows};
 pub use violation::{

@@ -9,11 +9,30 @@ use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
 /// The location of a value in the value buffer.
 type Span = std::ops::Range<usize>;
 
+/// The location of a row's new value, or `None` for a deletion.
+type Change = Option<Span>;
+
 /// Row changes, sorted by key. All values share one buffer, so a value needs no allocation of its own.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pending {
-    changes: BTreeMap<Key, Option<Span>>, // `None` marks a deletion.
+    changes: BTreeMap<Key, Change>,
     values: Vec<u8>,
+}
+
+/// The changes that [`Pending::merge`] replaced.
+#[derive(Debug)]
+pub(crate) struct Replaced {
+    /// Each merged key with its earlier change, if it had one.
+    changes: Vec<(Key, Option<Change>)>,
+    /// The earlier length of the value buffer.
+    values: usize,
+}
+
+impl Replaced {
+    /// Returns the approximate memory use in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.changes.len() * size_of::<(Key, Option<Change>)>()
+    }
 }
 
 impl Pending {
@@ -48,22 +67,57 @@ impl Pending {
         changes.map(|(key, span)| (key, self.value(span.as_ref())))
     }
 
+    /// Returns whether the row at `key` is changed or deleted.
+    pub(crate) fn contains(&self, key: &[u8]) -> bool {
+        self.changes.contains_key(key)
+    }
+
     pub(crate) fn put(&mut self, key: Key, value: &[u8]) {
-        match self.changes.get(&key) {
+        match self.changes.entry(key).or_default() {
             // Counters and versions are updated repeatedly, so overwrite the value in place.
-            Some(Some(span)) if span.len() == value.len() => {
+            Some(span) if span.len() == value.len() => {
                 self.values[span.clone()].copy_from_slice(value);
             }
-            Some(_) | None => {
-                let start = self.values.len();
-                self.values.extend_from_slice(value);
-                self.changes.insert(key, Some(start..self.values.len()));
-            }
+            change => *change = Some(append(&mut self.values, value)),
         }
     }
 
     pub(crate) fn delete(&mut self, key: Key) {
         self.changes.insert(key, None);
+    }
+
+    /// Writes a row, or deletes it if `value` is `None`.
+    pub(crate) fn set(&mut self, key: Key, value: Option<&[u8]>) {
+        match value {
+            Some(value) => self.put(key, value),
+            None => self.delete(key),
+        }
+    }
+
+    /// Drops the change of a row, so that the underlying row is visible again.
+    pub(crate) fn forget(&mut self, key: &[u8]) {
+        self.changes.remove(key);
+    }
+
+    /// Applies later changes. Overwrites no value, so that [`Self::restore`] can return to the earlier state.
+    pub(crate) fn merge(&mut self, later: &Self) -> Replaced {
+        let values = self.values.len();
+        let replace = |(key, value): (&Key, Option<&[u8]>)| {
+            let change = value.map(|value| append(&mut self.values, value));
+            (key.clone(), self.changes.insert(key.clone(), change))
+        };
+        Replaced { changes: later.iter().map(replace).collect(), values }
+    }
+
+    /// Reverts the latest [`Self::merge`] that is still in effect. There must be no other change since.
+    pub(crate) fn restore(&mut self, replaced: Replaced) {
+        for (key, change) in replaced.changes {
+            match change {
+                Some(change) => self.changes.insert(key, change),
+                None => self.changes.remove(&key),
+            };
+        }
+        self.values.truncate(replaced.values);
     }
 
     fn value(&self, span: Option<&Span>) -> Option<&[u8]> {
@@ -138,6 +192,12 @@ impl Pending {
             None => base.get(key, read),
         }
     }
+}
+
+fn append(values: &mut Vec<u8>, value: &[u8]) -> Span {
+    let start = values.len();
+    values.extend_from_slice(value);
+    start..values.len()
 }
 
 /// A view of stored rows with pending changes applied on top.

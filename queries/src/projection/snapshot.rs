@@ -7,17 +7,17 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, Version};
-use rotabase_engine::schedule::{AggregateId, Event, Schedule};
-
-use rotabase_engine::domain::Domain as _;
+use rotabase_engine::schedule::{AggregateId, Event};
 
 use super::absent::Absent;
 use super::fold::Fold;
+use super::fold::caches::FoldCaches;
 use super::key::Key;
 use super::overlay::{Overlay, Pending};
 use super::past::{PastError, restore};
 use super::rows::{Direction, Range, ReadRows, Result, Visitor, Walker};
 use super::store::StoreSnapshot;
+use super::uncommitted::fold_uncommitted;
 
 /// A consistent state of all projections: every relation reflects the same feed positions. Cloning is cheap. A snapshot
 /// pins old row versions, so it should not outlive its statement.
@@ -131,20 +131,31 @@ impl Snapshot {
         timestamp: Timestamp,
         events: &[(AggregateId, Version, Event)],
     ) -> Result<Self> {
-        let mut state =
-            Arc::try_unwrap(self.0).unwrap_or_else(|shared| SnapshotInner::clone(&shared));
-        let pending = std::mem::take(&mut state.pending);
-        let mut fold = Fold::new(Overlay { base: state.base.clone(), pending });
-        let mut aggregate = Vec::new();
-        for (id, version, event) in events {
-            fold.apply(id, timestamp, event)?;
-            aggregate.clear();
-            Schedule::encode_id(id, &mut aggregate);
-            fold.set_version(&aggregate, version.0);
-        }
-        fold.settle()?;
-        state.pending = fold.rows.pending;
-        Ok(Self(Arc::new(state)))
+        self.with_more_cached(timestamp, events, &mut FoldCaches::default())
+    }
+
+    /// Like [`Self::with_more`], but does not reread the rows in `caches`. They must be empty, or come from the call
+    /// that returned this snapshot.
+    pub fn with_more_cached(
+        mut self,
+        timestamp: Timestamp,
+        events: &[(AggregateId, Version, Event)],
+        caches: &mut FoldCaches,
+    ) -> Result<Self> {
+        let SnapshotInner { base, pending, .. } = Arc::make_mut(&mut self.0);
+        let rows = Overlay { base: base.clone(), pending: std::mem::take(pending) };
+        *pending = fold_uncommitted(rows, timestamp, events, caches)?.pending;
+        Ok(self)
+    }
+
+    /// Returns the in-memory changes.
+    pub(super) fn pending(&self) -> &Pending {
+        &self.0.pending
+    }
+
+    /// Returns the in-memory changes for modification. Copies them unless this is the only handle to the snapshot.
+    pub(super) fn pending_mut(&mut self) -> &mut Pending {
+        &mut Arc::make_mut(&mut self.0).pending
     }
 
     /// Returns the underlying store snapshot, if there is one.

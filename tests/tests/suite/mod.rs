@@ -46,6 +46,7 @@ mod lock_conflicts;
 mod locking_queries;
 mod logging;
 mod long_assignments;
+mod long_rotations;
 mod lost_disk;
 mod main_workflow;
 mod manual;

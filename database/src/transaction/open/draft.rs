@@ -2,7 +2,7 @@
 //!
 //! Each command is decided on the aggregate's state in the base snapshot plus the transaction's own events. The events
 //! are authoritative. Aggregate states are only a cache, limited by [`HELD_BYTES_MAX`], and are rebuilt from the base
-//! and the events when they are missing.
+//! and the events when they are missing. They hold only the parts that the commands need ([`super::partial`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,18 +12,31 @@ use rotabase_engine::schedule::{
     AggregateId, Command, Event, Leg, LegId, Refusal, RotationId, Schedule,
 };
 use rotabase_queries::error::Result;
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::projection::{LegCommits, Snapshot};
 use rotabase_raft::{Decided, Request, WriteError};
 use uuid::Uuid;
 
-use super::aggregate::{CachedAggregate, command_of, is_overtaken, leg_of_command};
+use super::aggregate::{command_of, is_overtaken};
+use super::partial::PartialAggregate;
 use crate::session::submit_error::SubmitError;
 
 /// The size limit of a transaction's cache of aggregate states.
 const HELD_BYTES_MAX: usize = 64 << 20;
 
+/// The maximum number of events that a rollback reverts in the cached states. A larger one evicts the states instead.
+const EVENTS_REVERTED_MAX: usize = if cfg!(test) { 3 } else { 64 };
+
 /// An uncommitted event with its aggregate and version.
 pub(crate) type PendingEvent = (AggregateId, Version, Event);
+
+/// The snapshot on which a statement's commands are decided.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Basis<'s> {
+    /// The transaction's snapshot, without its own events.
+    pub(super) base: &'s Snapshot,
+    /// Whether the legs that the commands expect were read from `base` plus the own events.
+    pub(super) is_source: bool,
+}
 
 /// The uncommitted writes of a transaction.
 #[derive(Debug, Default)]
@@ -36,7 +49,7 @@ pub(super) struct Draft {
     pinned: BTreeMap<AggregateId, usize>,
     /// The changes that the transaction undoes, each with the number of events before its undo.
     undone: Vec<(usize, Uuid)>,
-    held: BTreeMap<AggregateId, CachedAggregate>,
+    held: BTreeMap<AggregateId, PartialAggregate>,
     held_bytes: usize,
     bytes: usize,
 }
@@ -90,13 +103,18 @@ impl Draft {
     /// version.
     ///
     /// Returns `None` and changes nothing if another transaction has changed one of the same rows, or if an event is no
-    /// longer valid.
+    /// longer valid. `commits` are the events since the old base, if they are known.
     pub(super) fn move_to(
         &mut self,
         base: &Snapshot,
+        commits: Option<&LegCommits>,
     ) -> Result<Option<Vec<(AggregateId, Version)>>> {
+        let candidates: Vec<_> = match commits {
+            Some(it) => it.aggregates().filter_map(|id| self.written.get_key_value(id)).collect(),
+            None => self.written.iter().collect(),
+        };
         let mut moved = Vec::new();
-        for (id, written) in &self.written {
+        for (id, written) in candidates {
             let version = base.version(id)?;
             if version == written.base {
                 continue;
@@ -143,14 +161,14 @@ impl Draft {
     pub(super) fn decide(
         &mut self,
         requests: &[Request<Schedule>],
-        base: &Snapshot,
+        basis: Basis<'_>,
     ) -> Result<Decided, SubmitError> {
         if self.held_bytes > HELD_BYTES_MAX {
             self.held.clear();
             self.held_bytes = 0;
         }
         let mark = self.events.len();
-        let decided = self.decide_all(requests, base);
+        let decided = self.decide_all(requests, basis);
         if decided.is_err() {
             self.truncate(mark);
         }
@@ -160,12 +178,12 @@ impl Draft {
     fn decide_all(
         &mut self,
         requests: &[Request<Schedule>],
-        base: &Snapshot,
+        basis: Basis<'_>,
     ) -> Result<Decided, SubmitError> {
         let mut mismatches = Vec::new();
         for (number, request) in requests.iter().enumerate() {
             if let Some(expected) = request.expected_version
-                && self.version(&request.id, base)? != expected
+                && self.version(&request.id, basis.base)? != expected
             {
                 mismatches.push(number);
             }
@@ -180,7 +198,7 @@ impl Draft {
         let mut decided = Decided::default();
         for (number, request) in requests.iter().enumerate() {
             let Some(command) = &request.command else { continue };
-            match self.decide_one(&request.id, command, base)? {
+            match self.decide_one(&request.id, command, basis)? {
                 Ok((version, emitted)) => {
                     decided.versions.push(version);
                     decided.emitted.push(emitted);
@@ -207,8 +225,9 @@ impl Draft {
         &mut self,
         id: &AggregateId,
         command: &Command,
-        base: &Snapshot,
+        basis: Basis<'_>,
     ) -> Result<Result<(Version, u32), Refusal>> {
+        let base = basis.base;
         if let (AggregateId::Rotation(rotation), Command::RequireRotation) = (id, command)
             && !self.written.contains_key(id)
         {
@@ -219,17 +238,17 @@ impl Draft {
             self.required.entry(*rotation).or_insert(self.events.len());
             return Ok(Ok((base.version(id)?, 0)));
         }
-        let before = self.load(id, leg_of_command(command), base)?;
+        self.load(id, command, basis)?;
         let held = self.held.get_mut(id).expect("the aggregate was loaded");
+        let before = held.bytes();
         let events = match Schedule::decide(id, &held.state, command) {
             Ok(events) => events,
             Err(refusal) => return Ok(Err(refusal)),
         };
         let emitted = u32::try_from(events.len()).expect("a command emits few events");
         for event in events {
-            Schedule::evolve(&mut held.state, &event);
             let first = held.version;
-            held.version = held.version.next();
+            held.apply(&event);
             let written = self.written.entry(*id).or_insert_with(|| {
                 self.bytes += WRITTEN_BYTES;
                 WrittenAggregate { base: first, indexes: Vec::new() }
@@ -243,40 +262,44 @@ impl Draft {
         Ok(Ok((version, emitted)))
     }
 
-    /// Ensures that an aggregate and its open leg `leg` are cached. Returns the aggregate's size in bytes before the
-    /// leg was loaded.
-    fn load(&mut self, id: &AggregateId, leg: Option<LegId>, base: &Snapshot) -> Result<usize> {
+    /// Ensures that an aggregate is cached, with the parts that `command` depends on.
+    fn load(&mut self, id: &AggregateId, command: &Command, basis: Basis<'_>) -> Result<()> {
+        let Basis { base, is_source } = basis;
         if !self.held.contains_key(id) {
-            let mut held = CachedAggregate::load(id, base)?;
+            let mut held = PartialAggregate::load(id, base)?;
             for index in self.written.get(id).map_or(&[][..], |written| &written.indexes) {
-                let (_, version, event) = &self.events[*index];
-                if let Some(leg) = event.leg_id() {
-                    held.look_up(id, leg, base)?;
-                }
-                Schedule::evolve(&mut held.state, event);
-                held.version = *version;
+                held.reapply(&self.events[*index].2, base)?;
             }
             self.held_bytes += held.bytes();
             self.held.insert(*id, held);
         }
         let held = self.held.get_mut(id).expect("the entry exists or was just inserted");
         let before = held.bytes();
-        if let Some(leg) = leg {
-            held.look_up(id, leg, base)?;
-        }
-        Ok(before)
+        let adopted = if is_source { held.adopt_expected(command) } else { Ok(()) };
+        let prepared = adopted.and_then(|()| held.prepare(command, base));
+        self.held_bytes = (self.held_bytes + held.bytes()).saturating_sub(before);
+        prepared
+    }
+
+    /// Reverts a discarded event of the leg `leg` in its aggregate's cached state. Without a leg, evicts the state.
+    fn revert(&mut self, id: &AggregateId, leg: Option<LegId>) {
+        let Some(mut held) = self.held.remove(id) else { return };
+        self.held_bytes = self.held_bytes.saturating_sub(held.bytes());
+        let (Some(leg), Some(written)) = (leg, self.written.get(id)) else { return };
+        let mut earlier = written.indexes.iter().map(|index| &self.events[*index].2);
+        held.revert_leg(leg, earlier.rfind(|event| event.leg_id() == Some(leg)));
+        self.held_bytes += held.bytes();
+        self.held.insert(*id, held);
     }
 
     /// Discards all but the first `events` events. Returns the aggregates that no longer have any, with their base
     /// versions.
     pub(super) fn truncate(&mut self, events: usize) -> Vec<(AggregateId, Version)> {
         let mut unwritten = Vec::new();
+        let reverts = self.events.len() <= events + EVENTS_REVERTED_MAX;
         while self.events.len() > events {
             let Some((id, _, event)) = self.events.pop() else { break };
             self.bytes = self.bytes.saturating_sub(event_bytes(&event));
-            if let Some(held) = self.held.remove(&id) {
-                self.held_bytes = self.held_bytes.saturating_sub(held.bytes());
-            }
             let Some(written) = self.written.get_mut(&id) else { continue };
             written.indexes.pop();
             if written.indexes.is_empty() {
@@ -284,6 +307,7 @@ impl Draft {
                 self.written.remove(&id);
                 self.bytes = self.bytes.saturating_sub(WRITTEN_BYTES);
             }
+            self.revert(&id, event.leg_id().filter(|_| reverts));
         }
         self.required.retain(|_, asked| *asked <= events);
         self.pinned.retain(|_, asked| *asked <= events);
@@ -309,17 +333,13 @@ fn replay<'e>(
     id: &AggregateId,
     events: impl Iterator<Item = &'e Event>,
     base: &Snapshot,
-) -> Result<Option<CachedAggregate>> {
-    let mut held = CachedAggregate::load(id, base)?;
+) -> Result<Option<PartialAggregate>> {
+    let mut held = PartialAggregate::load(id, base)?;
     for event in events {
-        if let Some(leg) = event.leg_id() {
-            held.look_up(id, leg, base)?;
-        }
-        match Schedule::decide(id, &held.state, &command_of(event.clone())) {
-            Ok(decided) if *decided == [event.clone()] => {
-                Schedule::evolve(&mut held.state, event);
-                held.version = held.version.next();
-            }
+        let command = command_of(event.clone());
+        held.prepare(&command, base)?;
+        match Schedule::decide(id, &held.state, &command) {
+            Ok(decided) if *decided == [event.clone()] => held.apply(event),
             Ok(_) | Err(_) => return Ok(None),
         }
     }

@@ -20,6 +20,7 @@ mod conflicts;
 mod draft;
 mod inspection;
 mod memory;
+mod partial;
 mod references;
 mod view;
 
@@ -42,7 +43,7 @@ pub use inspection::{Side, WrittenRows};
 pub(crate) use memory::BlockMemory;
 pub(crate) use references::References;
 
-use self::draft::Draft;
+use self::draft::{Basis, Draft};
 use self::memory::MemoryCharge;
 use self::view::View;
 use crate::leg_ids::LegIdSource;
@@ -297,7 +298,8 @@ impl OpenTransaction {
             return Ok(base.clone());
         }
         let (written, charge) = (self.draft.bytes(), &mut self.charge);
-        self.view.snapshot(&self.draft, now, &mut |bytes| charge.set(written + bytes))
+        let kept = self.savepoints.first().map(|oldest| oldest.events);
+        self.view.snapshot(&self.draft, (now, kept), &mut |bytes| charge.set(written + bytes))
     }
 
     /// Returns whether too many events are missing from the view to apply them on the connection's task.
@@ -305,15 +307,18 @@ impl OpenTransaction {
         self.view.behind(&self.draft) > EVENTS_FOLDED_INLINE_MAX
     }
 
-    /// Decides the commands of a statement atomically and buffers their events.
+    /// Decides the commands of a statement atomically and buffers their events. `source` is the snapshot from which the
+    /// legs that they expect were read, if it is known.
     pub(crate) fn decide(
         &mut self,
         requests: &[Request<Schedule>],
+        source: Option<&Snapshot>,
     ) -> Result<Decided, SubmitError> {
+        let is_source = source.is_some_and(|source| self.view.is(source));
         let base = self.view.base().cloned();
         let base = base.ok_or_else(|| SqlError::internal("transaction has no base snapshot"))?;
         let mark = self.draft.events().len();
-        let decided = self.draft.decide(requests, &base);
+        let decided = self.draft.decide(requests, Basis { base: &base, is_source });
         if let Err(SubmitError::Write(WriteError::Refused { request, .. })) = &decided {
             self.note_refused(&requests[*request].id, &base)?;
         }
@@ -394,9 +399,9 @@ impl OpenTransaction {
         for (id, base) in self.draft.truncate(events) {
             self.clamp(&id, base);
         }
-        self.view.forget_events();
+        self.view.truncate(events);
         // Reducing the charge cannot fail.
-        let _ = self.charge.set(self.draft.bytes());
+        let _ = self.charge.set(self.draft.bytes() + self.view.bytes());
     }
 
     /// Prepares the transaction for commit. Returns `None` if it has no events.
@@ -431,5 +436,7 @@ impl OpenTransaction {
     }
 }
 
+#[cfg(test)]
+mod model_tests;
 #[cfg(test)]
 mod tests;

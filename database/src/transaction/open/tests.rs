@@ -31,9 +31,9 @@ fn before() -> SavepointState {
 #[test]
 fn commands_see_the_transactions_own_events() {
     let mut txn = txn();
-    let decided = txn.decide(&[register("FRA"), register("MUC")]).expect("new airports");
+    let decided = txn.decide(&[register("FRA"), register("MUC")], None).expect("new airports");
     assert_eq!(decided.versions, [Version(1), Version(1)]);
-    let again = txn.decide(&[register("HAM"), register("FRA")]);
+    let again = txn.decide(&[register("HAM"), register("FRA")], None);
     assert!(matches!(
         again,
         Err(SubmitError::Write(WriteError::Refused {
@@ -55,11 +55,11 @@ fn expected_version_refers_to_the_start_of_the_statement() {
     let mut txn = txn();
     let id = RotationId(uuid::Uuid::from_u128(1));
     let create = Request::new(AggregateId::Rotation(id), Command::CreateRotation(None));
-    txn.decide(&[create]).expect("a new rotation");
+    txn.decide(&[create], None).expect("a new rotation");
     let both =
         [rename(id, "a").expecting(Some(Version(1))), rename(id, "b").expecting(Some(Version(1)))];
-    assert_eq!(txn.decide(&both).expect("the version").versions, [Version(2), Version(3)]);
-    let mismatch = txn.decide(&[rename(id, "c").expecting(Some(Version(1)))]);
+    assert_eq!(txn.decide(&both, None).expect("the version").versions, [Version(2), Version(3)]);
+    let mismatch = txn.decide(&[rename(id, "c").expecting(Some(Version(1)))], None);
     assert!(matches!(
         mismatch,
         Err(SubmitError::Write(WriteError::VersionMismatch { requests })) if requests == [0]
@@ -69,15 +69,15 @@ fn expected_version_refers_to_the_start_of_the_statement() {
 #[test]
 fn rollback_to_savepoint_discards_later_events() {
     let mut txn = txn();
-    txn.decide(&[register("FRA")]).expect("new");
+    txn.decide(&[register("FRA")], None).expect("new");
     txn.savepoint("s".to_owned(), before()).expect("a savepoint");
-    txn.decide(&[register("MUC"), register("HAM")]).expect("new");
+    txn.decide(&[register("MUC"), register("HAM")], None).expect("new");
     txn.savepoint("s".to_owned(), before()).expect("shadows the other");
-    txn.decide(&[register("CGN")]).expect("new");
+    txn.decide(&[register("CGN")], None).expect("new");
     assert!(txn.roll_back_to("s").is_some());
     assert!(txn.release("s"));
     assert!(txn.roll_back_to("s").is_some());
-    txn.decide(&[register("MUC")]).expect("forgotten, so new again");
+    txn.decide(&[register("MUC")], None).expect("forgotten, so new again");
     assert!(txn.release("s") && !txn.release("s") && txn.roll_back_to("s").is_none());
     let finished = txn.finish().expect("events");
     let ids: Vec<_> = finished.events.iter().map(|(id, ..)| *id).collect();
@@ -88,14 +88,14 @@ fn rollback_to_savepoint_discards_later_events() {
 fn rollback_lowers_read_versions_to_the_base_version() {
     let mut txn = txn();
     txn.savepoint("s".to_owned(), before()).expect("a savepoint");
-    txn.decide(&[register("FRA")]).expect("new");
+    txn.decide(&[register("FRA")], None).expect("new");
     txn.reads().expect("the transaction tracks reads").note([(
         airport("FRA"),
         Version(1),
         Part::Itself,
     )]);
     txn.roll_back_to("s").expect("there");
-    txn.decide(&[register("MUC")]).expect("new");
+    txn.decide(&[register("MUC")], None).expect("new");
     let finished = txn.finish().expect("an event");
     assert_eq!(finished.reads.of(&airport("FRA")).map(|read| read.version), Some(Version(0)));
 }
@@ -103,10 +103,10 @@ fn rollback_lowers_read_versions_to_the_base_version() {
 #[test]
 fn queries_see_the_transactions_own_events() {
     let mut txn = txn();
-    txn.decide(&[register("FRA")]).expect("new");
+    txn.decide(&[register("FRA")], None).expect("new");
     let seen = txn.snapshot(1).expect("a view");
     assert!(seen.airport("FRA".parse().unwrap()).unwrap().is_some());
-    txn.decide(&[Request::new(airport("FRA"), Command::RemoveAirport)]).expect("there");
+    txn.decide(&[Request::new(airport("FRA"), Command::RemoveAirport)], None).expect("there");
     let seen = txn.snapshot(1).expect("a view");
     assert!(seen.airport("FRA".parse().unwrap()).unwrap().is_none());
     let kinds: Vec<_> = txn.finish().unwrap().events.into_iter().map(|it| it.2).collect();

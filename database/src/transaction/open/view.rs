@@ -1,36 +1,112 @@
 //! The snapshot that a transaction's queries read: a snapshot of the projections with the transaction's own events
 //! applied on top.
 
+use std::collections::VecDeque;
+use std::ops::Range;
+
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::AggregateId;
 use rotabase_queries::error::Result;
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot};
 
-use super::draft::Draft;
+use super::draft::{Draft, PendingEvent};
 
-/// The maximum number of own events with which a transaction still advances to a newer snapshot. Advancing reapplies
-/// all of them, so a larger transaction keeps its current base.
+/// The maximum number of own events with which a transaction still advances to a newer snapshot. Advancing may
+/// reapply all of them, so a larger transaction keeps its current base.
 pub(crate) const EVENTS_MOVED_MAX: usize = 1000;
 
 /// The number of events that are applied between checks of the memory limit.
 const FOLDED_AT_ONCE: usize = 4096;
+
+/// The size at which the caches for applying a transaction's events are cleared.
+const CACHE_BYTES_MAX: usize = 16 << 20;
+
+/// The size of the rows that reapplying own events produces in the time that catching up with one concurrent event takes.
+const BYTES_PER_CAUGHT_UP_EVENT: usize = if cfg!(test) { 1 } else { 1536 };
 
 /// A transaction's base snapshot and its own events on top.
 #[derive(Debug, Default)]
 pub(super) struct View {
     /// The snapshot on which commands are decided. `None` until the first statement reads.
     base: Option<Snapshot>,
-    /// The base with a prefix of the transaction's events applied, and the length of that prefix.
-    above: Option<(Snapshot, usize)>,
+    above: Option<Applied>,
     /// The log positions of the first base.
     first: Option<Positions>,
+}
+
+/// The base with a prefix of the transaction's events applied.
+#[derive(Debug)]
+struct Applied {
+    snapshot: Snapshot,
+    /// The length of the prefix.
+    events: usize,
+    /// The latest ranges of applied events that a rollback to a savepoint may take back, oldest first.
+    reversals: VecDeque<(Range<usize>, Reversal)>,
+    reversal_bytes: usize,
+    caches: FoldCaches,
+}
+
+impl Applied {
+    fn new(snapshot: Snapshot, events: usize) -> Self {
+        let (reversals, caches) = Default::default();
+        Self { snapshot, events, reversals, reversal_bytes: 0, caches }
+    }
+
+    fn bytes(&self) -> usize {
+        self.snapshot.own_bytes() + self.reversal_bytes + self.caches.bytes()
+    }
+
+    /// Applies the next events. The first `kept` events of the transaction cannot be rolled back.
+    fn with(mut self, timestamp: Timestamp, events: &[PendingEvent], kept: usize) -> Result<Self> {
+        while let Some((_, reversal)) = self.reversals.pop_front_if(|(range, _)| range.end <= kept)
+        {
+            self.reversal_bytes -= reversal.bytes();
+        }
+        let range = self.events..self.events + events.len();
+        self.events = range.end;
+        if self.caches.bytes() > CACHE_BYTES_MAX {
+            self.caches = FoldCaches::default();
+        }
+        let caches = &mut self.caches;
+        if range.end <= kept {
+            self.snapshot = self.snapshot.with_more_cached(timestamp, events, caches)?;
+            return Ok(self);
+        }
+        let (snapshot, reversal) = self.snapshot.with_more_reversibly(timestamp, events, caches)?;
+        self.snapshot = snapshot;
+        self.reversal_bytes += reversal.bytes();
+        self.reversals.push_back((range, reversal));
+        Ok(self)
+    }
+
+    /// Takes back events until at most `events` remain. Returns `None` if that is not possible.
+    fn truncated(mut self, events: usize) -> Option<Self> {
+        while self.events > events {
+            let (range, reversal) = self.reversals.pop_back()?;
+            self.reversal_bytes -= reversal.bytes();
+            self.snapshot = self.snapshot.reverted(reversal);
+            self.events = range.start;
+            self.caches = FoldCaches::default();
+        }
+        Some(self)
+    }
+
+    fn rebased(self, newest: &Snapshot, commits: &LegCommits) -> Result<Option<Self>> {
+        Ok(self.snapshot.rebased(newest, commits)?.map(|rebased| Self::new(rebased, self.events)))
+    }
 }
 
 impl View {
     /// Returns the snapshot without the transaction's events.
     pub(super) fn base(&self) -> Option<&Snapshot> {
         self.base.as_ref()
+    }
+
+    /// Returns whether `snapshot` is the current base, with or without a prefix of the transaction's events.
+    pub(super) fn is(&self, snapshot: &Snapshot) -> bool {
+        let above = self.above.as_ref().map(|above| &above.snapshot);
+        above.into_iter().chain(&self.base).any(|own| own.is(snapshot))
     }
 
     /// Returns the log positions of the transaction's first snapshot.
@@ -40,7 +116,7 @@ impl View {
 
     /// Returns the memory that the applied own events use, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.above.as_ref().map_or(0, |(above, _)| above.own_bytes())
+        self.above.as_ref().map_or(0, Applied::bytes)
     }
 
     /// Sets the first base, which contains everything up to the positions `first`.
@@ -57,56 +133,57 @@ impl View {
         fixed: bool,
         draft: &mut Draft,
     ) -> Result<Vec<(AggregateId, Version)>> {
-        let mut moved = Vec::new();
-        match &self.base {
-            None => self.first = Some(newest.positions().clone()),
-            Some(base) => {
-                if fixed || base.is(newest) || draft.events().len() > EVENTS_MOVED_MAX {
-                    return Ok(moved);
-                }
-                match draft.move_to(newest)? {
-                    Some(others) => moved = others,
-                    None => return Ok(moved),
-                }
-            }
+        let Some(base) = &self.base else {
+            self.begin(newest.clone(), newest.positions().clone());
+            return Ok(Vec::new());
+        };
+        if fixed || base.is(newest) || draft.events().len() > EVENTS_MOVED_MAX {
+            return Ok(Vec::new());
         }
+        // A few concurrent events are cheaper to apply than all own events.
+        let own_bytes = self.above.as_ref().map_or(0, |above| above.snapshot.own_bytes());
+        let commits = match EVENTS_MOVED_MAX.min(own_bytes / BYTES_PER_CAUGHT_UP_EVENT) {
+            0 => None,
+            events_max => base.leg_commits_until(newest, events_max)?,
+        };
+        let Some(moved) = draft.move_to(newest, commits.as_ref())? else { return Ok(Vec::new()) };
         draft.forget_unwritten();
         self.base = Some(newest.clone());
-        self.above = None;
+        if let Some((above, commits)) = self.above.take().zip(commits) {
+            // After an error, the next query applies all own events and reports any lasting fault.
+            self.above = above.rebased(newest, &commits).unwrap_or_default();
+        }
         Ok(moved)
     }
 
-    /// Returns the base with all own events applied. Calls `charge` with the view's size as it grows.
+    /// Returns the base with all own events applied. `kept` is the number of events before the oldest savepoint, if
+    /// there is one. Calls `charge` with the view's size as it grows.
     pub(super) fn snapshot(
         &mut self,
         draft: &Draft,
-        now: i64,
+        (now, kept): (i64, Option<usize>),
         charge: &mut dyn FnMut(usize) -> Result<()>,
     ) -> Result<Snapshot> {
         let Some(base) = &self.base else { return Ok(Snapshot::empty()) };
-        let events = draft.events();
-        if events.is_empty() {
+        if draft.events().is_empty() {
             return Ok(base.clone());
         }
         let timestamp = Timestamp::from_microseconds(now);
-        let (mut above, mut folded) = self.above.take().unwrap_or_else(|| (base.clone(), 0));
-        while folded < events.len() {
-            let end = events.len().min(folded + FOLDED_AT_ONCE);
-            above = above.with_more(timestamp, &events[folded..end])?;
-            folded = end;
-            charge(above.own_bytes())?;
+        let mut above = self.above.take().unwrap_or_else(|| Applied::new(base.clone(), 0));
+        for events in draft.events()[above.events..].chunks(FOLDED_AT_ONCE) {
+            above = above.with(timestamp, events, kept.unwrap_or(usize::MAX))?;
+            charge(above.bytes())?;
         }
-        self.above = Some((above.clone(), folded));
-        Ok(above)
+        Ok(self.above.insert(above).snapshot.clone())
     }
 
     /// Returns the number of own events that are not applied to the view yet.
     pub(super) fn behind(&self, draft: &Draft) -> usize {
-        draft.events().len() - self.above.as_ref().map_or(0, |(_, folded)| *folded)
+        draft.events().len() - self.above.as_ref().map_or(0, |above| above.events)
     }
 
-    /// Discards the applied events after a rollback has removed some of them.
-    pub(super) fn forget_events(&mut self) {
-        self.above = None;
+    /// Takes back all but the first `events` events, after a rollback.
+    pub(super) fn truncate(&mut self, events: usize) {
+        self.above = self.above.take().and_then(|above| above.truncated(events));
     }
 }

@@ -16,6 +16,7 @@
 
 mod airplanes;
 mod bulk;
+pub(super) mod caches;
 pub(crate) mod designators;
 mod flown;
 mod legs;

@@ -1,0 +1,331 @@
+//! The part of an aggregate's state that a transaction's commands need, loaded on demand from the projections.
+//!
+//! A command for one leg depends only on that leg and on the legs that overlap its new times. A command for one
+//! assignment depends only on that assignment and on whether the airplane has none, one or several. A state that holds
+//! just these *parts* therefore decides the command as the complete state would, whatever the aggregate's size.
+//!
+//! Two invariants make that correct:
+//!
+//! - A part that has not been looked up still has its value from the base snapshot.
+//! - No leg in a rotation's state overlaps a leg that has not been looked up.
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{
+    AggregateId, AggregateState, BlockTime, Command, Event, Leg, LegId, Registration, RotationId,
+    Schedule,
+};
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::projection::{RotationLeg, Snapshot, part_of};
+use rustc_hash::FxHashMap;
+
+/// The number of entries of a rotation's index that a scan reads in the time of one search for overlapping legs.
+const LEGS_PER_SEARCH: u64 = if cfg!(test) { 2 } else { 32 };
+
+/// An aggregate's state within a transaction: the parts loaded so far, with the transaction's own events applied.
+#[derive(Debug)]
+pub(super) struct PartialAggregate {
+    id: AggregateId,
+    pub(super) state: AggregateState,
+    pub(super) version: Version,
+    /// The parts ([`part_of`]) that have been looked up, each with whether the base has it.
+    looked_up: FxHashMap<LegId, bool>,
+    /// The number of the base's parts that have not been looked up, or `u64::MAX` if that is unknown.
+    unloaded: u64,
+    /// The number of searches for overlapping legs so far.
+    searches: u64,
+    /// A rotation's index entries in the base, once searching individually has cost as much as reading them.
+    order: Vec<RotationLeg>,
+    /// The id up to which all of an airplane's assignments have been looked up.
+    scanned_to: Option<RotationId>,
+}
+
+impl PartialAggregate {
+    /// Loads an aggregate's own row from `base`, without its legs and assignments.
+    pub(super) fn load(id: &AggregateId, base: &Snapshot) -> Result<Self> {
+        let (mut state, mut unloaded) = (Schedule::initial(id), 0);
+        let mut evolve = |event: Event| Schedule::evolve(&mut state, &event);
+        match id {
+            AggregateId::Airport(code) => {
+                if let Some(row) = base.airport(*code)? {
+                    let minimum_ground_time = row.minimum_ground_time;
+                    evolve(Event::AirportRegistered { minimum_ground_time });
+                    if let time_zone @ Some(_) = row.time_zone {
+                        evolve(Event::AirportTimeZoneChanged { time_zone });
+                    }
+                    evolve(Event::Revised { revision: row.revision });
+                }
+            }
+            AggregateId::Airplane(registration) => {
+                if let Some(row) = base.airplane(*registration)? {
+                    let (aircraft_type, minimum_ground_time) =
+                        (row.aircraft_type, row.minimum_ground_time);
+                    evolve(Event::AirplaneRegistered { aircraft_type, minimum_ground_time });
+                    evolve(Event::Revised { revision: row.revision });
+                    unloaded = u64::MAX;
+                }
+            }
+            AggregateId::Rotation(rotation) => {
+                if let Some(row) = base.rotation(*rotation)? {
+                    evolve(Event::RotationCreated { name: row.name });
+                    evolve(Event::Revised { revision: row.revision });
+                    unloaded = row.legs;
+                }
+            }
+            AggregateId::Flight(flight) => {
+                evolve(Event::FlightFiled(base.filing(*flight)?));
+                unloaded = u64::MAX;
+            }
+        }
+        Ok(Self {
+            id: *id,
+            state,
+            version: base.version(id)?,
+            looked_up: FxHashMap::default(),
+            unloaded,
+            searches: 0,
+            order: Vec::new(),
+            scanned_to: None,
+        })
+    }
+
+    /// Returns the approximate memory use in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        const LOOKED_UP_BYTES: usize = 24;
+        size_of::<Self>()
+            + Schedule::state_bytes(&self.state)
+            + self.looked_up.len() * LOOKED_UP_BYTES
+            + self.order.len() * size_of::<RotationLeg>()
+    }
+
+    /// Loads the parts that deciding `command` depends on.
+    pub(super) fn prepare(&mut self, command: &Command, base: &Snapshot) -> Result<()> {
+        if self.unloaded == 0 {
+            return Ok(());
+        }
+        match command {
+            Command::AddLeg(leg) | Command::RescheduleLeg { leg, .. } => {
+                self.look_up(leg.id, base)?;
+                self.load_overlapping(leg, base)
+            }
+            Command::ScheduleOpenLeg(leg) | Command::RescheduleOpenLeg { leg, .. } => {
+                self.look_up(leg.id, base)
+            }
+            Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } => {
+                self.look_up(*id, base)
+            }
+            Command::UnassignRotation(Some(rotation)) => self.look_up(LegId(rotation.0), base),
+            Command::AddRotation(rotation)
+            | Command::AssignRotation(rotation)
+            | Command::ChangeAirplane { rotation: Some(Some(rotation)), .. } => {
+                self.look_up(LegId(rotation.0), base)?;
+                self.load_assignments(2, base)
+            }
+            Command::ChangeAirplane { rotation: Some(None), .. } => self.load_assignments(2, base),
+            Command::RemoveRotation | Command::RemoveAirplane | Command::UnassignRotation(None) => {
+                self.load_all(base)
+            }
+            Command::RegisterAirport(_)
+            | Command::ChangeAirportMinimumGroundTime(_)
+            | Command::SetAirportTimeZone(_)
+            | Command::RemoveAirport
+            | Command::RegisterAirplane { .. }
+            | Command::ChangeAirplane { rotation: None, .. }
+            | Command::CreateRotation(_)
+            | Command::RenameRotation(_)
+            | Command::RequireRotation
+            | Command::Revise(_)
+            | Command::FileFlight { .. } => Ok(()),
+        }
+    }
+
+    /// Takes the leg that `command` expects as the base's value, which saves its lookup. The command must have been
+    /// computed from the transaction's current view.
+    pub(super) fn adopt_expected(&mut self, command: &Command) -> Result<()> {
+        match command {
+            Command::RescheduleLeg { expected: Some(leg), .. }
+            | Command::RemoveLeg { expected: Some(leg), .. }
+            | Command::RescheduleOpenLeg { expected: Some(leg), .. }
+            | Command::CancelOpenLeg { expected: Some(leg), .. }
+                if self.unloaded > 0 && !self.looked_up.contains_key(&leg.id) =>
+            {
+                self.note_stored_leg(leg)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Loads all legs of a rotation, or all assignments of an airplane.
+    pub(super) fn load_all(&mut self, base: &Snapshot) -> Result<()> {
+        match self.id {
+            AggregateId::Rotation(rotation) if self.unloaded > 0 => {
+                let legs = base.rotation_legs(rotation)?;
+                legs.iter().try_for_each(|leg| self.look_up(leg.id, base))
+            }
+            _ => self.load_assignments(usize::MAX, base),
+        }
+    }
+
+    /// Applies an event that was decided after [`Self::prepare`].
+    pub(super) fn apply(&mut self, event: &Event) {
+        if let Some(part) = part_of(event) {
+            // Once all parts are loaded, `prepare` records no lookups.
+            self.looked_up.entry(part).or_insert(false);
+        }
+        Schedule::evolve(&mut self.state, event);
+        self.version = self.version.next();
+    }
+
+    /// Applies an event that was decided earlier, on a state that has since been evicted.
+    pub(super) fn reapply(&mut self, event: &Event, base: &Snapshot) -> Result<()> {
+        if let Some(part) = part_of(event) {
+            self.look_up(part, base)?;
+        }
+        self.apply(event);
+        Ok(())
+    }
+
+    /// Reverts the latest event, which changed the leg `id`. `earlier` is the transaction's previous event for that leg.
+    pub(super) fn revert_leg(&mut self, id: LegId, earlier: Option<&Event>) {
+        let removal = match &self.state {
+            AggregateState::Rotation(rotation) => {
+                rotation.leg(id).map(|_| Event::LegRemoved { id })
+            }
+            AggregateState::Flight(flight) => {
+                flight.leg(id).map(|_| Event::OpenLegCancelled { id })
+            }
+            AggregateState::Airport(_) | AggregateState::Airplane(_) => None,
+        };
+        if let Some(removal) = removal {
+            Schedule::evolve(&mut self.state, &removal);
+        }
+        match earlier.map(Event::leg) {
+            Some(Some(leg)) => self.insert_leg(leg),
+            Some(None) => {}
+            None => {
+                let was_stored = self.looked_up.remove(&id) == Some(true);
+                self.unloaded = self.unloaded.saturating_add(u64::from(was_stored));
+            }
+        }
+        self.version = Version(self.version.0 - 1);
+    }
+
+    /// Loads a leg or an assignment, unless it was looked up before.
+    fn look_up(&mut self, part: LegId, base: &Snapshot) -> Result<()> {
+        if self.unloaded == 0 || self.looked_up.contains_key(&part) {
+            return Ok(());
+        }
+        if let AggregateId::Airplane(registration) = self.id {
+            let is_stored = base.assigned_rotation(registration, RotationId(part.0))?.is_some();
+            self.note_assignment(RotationId(part.0), is_stored);
+            return Ok(());
+        }
+        if let Some(row) = base.leg(part)?.filter(|row| row.owner.aggregate() == self.id) {
+            return self.note_stored_leg(&row.leg);
+        }
+        self.looked_up.insert(part, false);
+        Ok(())
+    }
+
+    /// Adds a leg of the base to the state.
+    fn note_stored_leg(&mut self, leg: &Leg) -> Result<()> {
+        if let AggregateState::Rotation(rotation) = &self.state
+            && rotation.overlapping(leg.block, None).is_some()
+        {
+            let message =
+                format!("the stored legs of rotation {} do not match its events", self.id);
+            return Err(SqlError::internal(message));
+        }
+        self.insert_leg(leg);
+        self.looked_up.insert(leg.id, true);
+        self.unloaded -= 1;
+        Ok(())
+    }
+
+    fn insert_leg(&mut self, leg: &Leg) {
+        let is_open = matches!(self.id, AggregateId::Flight(_));
+        let event = if is_open { Event::OpenLegScheduled } else { Event::LegAdded };
+        Schedule::evolve(&mut self.state, &event(Box::new(*leg)));
+    }
+
+    /// Loads the rotation's legs that overlap the new times of `leg`.
+    fn load_overlapping(&mut self, leg: &Leg, base: &Snapshot) -> Result<()> {
+        let (AggregateId::Rotation(id), AggregateState::Rotation(rotation)) =
+            (self.id, &self.state)
+        else {
+            return Ok(());
+        };
+        let covers = |current: &Leg| {
+            current.block.departure() <= leg.block.departure()
+                && leg.block.arrival() <= current.block.arrival()
+        };
+        if self.unloaded == 0 || rotation.leg(leg.id).is_some_and(covers) {
+            return Ok(());
+        }
+        let found = self.stored_overlapping(id, leg.block, base)?;
+        found.iter().try_for_each(|other| self.look_up(other.id, base))
+    }
+
+    /// Returns the base's legs that overlap `block`.
+    fn stored_overlapping(
+        &mut self,
+        rotation: RotationId,
+        block: BlockTime,
+        base: &Snapshot,
+    ) -> Result<Vec<RotationLeg>> {
+        if self.order.is_empty() {
+            self.searches += 1;
+            if self.searches * LEGS_PER_SEARCH < self.unloaded {
+                return Ok(base.legs_overlapping(rotation, block)?);
+            }
+            self.order = base.rotation_legs(rotation)?;
+        }
+        let first = self.order.partition_point(|leg| leg.arrival <= block.departure());
+        let later = self.order[first..].iter();
+        Ok(later.take_while(|leg| leg.departure < block.arrival()).copied().collect())
+    }
+
+    /// Loads assignments until the airplane's state has `wanted` of them, or all.
+    fn load_assignments(&mut self, wanted: usize, base: &Snapshot) -> Result<()> {
+        let AggregateId::Airplane(registration) = self.id else { return Ok(()) };
+        while self.unloaded > 0 && self.assignments() < wanted {
+            self.scan_assignments(registration, wanted, base)?;
+        }
+        Ok(())
+    }
+
+    fn scan_assignments(
+        &mut self,
+        registration: Registration,
+        rows_max: usize,
+        base: &Snapshot,
+    ) -> Result<()> {
+        let rows = base.assignments_after(registration, self.scanned_to, rows_max)?;
+        for row in &rows {
+            if !self.looked_up.contains_key(&LegId(row.rotation.0)) {
+                self.note_assignment(row.rotation, true);
+            }
+            self.scanned_to = Some(row.rotation);
+        }
+        if rows.len() < rows_max {
+            self.unloaded = 0;
+        }
+        Ok(())
+    }
+
+    /// Returns the number of assignments in an airplane's state.
+    fn assignments(&self) -> usize {
+        let AggregateState::Airplane(airplane) = &self.state else { return 0 };
+        airplane.registered().map_or(0, |it| it.rotations.len())
+    }
+
+    /// Records the lookup of an assignment. A stored one is added to the state, which keeps its revision.
+    fn note_assignment(&mut self, rotation: RotationId, is_stored: bool) {
+        self.looked_up.insert(LegId(rotation.0), is_stored);
+        let AggregateState::Airplane(airplane) = &self.state else { return };
+        if let Some(revision) = airplane.registered().filter(|_| is_stored).map(|it| it.revision) {
+            Schedule::evolve(&mut self.state, &Event::RotationAssigned { rotation, beside: true });
+            Schedule::evolve(&mut self.state, &Event::Revised { revision });
+        }
+    }
+}
