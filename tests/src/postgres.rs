@@ -19,9 +19,14 @@ pub struct Postgres {
 impl Postgres {
     /// Starts a server, or returns `None` if PostgreSQL is not installed.
     pub fn find() -> Option<Self> {
+        Self::find_with(&[])
+    }
+
+    /// Like [`Self::find`], with server settings such as `jit=off`.
+    pub fn find_with(settings: &[&str]) -> Option<Self> {
         let mut initdb = Command::new(tool::postgres_program("initdb"));
         let found = initdb.arg("--version").output().is_ok_and(|it| it.status.success());
-        found.then(Self::start)
+        found.then(|| Self::start_with(settings))
     }
 
     /// Returns the process id of the postmaster.
@@ -34,6 +39,10 @@ impl Postgres {
     /// Runs `initdb` in a temporary directory and starts the server. Under root it runs as the user `postgres`, because
     /// PostgreSQL refuses to run as root.
     pub fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    fn start_with(settings: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let port = TcpListener::bind("127.0.0.1:0")
             .and_then(|it| it.local_addr())
@@ -51,6 +60,7 @@ impl Postgres {
             "-p {port} -c listen_addresses=127.0.0.1 -c unix_socket_directories={}",
             path(directory.path())
         );
+        let options = settings.iter().fold(options, |options, &setting| options + " -c " + setting);
         let log = directory.path().join("log");
         as_postgres(
             "pg_ctl",
