@@ -11,7 +11,8 @@ use tempfile::TempDir;
 
 use crate::process::own_file;
 use crate::report::Report;
-use crate::{Options, copy, pgbench};
+use crate::season::Season;
+use crate::{Options, pgbench};
 
 /// The pgbench workloads: title, script and number of clients.
 const WORKLOADS: [(&str, &str, u32); 6] = [
@@ -50,13 +51,11 @@ pub(crate) fn run(options: &Options, baseline: &Path, report: &mut Report) {
         let [ours, theirs] = alternate(&|server| rate(options, server, script, clients));
         report.rate(&format!("{title}, {clients} clients"), "statements/s", ours, Some(theirs));
     }
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let schedule = directory.path().join("schedule");
-    copy::generate(options, &schedule);
-    report.note("legs in the SSIM file", &options.legs.to_string());
+    let season = Season::with_long_rotations(options.large_legs());
+    report.note("legs in the SSIM file", &options.large_legs().to_string());
     for (title, setup) in [("COPY ssim, empty database", ""), ("COPY ssim, other legs", OTHER_LEG)]
     {
-        let [ours, theirs] = alternate(&|server| load_seconds(server, setup, &schedule));
+        let [ours, theirs] = alternate(&|server| load_seconds(server, setup, &season));
         report.cost(title, "s", ours, Some(theirs));
     }
 }
@@ -78,10 +77,9 @@ fn rate(options: &Options, server: &Server, script: &str, clients: u32) -> f64 {
 }
 
 /// Returns the seconds from the start of a load until a query sees its legs.
-fn load_seconds(server: &Server, setup: &str, schedule: &Path) -> f64 {
+fn load_seconds(server: &Server, setup: &str, season: &Season) -> f64 {
     server.psql(setup).expect_success();
-    let file = schedule.join("schedule.ssim");
-    let script = format!("\\copy ssim from '{}'\nSELECT count(*) FROM legs", file.display());
+    let script = season.copy_commands(&["ssim"]) + "SELECT count(*) FROM legs";
     let start = Instant::now();
     server.psql(&script).expect_success();
     start.elapsed().as_secs_f64()

@@ -28,7 +28,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     }
     let (server, postgres) = (options.start_server(), Postgres::find());
     prepare(&server, postgres.as_ref());
-    if options.wants("commands") {
+    if options.begin("commands", report) {
         report.define(
             "durable one-leg commands",
             "pgbench -M prepared, each client adds legs one by one to 1,000 rotations of its own, in the order of \
@@ -41,7 +41,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
             commands(options, report, &server, postgres.as_ref(), clients, &mut slot);
         }
     }
-    if options.wants("lookup") {
+    if options.begin("lookup", report) {
         report.define(
             "look-ups by key",
             "pgbench -M prepared, a rotation by its id, one of 64,000 at random (pgbench/look_up.sql)",

@@ -1,5 +1,6 @@
 //! Benchmarks on a season's schedule: loading it with COPY, its footprint ([`growth`]), violation counts ([`verdict`]),
-//! read consistency ([`pool`]), analytical SQL ([`scans`]), restart, and rebuilding the projections.
+//! read consistency ([`pool`]), analytical SQL ([`scans`]), restart, undo ([`history`]), and rebuilding the
+//! projections.
 
 use std::path::Path;
 use std::process::Command;
@@ -11,7 +12,12 @@ use rotabase_tests::tool;
 
 use crate::process::own_file;
 use crate::report::Report;
-use crate::{Options, console, growth, pool, process, scans, verdict};
+use crate::season::Season;
+use crate::{Options, console, growth, history, pool, process, scans, verdict};
+
+/// The parts that share the loaded season.
+pub(crate) const PARTS: [&str; 9] =
+    ["copy", "growth", "scans", "verdict", "pool", "console", "restart", "history", "replay"];
 
 /// The columns that are exported to PostgreSQL and DuckDB.
 const COLUMNS: &str = "id, rotation_id, carrier, flight_number, suffix, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time";
@@ -21,13 +27,12 @@ const CSV: &str = "with (format csv)";
 
 /// Loads a season and runs the selected benchmarks on it.
 pub(crate) fn run(options: &Options, report: &mut Report) {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let schedule = directory.path().join("schedule");
-    generate(options, &schedule);
-    report.note("legs of the season", &options.legs.to_string());
+    let season = Season::with_long_rotations(options.large_legs());
+    let schedule = season.directory();
+    report.note("legs of the season", &options.large_legs().to_string());
     let mut server = Server::start();
-    let cost = load(&server, &schedule);
-    if options.wants("growth") {
+    let cost = load(&server, &season);
+    if options.begin("growth", report) {
         growth::run(options, report, &server);
     }
     let postgres = if options.wants_any(&["copy", "verdict", "scans"]) {
@@ -35,12 +40,12 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
         let out = format!("\\copy (SELECT {COLUMNS} FROM legs) to '{}' {CSV}", csv.display());
         server.psql(&out).expect_success();
         let postgres = Postgres::find().map(|postgres| (postgres_copy(&postgres, &csv), postgres));
-        scans::share(&server, postgres.as_ref().map(|(_, postgres)| postgres), &schedule);
+        scans::share(&server, postgres.as_ref().map(|(_, postgres)| postgres), schedule);
         postgres
     } else {
         None
     };
-    if options.wants("copy") {
+    if options.begin("copy", report) {
         let Cost { ssim, rotations, caught_up, cpu, memory } = cost;
         report.cost("COPY ssim", "s", vec![ssim], None);
         report.cost("COPY leg_rotations", "s", vec![rotations], None);
@@ -51,38 +56,31 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
         report.cost("server memory after both (peak)", "MiB", vec![memory], None);
     }
     let postgres = postgres.map(|(_, postgres)| postgres);
-    if options.wants("scans") {
-        scans::run(options, report, &server, postgres.as_ref(), &schedule);
+    if options.begin("scans", report) {
+        scans::run(options, report, &server, postgres.as_ref(), schedule);
     }
-    if options.wants("verdict") {
+    if options.begin("verdict", report) {
         verdict::run(options, report, &server, postgres.as_ref());
     }
-    if options.wants("pool") {
+    if options.begin("pool", report) {
         pool::run(options, report, &server);
     }
-    if options.wants("console") {
+    if options.begin("console", report) {
         console::run(options, report, &server);
     }
-    if options.wants("restart") {
-        server = restart(report, server);
+    if options.begin("restart", report) {
+        server = restart(report, server, "kill -9");
+        let planners = (verdict::PLANNERS, 1);
+        let plan = |worker| verdict::plan(worker, 0x2000);
+        crate::load::run(&[server.conninfo()], planners, options.seconds, plan);
+        server = restart(report, server, "2,000 writes a second, then kill -9");
     }
-    if options.wants("replay") {
+    if options.begin("history", report) {
+        history::run(options, report, &server);
+    }
+    if options.begin("replay", report) {
         replay(options, report, &mut server);
     }
-}
-
-/// Generates the files of a season. Each airplane has one rotation, because PostgreSQL's views compare only the legs
-/// within a rotation.
-pub(crate) fn generate(options: &Options, schedule: &Path) {
-    generate_with(options, schedule, &["--rotation-days", "366", "--violations", "50"]);
-}
-
-/// Generates the files of a season, with further arguments for the generator.
-pub(crate) fn generate_with(options: &Options, schedule: &Path, arguments: &[&str]) {
-    let mut generator = Command::new(binary());
-    generator.args(["workload", "generate", "--legs", &options.legs.to_string()]);
-    generator.args(arguments).args(["--seed", "7"]);
-    tool::run(generator.arg(schedule), "").expect_success();
 }
 
 /// The cost of a load: seconds for each COPY and for the projections to catch up, CPU seconds, and peak memory in MiB.
@@ -94,31 +92,24 @@ struct Cost {
     memory: f64,
 }
 
-fn load(server: &Server, schedule: &Path) -> Cost {
-    let file = |name: &str| schedule.join(name).display().to_string();
+fn load(server: &Server, season: &Season) -> Cost {
     let timed = |script: &str| {
         let start = Instant::now();
         server.psql(script).expect_success();
         start.elapsed().as_secs_f64()
     };
-    let csv = "with (format csv, header)";
-    timed(&format!(
-        "\\copy airports from '{}' {csv}\n\\copy airplanes from '{}' {csv}",
-        file("airports.csv"),
-        file("airplanes.csv")
-    ));
+    timed(&season.copy_commands(&["airports", "airplanes"]));
     let cpu_before = process::cpu_seconds(server.pid());
-    let ssim = timed(&format!("\\copy ssim from '{}'", file("schedule.ssim")));
-    let rotations =
-        timed(&format!("\\copy leg_rotations from '{}' {csv}", file("leg_rotations.csv")));
+    let ssim = timed(&season.copy_commands(&["ssim"]));
+    let rotations = timed(&season.copy_commands(&["leg_rotations"]));
     let caught_up = timed("SET rotabase.consistency = 'strong'; SELECT count(*) FROM legs");
     let cpu = process::cpu_seconds(server.pid()) - cpu_before;
-    timed(&format!("\\copy airplane_rotations from '{}' {csv}", file("airplane_rotations.csv")));
+    timed(&season.copy_commands(&["airplane_rotations"]));
     Cost { ssim, rotations, caught_up, cpu, memory: process::peak_mib(server.pid()) }
 }
 
 /// Kills and restarts the server, and measures the time until it answers a strong SELECT.
-fn restart(report: &mut Report, mut server: Server) -> Server {
+fn restart(report: &mut Report, mut server: Server, label: &str) -> Server {
     let legs = |server: &Server| server.psql("SELECT count(*) FROM legs").expect_success();
     let before = legs(&server);
     server.kill();
@@ -127,10 +118,10 @@ fn restart(report: &mut Report, mut server: Server) -> Server {
     let listens = start.elapsed().as_secs_f64();
     assert_eq!(legs(&again), before, "nothing is lost");
     let serves = start.elapsed().as_secs_f64();
-    report.cost("kill -9 to accepting connections", "s", vec![listens], None);
-    report.cost("kill -9 to a strong SELECT", "s", vec![serves], None);
+    report.cost(&format!("{label} to accepting connections"), "s", vec![listens], None);
+    report.cost(&format!("{label} to a strong SELECT"), "s", vec![serves], None);
     let resident = process::resident_mib(again.pid());
-    report.cost("server memory after that", "MiB", vec![resident], None);
+    report.cost("  server memory after that", "MiB", vec![resident], None);
     again.take_over(&mut server);
     again
 }
@@ -157,8 +148,11 @@ fn replay(options: &Options, report: &mut Report, server: &mut Server) {
             rate
         })
         .collect();
-    report.rate("replay of all projections", "events/s", rates, None);
-    report.rate("replay per CPU second", "events/s", per_core, None);
+    let seconds = |rates: &[f64]| rates.iter().map(|rate| f64::from(events) / rate).collect();
+    report.rate("replay of all projections", "events/s", rates.clone(), None);
+    report.cost(&format!("  time for {events} events"), "s", seconds(&rates), None);
+    report.rate("replay per CPU second", "events/s", per_core.clone(), None);
+    report.cost("  CPU time", "s", seconds(&per_core), None);
 }
 
 /// Returns the seconds that PostgreSQL needs to COPY the legs into a table with one index. Then fills `legs` for the

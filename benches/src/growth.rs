@@ -29,7 +29,7 @@ pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     let small = Server::start();
     load::run(&[small.conninfo()], (1, 1), u32::MAX, fill);
     process::settle(server.pid());
-    let added = f64::from(options.legs);
+    let added = f64::from(options.large_legs());
     let beyond = process::resident_mib(server.pid()) - process::resident_mib(small.pid());
     let cached = [
         "rotabase_log_cache_bytes",
@@ -46,6 +46,7 @@ pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     report.cost("disk per leg", "bytes", vec![disk / added], None);
     report.cost("  entries of the log, encoded", "bytes", vec![log / added], None);
     report.cost("  projections", "bytes", vec![rows / added], None);
+    report.cost("projections on disk", "MB", vec![rows / 1e6], None);
     report.cost("disk against both", "times", vec![disk / (log + rows)], None);
 
     let (mut few, mut many) = (Vec::new(), Vec::new());
@@ -57,7 +58,7 @@ pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
         }
     }
     report.cost(&format!("p50 of a command at {SMALL} legs"), "ms", few, None);
-    report.cost(&format!("p50 of a command at {} legs", options.legs), "ms", many, None);
+    report.cost(&format!("p50 of a command at {} legs", options.large_legs()), "ms", many, None);
 }
 
 /// Loads the small schedule.

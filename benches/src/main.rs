@@ -7,6 +7,9 @@
 //! PostgreSQL is measured if it is installed. DuckDB is measured for the scans if the Python given by `--duckdb` has
 //! it. Otherwise their columns are empty. All parts need psql, and `commands` and `lookup` need pgbench.
 //!
+//! `--only statements` compares everyday statements with PostgreSQL ([`statements`]), and `--charts` draws the ratios
+//! ([`charts`]).
+//!
 //! `--only cluster,failover` measures clusters and read replicas, without PostgreSQL ([`cluster`]).
 //!
 //! `--scaling` measures the CPU cost of writes by node count and of reads by replica count ([`scaling`]).
@@ -19,14 +22,18 @@
 mod bare;
 mod baseline;
 mod build_check;
+mod charts;
 mod cluster;
 mod commands;
+mod connection;
 mod console;
 mod copy;
 mod disk;
 mod duckdb;
 mod footprint;
 mod growth;
+mod history;
+mod host;
 mod leg_feed;
 mod load;
 mod pgbench;
@@ -37,6 +44,12 @@ mod report;
 mod scaling;
 mod scans;
 mod scenarios;
+mod season;
+mod statements;
+mod statistics;
+mod svg;
+mod system_pair;
+mod tenfold;
 mod verdict;
 
 use std::path::PathBuf;
@@ -48,7 +61,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 19] = [
+const PARTS: [&str; 22] = [
     "footprint",
     "commands",
     "lookup",
@@ -63,7 +76,10 @@ const PARTS: [&str; 19] = [
     "scans",
     "console",
     "restart",
+    "history",
     "replay",
+    "statements",
+    "tenfold",
     "planning",
     "feed",
     "cluster",
@@ -73,15 +89,16 @@ const PARTS: [&str; 19] = [
 /// Measures Rotabase and compares it with PostgreSQL.
 #[derive(Debug, Parser)]
 struct Options {
-    /// Duration of each run, in seconds.
+    /// Duration of each run, in seconds. A statement that is timed by itself starts no new round after this time.
     #[arg(long, default_value_t = 5)]
     seconds: u32,
     /// Number of runs per benchmark. The median and the worst run are shown.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// Number of dated legs in the generated SSIM file.
-    #[arg(long, default_value_t = 1_500_000)]
-    legs: u32,
+    /// Number of legs in the generated season. The default is 500,000 for the parts that time single statements,
+    /// such as `statements` and `tenfold`, and 1,500,000 for the others.
+    #[arg(long)]
+    legs: Option<u32>,
     /// Number of nodes in the `cluster` benchmark.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     nodes: Vec<usize>,
@@ -97,10 +114,14 @@ struct Options {
     /// The benchmarks to run, separated by commas.
     #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
     only: Vec<String>,
+    /// Limits the `statements` benchmark to the statements whose names contain this text. Can be repeated.
+    #[arg(long, value_name = "TEXT")]
+    statement: Vec<String>,
     /// The Python interpreter with DuckDB for the `scans` comparison.
     #[arg(long, default_value = "python3")]
     duckdb: PathBuf,
-    /// Connect over TCP instead of Unix sockets in the benchmarks from `commands` to `validate`.
+    /// Connect over TCP instead of Unix sockets in the benchmarks from `commands` to `validate` and from `statements`
+    /// to `feed`, except `planning`.
     #[arg(long)]
     tcp: bool,
     /// Compares commands, lookups and SSIM loads with this other Rotabase binary, instead of running the parts.
@@ -109,11 +130,27 @@ struct Options {
     /// File to which the results are written as JSON.
     #[arg(long)]
     json: Option<PathBuf>,
+    /// Directory to which SVG charts of the ratios to PostgreSQL are written.
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["baseline", "scaling"])]
+    charts: Option<PathBuf>,
+    /// Draws the charts from these files of `--json`, instead of running the parts.
+    #[arg(long, value_name = "FILE", num_args = 1.., requires = "charts", conflicts_with_all = ["only", "json"])]
+    from_json: Vec<PathBuf>,
     #[command(flatten)]
     scaling: scaling::ScalingOptions,
 }
 
 impl Options {
+    /// Returns the size of the season for the parts that measure imports, scans and maintenance.
+    fn large_legs(&self) -> u32 {
+        self.legs.unwrap_or(1_500_000)
+    }
+
+    /// Returns the size of the season for the parts that time single statements.
+    fn medium_legs(&self) -> u32 {
+        self.legs.unwrap_or(500_000)
+    }
+
     /// Starts a server that also listens on a Unix socket.
     fn start_server(&self) -> Server {
         Server::start_with(&SOCKET_IN_DATA)
@@ -133,13 +170,22 @@ impl Options {
         self.baseline.is_none() && self.only.iter().any(|it| it == part)
     }
 
+    /// Returns whether a part is selected. If it is, the report attributes the following figures to it.
+    fn begin(&self, part: &'static str, report: &mut Report) -> bool {
+        let is_wanted = self.wants(part);
+        if is_wanted {
+            report.begin(part);
+        }
+        is_wanted
+    }
+
     fn wants_any(&self, parts: &[&str]) -> bool {
         parts.iter().any(|part| self.wants(part))
     }
 
     fn shortened(mut self) -> Self {
         if self.quick {
-            (self.seconds, self.rounds, self.legs, self.schedule) = (1, 1, 15_000, 4_000);
+            (self.seconds, self.rounds, self.legs, self.schedule) = (1, 1, Some(15_000), 4_000);
             self.replicas.retain(|replicas| *replicas <= 1);
         }
         self
@@ -148,17 +194,36 @@ impl Options {
 
 fn main() -> ExitCode {
     let options = Options::parse().shortened();
-    if !options.scaling.is_selected() {
-        run_parts(options);
-    } else if let Err(error) = scaling::run(&options.scaling, options.seconds, options.quick) {
+    let result = match &options.charts {
+        Some(directory) if !options.from_json.is_empty() => {
+            charts::read_reports(&options.from_json).and_then(|it| charts::write(directory, &it))
+        }
+        _ if options.scaling.is_selected() => {
+            scaling::run(&options.scaling, options.seconds, options.quick)
+        }
+        _ => publish(&options, &run_parts(&options)),
+    };
+    if let Err(error) = result {
         println!("error: {error}");
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
 }
 
-fn run_parts(options: Options) {
+/// Prints a report and writes its files. Fails if one of its measurements failed.
+fn publish(options: &Options, report: &Report) -> Result<(), String> {
+    println!("{}", report.table());
+    if let Some(path) = &options.json {
+        std::fs::write(path, format!("{:#}\n", report.json()))
+            .map_err(|error| format!("could not write {}: {error}", path.display()))?;
+    }
+    report.result()?;
+    options.charts.as_ref().map_or(Ok(()), |directory| charts::write(directory, &[report.json()]))
+}
+
+fn run_parts(options: &Options) -> Report {
     let mut report = Report::default();
+    host::describe(&mut report);
     build_check::warn_if_unoptimised(options.baseline.as_deref(), &mut report);
     report.note("fdatasync, median of 50", &disk::describe());
     report.note("load average at the beginning", &disk::load_average());
@@ -167,35 +232,36 @@ fn run_parts(options: Options) {
         if options.tcp { "through TCP" } else { "through Unix sockets" },
     );
     if let Some(baseline) = &options.baseline {
-        baseline::run(&options, baseline, &mut report);
+        baseline::run(options, baseline, &mut report);
     }
-    if options.wants("footprint") {
-        footprint::run(&options, &mut report);
+    if options.begin("footprint", &mut report) {
+        footprint::run(options, &mut report);
     }
     if options.wants_any(&["commands", "lookup"]) {
-        commands::run(&options, &mut report);
+        commands::run(options, &mut report);
     }
     if options.wants_any(&["rows", "pipelined", "plan", "validate"]) {
-        scenarios::run(&options, &mut report);
+        scenarios::run(options, &mut report);
     }
-    if options
-        .wants_any(&["copy", "growth", "verdict", "pool", "scans", "console", "restart", "replay"])
-    {
-        copy::run(&options, &mut report);
+    if options.wants_any(&copy::PARTS) {
+        copy::run(options, &mut report);
     }
-    if options.wants("planning") {
-        planning::run(&options, &mut report);
+    if options.begin("statements", &mut report) {
+        statements::run(options, &mut report);
     }
-    if options.wants("feed") {
-        leg_feed::run(&options, &mut report);
+    if options.begin("tenfold", &mut report) {
+        tenfold::run(options, &mut report);
+    }
+    if options.begin("planning", &mut report) {
+        planning::run(options, &mut report);
+    }
+    if options.begin("feed", &mut report) {
+        leg_feed::run(options, &mut report);
     }
     if options.wants_any(&["cluster", "failover"]) {
-        cluster::run(&options, &mut report);
+        cluster::run(options, &mut report);
     }
     report.note("load average at the end", &disk::load_average());
     report.note("fdatasync at the end, median of 50", &disk::describe());
-    println!("{}", report.table());
-    if let Some(path) = &options.json {
-        std::fs::write(path, report.json()).expect("the JSON file can be written");
-    }
+    report
 }

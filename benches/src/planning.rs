@@ -1,12 +1,12 @@
 //! Compares the planning procedures with loading the same season's rotations from a file.
 
-use std::path::Path;
 use std::time::Instant;
 
 use rotabase_tests::server::Server;
 
+use crate::Options;
 use crate::report::Report;
-use crate::{Options, copy};
+use crate::season::Season;
 
 /// Counts the legs that have no airplane, and the violations.
 const PROBLEMS: &str = "SELECT (SELECT count(*) FROM open_legs) + (SELECT count(*) FROM schedule_violations)
@@ -14,18 +14,16 @@ const PROBLEMS: &str = "SELECT (SELECT count(*) FROM open_legs) + (SELECT count(
 
 /// Plans a season from files and with the procedures, each time on a new server.
 pub(crate) fn run(options: &Options, report: &mut Report) {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let season = directory.path().join("season");
-    copy::generate_with(options, &season, &[]);
-    report.note("legs of the season to plan", &options.legs.to_string());
+    let season = Season::with_weekly_rotations(options.large_legs());
+    report.note("legs of the season to plan", &options.large_legs().to_string());
     let mut runs: [Vec<f64>; 5] = Default::default();
     for _ in 0..options.rounds {
         let server = with_open_legs(&season);
-        runs[0].push(timed(&server, &copy_from(&season, "leg_rotations")));
+        runs[0].push(timed(&server, &season.copy_commands(&["leg_rotations"])));
         runs[1].push(timed(&server, "CALL assign_open_rotations();"));
         assert_planned(&server);
         timed(&server, "DELETE FROM airplane_rotations;");
-        runs[2].push(timed(&server, &copy_from(&season, "airplane_rotations")));
+        runs[2].push(timed(&server, &season.copy_commands(&["airplane_rotations"])));
         drop(server);
         let server = with_open_legs(&season);
         runs[3].push(timed(&server, "CALL chain_open_legs();"));
@@ -45,19 +43,10 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
 }
 
 /// Starts a server with the season's airports, airplanes and legs.
-fn with_open_legs(season: &Path) -> Server {
+fn with_open_legs(season: &Season) -> Server {
     let server = Server::start();
-    let tables = ["airports", "airplanes"].map(|table| copy_from(season, table)).join("\n");
-    timed(
-        &server,
-        &format!("{tables}\n\\copy ssim from '{}'", season.join("schedule.ssim").display()),
-    );
+    timed(&server, &season.copy_commands(&["airports", "airplanes", "ssim"]));
     server
-}
-
-fn copy_from(season: &Path, table: &str) -> String {
-    let file = season.join(format!("{table}.csv"));
-    format!("\\copy {table} from '{}' with (format csv, header)", file.display())
 }
 
 /// Returns the seconds from the start of a script until its changes are readable.

@@ -12,10 +12,15 @@ pub(crate) struct Report {
     rows: Vec<Row>,
     /// The name of the second column, if that is not PostgreSQL.
     other: Option<&'static str>,
+    /// The part that is being measured.
+    part: &'static str,
+    failures: Vec<String>,
 }
 
 #[derive(Debug)]
 struct Row {
+    part: &'static str,
+    /// The label. An indented one marks a detail of the last row that is not indented.
     what: String,
     unit: &'static str,
     rotabase: Figure,
@@ -49,6 +54,21 @@ impl Report {
     /// Adds a labelled note above the table.
     pub(crate) fn note(&mut self, what: &str, value: &str) {
         self.notes.push((what.to_owned(), value.to_owned()));
+    }
+
+    /// Attributes the following figures to a part.
+    pub(crate) fn begin(&mut self, part: &'static str) {
+        self.part = part;
+    }
+
+    /// Records a measurement that failed. The other measurements continue.
+    pub(crate) fn fail(&mut self, problem: String) {
+        self.failures.push(problem);
+    }
+
+    /// Returns the failures, if there are any.
+    pub(crate) fn result(&self) -> Result<(), String> {
+        if self.failures.is_empty() { Ok(()) } else { Err(self.failures.join("\nerror: ")) }
     }
 
     /// Names the system whose figures take PostgreSQL's column.
@@ -94,8 +114,8 @@ impl Report {
         let rotabase = Figure::of(rotabase, higher_is_better);
         let postgres = postgres.map(|runs| Figure::of(runs, higher_is_better));
         let duckdb = None;
-        let what = what.to_owned();
-        self.rows.push(Row { what, unit, rotabase, postgres, duckdb, higher_is_better });
+        let (part, what) = (self.part, what.to_owned());
+        self.rows.push(Row { part, what, unit, rotabase, postgres, duckdb, higher_is_better });
     }
 
     /// Adds DuckDB's results to the most recently added figure.
@@ -110,12 +130,13 @@ impl Report {
         for (what, value) in &self.notes {
             let _ = writeln!(table, "{what}: {value}");
         }
+        let width = self.rows.iter().map(|row| row.what.chars().count()).max().unwrap_or(0);
         let with_duckdb = self.rows.iter().any(|row| row.duckdb.is_some());
         let beside =
             |duckdb: &str| if with_duckdb { format!(" {duckdb:>10}") } else { String::new() };
         let _ = writeln!(
             table,
-            "\n{:<50} {:>10} {:>10} {:>10} {:>10} {:>8}{}  unit",
+            "\n{:<width$} {:>10} {:>10} {:>10} {:>10} {:>8}{}  unit",
             "",
             "Rotabase",
             "worst",
@@ -128,11 +149,12 @@ impl Report {
             let (postgres, worst) = row
                 .postgres
                 .map_or((String::new(), String::new()), |it| (short(it.median), short(it.worst)));
-            let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}x"));
+            let ratio =
+                row.ratio().map_or(String::new(), |ratio| format!("{}x", short_ratio(ratio)));
             let duckdb = row.duckdb.map_or(String::new(), |it| short(it.median));
             let _ = writeln!(
                 table,
-                "{:<50} {:>10} {:>10} {postgres:>10} {worst:>10} {ratio:>8}{}  {}",
+                "{:<width$} {:>10} {:>10} {postgres:>10} {worst:>10} {ratio:>8}{}  {}",
                 row.what,
                 short(row.rotabase.median),
                 short(row.rotabase.worst),
@@ -146,14 +168,21 @@ impl Report {
         table
     }
 
-    /// Formats the report as JSON.
-    pub(crate) fn json(&self) -> String {
+    /// Returns the report as JSON.
+    pub(crate) fn json(&self) -> Value {
+        let mut main_label = "";
         let rows: Vec<Value> = self
             .rows
             .iter()
             .map(|row| {
+                let is_detail = row.what.starts_with(' ');
+                if !is_detail {
+                    main_label = &row.what;
+                }
                 json!({
+                    "part": row.part,
                     "what": row.what,
+                    "detail_of": is_detail.then_some(main_label),
                     "unit": row.unit,
                     "rotabase": row.rotabase.json(),
                     self.other.unwrap_or("postgres"): row.postgres.map(Figure::json),
@@ -166,7 +195,7 @@ impl Report {
             self.notes.iter().map(|(what, value)| (what.clone(), json!(value))).collect();
         let definitions: serde_json::Map<String, Value> =
             self.definitions.iter().map(|(what, it)| ((*what).to_owned(), json!(it))).collect();
-        json!({ "notes": notes, "definitions": definitions, "figures": rows }).to_string()
+        json!({ "notes": notes, "definitions": definitions, "figures": rows, "failures": self.failures })
     }
 }
 
@@ -190,6 +219,10 @@ pub(crate) fn number(count: u64) -> f64 {
     let high = u32::try_from(count >> 32).expect("32 bits");
     let low = u32::try_from(count & u64::from(u32::MAX)).expect("32 bits");
     f64::from(high) * 4_294_967_296.0 + f64::from(low)
+}
+
+fn short_ratio(ratio: f64) -> String {
+    if ratio >= 0.1 { format!("{ratio:.2}") } else { format!("{ratio:.3}") }
 }
 
 fn short(value: f64) -> String {

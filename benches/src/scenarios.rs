@@ -109,7 +109,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
             report.define(workload, definition);
         }
     }
-    if options.wants("rows") {
+    if options.begin("rows", report) {
         writing(
             options,
             report,
@@ -120,7 +120,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
             |worker, side, run| add_legs(worker, side, run, LEGS_AT_ONCE),
         );
     }
-    if options.wants("pipelined") {
+    if options.begin("pipelined", report) {
         let postgres = writing(
             options,
             report,
@@ -135,12 +135,12 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
         let run = |_| load::run(&servers, (4, 32), options.seconds, add_to_nothing).rate();
         report.rate(MOST, "commands/s", (0..options.rounds).map(run).collect(), postgres);
     }
-    if options.wants("plan") {
+    if options.begin("plan", report) {
         writing(options, report, &sides, "planning, 16 users", 1, (16, 1), |worker, side, run| {
             plan(worker, side, run)
         });
     }
-    if options.wants("validate") {
+    if options.begin("validate", report) {
         validate(options, report, &sides);
     }
 }

@@ -55,13 +55,13 @@ const ADD_LEGS: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, d
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
     report.note("cores, shared by all processes", &cores.to_string());
-    if options.wants("cluster") {
+    if options.begin("cluster", report) {
         for nodes in &options.nodes {
             measure(options, report, *nodes);
         }
     }
     let several = options.nodes.iter().find(|nodes| **nodes > 1);
-    if let Some(nodes) = several.filter(|_| options.wants("failover")) {
+    if let Some(nodes) = several.filter(|_| options.begin("failover", report)) {
         failover::run(options, report, *nodes);
     }
 }
