@@ -56,7 +56,16 @@ impl Db {
         self.reserve.as_ref().is_some_and(|reserve| reserve.is_full())
     }
 
-    /// Returns the approximate number of bytes in memtables that have yet to be flushed.
+    /// Sets the size of the rows that the caller buffers for a later ingestion. Like memtables, they count against the
+    /// disk space reserve.
+    pub fn set_buffered_bytes(&self, bytes: usize) {
+        let before = self.buffered.swap(bytes.try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
+        if let Some(reserve) = &self.reserve {
+            reserve.spend(bytes.saturating_sub(before.try_into().unwrap_or(usize::MAX)));
+        }
+    }
+
+    /// Returns the approximate number of bytes in memtables and in the caller's buffer that have yet to be flushed.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let Backend::Directory(raw) = &self.backend else { return 0 };
         let bytes = |family| {
@@ -69,7 +78,7 @@ impl Db {
                 self.property(raw, family, "rocksdb.cur-size-all-mem-tables")
             }
         };
-        self.all_families().map(bytes).sum()
+        self.all_families().map(bytes).sum::<u64>() + self.buffered.load(Ordering::Relaxed)
     }
 
     /// Pauses or resumes automatic compaction, depending on whether the largest possible output fits into `left`, the

@@ -3,10 +3,14 @@
 //! Ordinary writes are sorted in a memtable, flushed and compacted, which dominates the cost of loading millions of
 //! rows. Rows that are already sorted can skip that work.
 
+use std::fs::File;
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
-use rocksdb::{DB, IngestExternalFileOptions, SstFileWriter};
+use rocksdb::{DB, IngestExternalFileOptions, Options, SstFileWriter};
 
+use crate::db::options::unfiltered_file_options;
 use crate::db::{Backend, Db, Family, StoreError};
 
 /// The number of level-0 files at which ingestion is refused. Files can be ingested faster than they are compacted, and
@@ -22,6 +26,8 @@ pub struct Ingestion<'d> {
     db: &'d Db,
     raw: &'d DB,
     family: Family,
+    /// The options for files without a Bloom filter.
+    unfiltered: OnceLock<Options>,
 }
 
 /// A writer for one SST file of an ingestion. Rows must be added in key order.
@@ -56,7 +62,7 @@ impl Db {
     pub fn ingestion(&self, family: Family) -> Result<Option<Ingestion<'_>>, StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(None) };
         let is_behind = self.level0_files(raw, family) >= LEVEL0_FILES_MAX;
-        Ok((!is_behind).then_some(Ingestion { db: self, raw, family }))
+        Ok((!is_behind).then_some(Ingestion { db: self, raw, family, unfiltered: OnceLock::new() }))
     }
 
     /// Removes the temporary files of an ingestion that a crash interrupted.
@@ -83,9 +89,23 @@ impl<'d> Ingestion<'d> {
     /// Creates file `number`, which must be below [`INGESTED_FILES_MAX`]. Files may be written concurrently, but their
     /// key ranges must not overlap.
     pub fn file(&self, number: usize) -> Result<IngestionWriter<'d>, StoreError> {
+        self.file_with(number, self.db.tuned_options(self.family))
+    }
+
+    /// Like [`Self::file`], but omits the Bloom filter, which takes a third of the time to write short rows.
+    pub fn unfiltered_file(&self, number: usize) -> Result<IngestionWriter<'_>, StoreError> {
+        let options = || unfiltered_file_options(self.db.options_of(self.family));
+        self.file_with(number, self.unfiltered.get_or_init(options))
+    }
+
+    fn file_with<'o>(
+        &self,
+        number: usize,
+        options: &'o Options,
+    ) -> Result<IngestionWriter<'o>, StoreError> {
         assert!(number < INGESTED_FILES_MAX, "files left by a crash must be found at startup");
         let path = file(self.raw.path(), number);
-        let writer = SstFileWriter::create(self.db.tuned_options(self.family));
+        let writer = SstFileWriter::create(options);
         writer.open(&path)?;
         Ok(IngestionWriter { path, writer, is_empty: true })
     }
@@ -110,6 +130,19 @@ impl<'d> Ingestion<'d> {
             .then(|| self.raw.snapshot());
         let ingested = self.raw.ingest_external_file_cf_opts(family, &options, paths);
         ingested.map_err(|error| self.db.record_corruption(error))
+    }
+}
+
+impl CompleteFile {
+    /// Reads the file, so that lookups find it in the operating system's page cache. RocksDB evicts it from there when
+    /// it finishes the file.
+    pub fn read_into_page_cache(&self) -> Result<(), StoreError> {
+        const READ_BYTES: usize = 1 << 20;
+        let Some(path) = &self.path else { return Ok(()) };
+        let read = File::open(path).and_then(|file| {
+            std::io::copy(&mut BufReader::with_capacity(READ_BYTES, file), &mut std::io::sink())
+        });
+        read.map(drop).map_err(|error| StoreError::Io(format!("\"{}\": {error}", path.display())))
     }
 }
 

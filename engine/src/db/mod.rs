@@ -36,7 +36,7 @@ mod wal;
 mod walk;
 
 use std::path::Path;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -192,6 +192,8 @@ pub struct Db {
     has_keys: AtomicBool,
     torn_tail: Option<TornTail>,
     reserve: Option<Arc<DiskReserve>>,
+    /// The size of the rows that the caller buffers for a later ingestion, in bytes.
+    buffered: AtomicU64,
     /// Whether compaction is paused for lack of disk space.
     rests: AtomicBool,
     /// The first corruption found.
@@ -304,6 +306,7 @@ impl Db {
             corrupt: Vec::new(),
             scan_guard: ScanGuard::default(),
             reserve: None,
+            buffered: AtomicU64::new(0),
             rests: AtomicBool::new(false),
             _claim: None,
         }

@@ -187,13 +187,13 @@ const COMPACTION_BYTES_MAX: u64 = 25 * (64 << 20);
 /// The number of level-0 files that triggers a universal compaction: eight full ingestions.
 const UNIVERSAL_TRIGGER_FILES: i32 = 16;
 
-pub(crate) fn family_options(
-    family: &FamilyOptions,
-    options: &DbOptions,
-    shared: &SharedCache,
-) -> Options {
+/// The compression of all SST files. It includes flushed files, because writing them competes with the log's syncs for
+/// the disk.
+const COMPRESSION: DBCompressionType = DBCompressionType::Lz4;
+
+/// Returns the options of a column family's SST files, without a Bloom filter.
+fn table_options(family: &FamilyOptions) -> BlockBasedOptions {
     let mut table = BlockBasedOptions::default();
-    table.set_block_cache(&shared.cache);
     table.set_block_size(if family.append_only { 32 << 10 } else { 8 << 10 });
     table.set_checksum_type(ChecksumType::XXH3);
     table.set_format_version(5);
@@ -207,6 +207,24 @@ pub(crate) fn family_options(
     table.set_partition_filters(true);
     table.set_metadata_block_size(4 << 10);
     table.set_pin_top_level_index_and_filter(true);
+    table
+}
+
+/// Returns the options for writing an SST file of a column family without a Bloom filter.
+pub(crate) fn unfiltered_file_options(family: &FamilyOptions) -> Options {
+    let mut options = Options::default();
+    options.set_block_based_table_factory(&table_options(family));
+    options.set_compression_type(COMPRESSION);
+    options
+}
+
+pub(crate) fn family_options(
+    family: &FamilyOptions,
+    options: &DbOptions,
+    shared: &SharedCache,
+) -> Options {
+    let mut table = table_options(family);
+    table.set_block_cache(&shared.cache);
     if family.bloom {
         table.set_bloom_filter(10.0, false);
         table.set_whole_key_filtering(true);
@@ -217,8 +235,7 @@ pub(crate) fn family_options(
         MEMTABLE_BYTES_MAX.min(options.write_buffer_bytes / 2).max(64 << 10),
     );
     tuned.set_max_write_buffer_number(4);
-    // Compress flushed files too, because writing them competes with the log's syncs for the disk.
-    tuned.set_compression_type(DBCompressionType::Lz4);
+    tuned.set_compression_type(COMPRESSION);
     if let Some(bytes) = family.prefix {
         tuned.set_prefix_extractor(SliceTransform::create_fixed_prefix(bytes));
         tuned.set_memtable_prefix_bloom_ratio(0.05);

@@ -21,7 +21,9 @@ use rocksdb::ReadOptions;
 
 use crate::db::memory::MemorySnapshot;
 use crate::db::walk::walk_singly;
-use crate::db::{Backend, Db, Direction, Family, KeyRange, ScanVisitor, StoreError, WalkVisitor};
+use crate::db::{
+    Backend, Db, Direction, Family, KeyRange, PrefixVisitor, ScanVisitor, StoreError, WalkVisitor,
+};
 
 /// A consistent snapshot of all column families. Clones share it, and dropping the last clone releases it.
 #[derive(Clone)]
@@ -117,6 +119,31 @@ impl DbSnapshot {
                 db.walk_rows(raw, family, keys, &|| keeper.lock().read_options(), visit)
             }
             _ => walk_singly(keys, |at, key| self.get_with(family, key, |value| visit(at, value))),
+        }
+    }
+
+    /// Like [`Db::walk_prefixes`], on the snapshot.
+    pub fn walk_prefixes<K: AsRef<[u8]>>(
+        &self,
+        family: Family,
+        prefixes: &[K],
+        visit: &mut PrefixVisitor<'_>,
+    ) -> Result<(), StoreError> {
+        let PinnedDb { db, rows } = &*self.0;
+        match (&db.backend, rows) {
+            (Backend::Directory(raw), PinnedRows::Directory { keeper, .. }) => {
+                let options = || keeper.lock().read_options();
+                db.walk_rows_of_prefixes(raw, family, prefixes, &options, visit)
+            }
+            _ => walk_singly(prefixes, |at, prefix| {
+                let mut last = None;
+                self.scan(
+                    &KeyRange::prefix(family, prefix),
+                    Direction::Forward,
+                    &mut |key, value| *last.insert(visit(at, key, value)),
+                )?;
+                Ok(last)
+            }),
         }
     }
 

@@ -95,7 +95,9 @@ impl Db {
         visit: &mut PrefixVisitor<'_>,
     ) -> Result<(), StoreError> {
         match &self.backend {
-            Backend::Directory(raw) => self.walk_rows_of_prefixes(raw, family, prefixes, visit),
+            Backend::Directory(raw) => {
+                self.walk_rows_of_prefixes(raw, family, prefixes, &ReadOptions::default, visit)
+            }
             Backend::Memory(db) => walk_singly(prefixes, |at, prefix| {
                 let range = KeyRange::prefix(family, prefix);
                 let mut last = None;
@@ -107,17 +109,18 @@ impl Db {
         }
     }
 
-    fn walk_rows_of_prefixes<K: AsRef<[u8]>>(
+    pub(crate) fn walk_rows_of_prefixes<K: AsRef<[u8]>>(
         &self,
         raw: &DB,
         family: Family,
         prefixes: &[K],
+        options: &dyn Fn() -> ReadOptions,
         visit: &mut PrefixVisitor<'_>,
     ) -> Result<(), StoreError> {
         let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Ok(()) };
         let (first, last) = (first.as_ref(), last.as_ref());
         let mut rows = self.begin_scan(raw, family, &|| {
-            let mut options = ReadOptions::default();
+            let mut options = options();
             options.set_total_order_seek(true);
             options.set_iterate_lower_bound(first);
             if let Some(upper) = after_prefix(last) {

@@ -1,15 +1,15 @@
-//! The in-memory write buffer for one batch of the fold, layered over the stored rows.
+//! The row changes of one batch of the fold, layered over the stored rows.
 //!
 //! It plays the role that [`Overlay`](super::overlay::Overlay) plays for an open transaction. The fold reads most of
 //! its writes back by key only, or not at all. So only the tables that it scans by range are kept sorted, and the rest
 //! is sorted once, when the batch is written. Range scans of the other tables work, but are slow.
 
+use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
 use rustc_hash::FxHashMap;
 
 use super::key::{Key, table};
-use super::merge::{SortedSource, Source, Sources, Visit, merge};
 use super::overlay::Pending;
 use super::parallel::threads_for;
 use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
@@ -126,16 +126,8 @@ pub(crate) struct Batch {
     append_only: Vec<(ByteRange, Option<ByteRange>)>,
     // The arena for `by_key` and `append_only`.
     bytes: Bytes,
-    // Presorted changes that are never read back. Their keys do not occur in the fields above.
+    // Presorted changes that are never read back. They override the changes in the fields above.
     runs: Vec<SortedChanges>,
-    lazy: Vec<LazyChanges>,
-}
-
-/// Changes that are generated lazily while the batch is written.
-#[derive(Debug)]
-struct LazyChanges {
-    changes: usize,
-    source: Box<dyn Source + Send + Sync>,
 }
 
 /// A changed or prefetched row in the hash map.
@@ -149,11 +141,11 @@ struct BufferedRow {
 
 /// A row's key and its new value, which is `None` for a deletion.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RowChange<'a> {
+struct RowChange<'a> {
     // The first eight bytes of the key as an integer, which decides most comparisons.
     start: u64,
-    pub(crate) key: &'a [u8],
-    pub(crate) value: Option<&'a [u8]>,
+    key: &'a [u8],
+    value: Option<&'a [u8]>,
 }
 
 impl<'a> RowChange<'a> {
@@ -171,7 +163,7 @@ impl<'a> RowChange<'a> {
 
 impl Batch {
     /// Discards all changes, and frees the memory if the batch was large.
-    pub(crate) fn clear(&mut self) {
+    fn clear(&mut self) {
         if self.by_key.capacity().max(self.append_only.capacity()) > RETAINED_CAPACITY {
             *self = Self::default();
             return;
@@ -181,88 +173,36 @@ impl Batch {
         self.append_only.clear();
         self.bytes.0.clear();
         self.runs.clear();
-        self.lazy.clear();
     }
 
-    /// Adds presorted changes. The batch must not change these rows in any other way, nor read them before it is
-    /// written.
+    /// Adds presorted changes to one table. Their key range must not overlap that of another run. The batch must not
+    /// change or read these rows afterwards.
     pub(crate) fn push_run(&mut self, run: SortedChanges) {
         if !run.is_empty() {
             self.runs.push(run);
         }
     }
 
-    /// Adds a source that generates `changes` changes when the batch is written. The restrictions of [`Self::push_run`]
-    /// apply.
-    pub(crate) fn push_lazy(&mut self, changes: usize, source: Box<dyn Source + Send + Sync>) {
-        if changes > 0 {
-            self.lazy.push(LazyChanges { changes, source });
+    /// Empties the batch, and returns the final change of each row: one list for each changed table, in key order.
+    pub(crate) fn take_tables(&mut self) -> Vec<SortedChanges> {
+        let mut runs = std::mem::take(&mut self.runs);
+        runs.sort_unstable_by(|a, b| a.key(0).cmp(&b.key(0)));
+        let threads = threads_for(runs.iter().map(SortedChanges::len).sum());
+        let singles = self.sorted();
+        let mut tables: BTreeMap<u8, (&[RowChange<'_>], Vec<SortedChanges>)> = singles
+            .chunk_by(|a, b| a.key[0] == b.key[0])
+            .map(|of_table| (of_table[0].key[0], (of_table, Vec::new())))
+            .collect();
+        for run in runs {
+            tables.entry(run.table()).or_default().1.push(run);
         }
+        let tables =
+            threads.each(tables.into_values().collect(), |(singles, runs)| combine(singles, runs));
+        self.clear();
+        tables
     }
 
-    /// Returns the approximate number of changes.
-    pub(crate) fn changes(&self) -> usize {
-        let single = self.ordered.len() + self.by_key.len() + self.append_only.len();
-        let runs: usize = self.runs.iter().map(SortedChanges::len).sum();
-        single + runs + self.lazy.iter().map(|lazy| lazy.changes).sum::<usize>()
-    }
-
-    /// Returns the changed keys in `tables`, which must be tables that the fold reads by key.
-    pub(crate) fn keys_of<'b>(
-        &'b self,
-        tables: &'b [u8],
-    ) -> impl Iterator<Item = &'b [u8]> + Clone {
-        let by_key = self.by_key.iter().filter(|(_, known)| known.changed);
-        let by_key = by_key.map(|(key, _)| key.bytes());
-        let is_of = move |key: &[u8]| key.first().is_some_and(|table| tables.contains(table));
-        let runs = self.runs.iter().filter(move |run| run.get(0).is_some_and(|it| is_of(it.0)));
-        let runs = runs.flat_map(|run| run.iter().map(|(key, _)| key));
-        by_key.chain(runs).filter(move |key| is_of(key))
-    }
-
-    /// Visits the final change of each row, in key order. Consumes the lazily generated changes.
-    pub(crate) fn drain<E>(&mut self, visit: &mut Visit<'_, E>) -> Result<(), E> {
-        let lazy = std::mem::take(&mut self.lazy);
-        let singly = self.sorted();
-        merge(sources(&singly, self.runs.iter(), lazy), visit)
-    }
-
-    /// Like [`Self::drain`], but splits the changes in two so that a large batch can be written in parallel. `write` is
-    /// called once for the tables up to `DESIGNATORS` and once for the rest, which take about equally long. Returns the
-    /// results in that order.
-    pub(crate) fn drain_halves<T: Send>(
-        &mut self,
-        write: impl Fn(usize, Sources<'_>) -> T + Sync,
-    ) -> Vec<T> {
-        let crew = threads_for(self.changes());
-        let lazy = std::mem::take(&mut self.lazy);
-        let singly = self.sorted();
-        let is_high = |key: &[u8]| key[0] > table::DESIGNATORS;
-        let (low, high) = singly.split_at(singly.partition_point(|changed| !is_high(changed.key)));
-        let runs = |are_high: bool| {
-            let is_one =
-                move |run: &&SortedChanges| run.get(0).is_some_and(|(key, _)| is_high(key));
-            self.runs.iter().filter(move |run| is_one(run) == are_high)
-        };
-        let halves =
-            vec![(0, sources(low, runs(false), Vec::new())), (1, sources(high, runs(true), lazy))];
-        crew.each(halves, |(number, sources)| write(number, sources))
-    }
-
-    /// Visits the final change of each violation row, in key order.
-    pub(crate) fn violations<E>(&self, visit: &mut Visit<'_, E>) -> Result<(), E> {
-        let (from, to) = (Key::table(table::CONTINUITY), Key::table(table::AIRPLANE).successor());
-        let range = Range { from, to };
-        let singly: Vec<RowChange<'_>> =
-            self.ordered.range(&range).map(|(key, value)| RowChange::new(key, value)).collect();
-        let is_one = |run: &&SortedChanges| {
-            run.get(0)
-                .is_some_and(|(key, _)| (table::CONTINUITY..=table::AIRPLANE).contains(&key[0]))
-        };
-        merge(sources(&singly, self.runs.iter().filter(is_one), Vec::new()), visit)
-    }
-
-    /// Returns the final change of each row, in key order, excluding presorted and lazily generated changes.
+    /// Returns the final change of each row, in key order, excluding presorted changes.
     fn sorted(&self) -> Vec<RowChange<'_>> {
         let changes = self.by_key.len() + self.append_only.len();
         let mut all = Vec::with_capacity(self.ordered.len() + changes);
@@ -284,7 +224,8 @@ impl Batch {
         all
     }
 
-    fn put(&mut self, key: Key, value: &[u8]) {
+    /// Sets the value at `key`.
+    pub(super) fn put(&mut self, key: Key, value: &[u8]) {
         match buffer_kind(&key) {
             BufferKind::Ordered => self.ordered.put(key, value),
             BufferKind::ByKey => self.put_by_key(ShortKey::new(&key), value),
@@ -307,7 +248,8 @@ impl Batch {
         }
     }
 
-    fn delete(&mut self, key: Key) {
+    /// Deletes the row at `key`.
+    pub(super) fn delete(&mut self, key: Key) {
         match buffer_kind(&key) {
             BufferKind::Ordered => self.ordered.delete(key),
             BufferKind::ByKey => {
@@ -337,19 +279,31 @@ impl Batch {
     }
 }
 
-fn sources<'a>(
-    singly: &'a [RowChange<'a>],
-    runs: impl Iterator<Item = &'a SortedChanges>,
-    lazy: Vec<LazyChanges>,
-) -> Sources<'a> {
-    let mut sources: Sources<'a> = vec![Box::new(singly.iter())];
+/// Combines one table's single changes with its consecutive runs. If both change a row, the run wins.
+fn combine(singles: &[RowChange<'_>], mut runs: Vec<SortedChanges>) -> SortedChanges {
+    if singles.is_empty() && runs.len() == 1 {
+        return runs.swap_remove(0);
+    }
+    let bytes = singles.iter().map(|it| it.key.len() + it.value.map_or(0, <[u8]>::len));
+    let mut combined = SortedChanges::with_capacity(
+        singles.len() + runs.iter().map(SortedChanges::len).sum::<usize>(),
+        bytes.chain(runs.iter().map(SortedChanges::bytes)).sum(),
+    );
+    let mut singles = singles.iter().peekable();
     for run in runs {
-        sources.push(Box::new(SortedSource::new(run)));
+        let mut copied = 0;
+        while let Some(single) = singles.next_if(|single| Some(single.key) <= run.last_key()) {
+            let end = run.position_from(copied, single.key);
+            combined.extend(&run, copied..end);
+            copied = end;
+            if run.key(end) != Some(single.key) {
+                combined.add((single.key, single.value));
+            }
+        }
+        combined.extend(&run, copied..run.len());
     }
-    for lazy in lazy {
-        sources.push(lazy.source);
-    }
-    sources
+    singles.for_each(|single| combined.add((single.key, single.value)));
+    combined
 }
 
 /// Returns whether every table that the range touches is buffered in the sorted map.
@@ -490,13 +444,40 @@ mod tests {
                 prop_assert_eq!(batched.get(&key(at), value).unwrap(), ReadRows::get(&written, &key(at), value).unwrap());
             }
             let mut all = base;
-            for changed in batched.batch.sorted() {
-                match changed.value {
-                    Some(value) => all.put(changed.key.into(), value),
-                    None => all.delete(changed.key.into()),
+            for (key, value) in batched.batch.take_tables().iter().flat_map(SortedChanges::iter) {
+                match value {
+                    Some(value) => all.put(key.into(), value),
+                    None => all.delete(key.into()),
                 }
             }
             prop_assert_eq!(all, written);
+        }
+
+        #[test]
+        fn runs_override_single_changes(
+            singles in prop::collection::btree_set(0u8..60, 0..30),
+            presorted in prop::collection::btree_set(0u8..60, 0..30),
+            run_length in 1usize..6,
+        ) {
+            let (mut batch, mut expected) = (Batch::default(), BTreeMap::new());
+            for number in singles {
+                batch.put(key(number), b"single");
+                expected.insert(key(number), Some(b"single".as_slice()));
+            }
+            let mut presorted: Vec<Key> = presorted.into_iter().map(key).collect();
+            presorted.sort();
+            for keys in presorted.chunk_by(|a, b| a[0] == b[0]).flat_map(|it| it.chunks(run_length)).rev() {
+                let mut run = SortedChanges::default();
+                for key in keys {
+                    run.delete(key);
+                    expected.insert(key.clone(), None);
+                }
+                batch.push_run(run);
+            }
+            let tables = batch.take_tables();
+            let taken = tables.iter().flat_map(SortedChanges::iter).map(|(key, value)| (Key::from(key), value));
+            prop_assert_eq!(taken.collect::<Vec<_>>(), expected.into_iter().collect::<Vec<_>>());
+            prop_assert!(batch.take_tables().is_empty());
         }
     }
 }

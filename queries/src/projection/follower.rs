@@ -204,6 +204,7 @@ impl Follower {
         if self.is_publishable() && !self.unwritten {
             self.oldest = Timestamp(u64::MAX);
         }
+        self.store().wait_for_capacity()?;
         // Stop reading a shard once its current commit index is reached, so that continuous writes cannot prolong the
         // step.
         let mut behind: LaggingShards = (0..self.feed.shards())
@@ -516,12 +517,12 @@ impl Follower {
         self.fold.rows.put(Key::newest(), &self.newest.0.to_be_bytes());
         self.open.store(&mut self.fold.rows);
         let Batched { base, batch } = &mut self.fold.rows;
+        let tables = batch.take_tables();
         if self.watching {
             let room = BUFFERED_VIOLATIONS_MAX.saturating_sub(self.appeared.len());
-            self.appeared.extend(new_violations(base, batch)?.into_iter().take(room));
+            self.appeared.extend(new_violations(base, &tables)?.into_iter().take(room));
         }
-        base.write_batch(batch)?;
-        batch.clear();
+        base.write_tables(tables)?;
         self.folded.batches += 1;
         Ok(())
     }

@@ -49,7 +49,7 @@
 //! the connection from an airplane's rotation to its next one. Tables `23` and `32` together index legs by designator:
 //! `23` holds the leg of a unique designator, and `32` the legs of a shared one.
 //!
-//! On disk, every value is followed by the CRC-32C of key and value ([`super::store`]).
+//! On disk, every value is followed by the CRC-32C of key and value ([`super::write_buffer`]).
 
 use smallvec::SmallVec;
 use uuid::Uuid;

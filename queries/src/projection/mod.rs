@@ -12,7 +12,8 @@
 //!    changes from the [`batch`], or from an [`overlay`] in an open transaction. Large batches take a faster path
 //!    that produces the same rows (`fold/bulk/`).
 //! 3. The [`store`] writes the batch atomically: rows, violations, counts and the log position of each shard. Each
-//!    event therefore takes effect exactly once, even if it is delivered again.
+//!    event therefore takes effect exactly once, even if it is delivered again. The batch is readable from the
+//!    [`write_buffer`] at once, and reaches the disk later.
 //! 4. When no transaction is partially applied ([`partial_transactions`]), a new [`Snapshot`] is published and the
 //!    readers waiting for its positions are woken.
 //! 5. Statements read snapshots through the SQL relations ([`tables`](crate::tables)) or typed lookups ([`lookup`]).
@@ -43,7 +44,6 @@ pub(crate) mod history;
 pub(crate) mod key;
 mod leg_ids;
 mod lookup;
-mod merge;
 mod neighbours;
 mod new_violations;
 mod overlay;
@@ -71,6 +71,7 @@ mod verify;
 pub(crate) mod violation;
 mod waiters;
 pub(crate) mod waiting_entries;
+mod write_buffer;
 mod zone_table;
 
 pub use assignment::{AssignedRotation, Ends, OtherEnds};

@@ -6,12 +6,11 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use rotabase_engine::db::StoreError;
-
-use super::batch::Batch;
 use super::finding::Finding;
+use super::key::table;
 use super::rows::{ReadRows, Result};
 use super::snapshot::Snapshot;
+use super::sorted_changes::SortedChanges;
 
 /// The maximum number of violations per notification. Further ones are only counted.
 pub const NEW_VIOLATIONS_MAX: usize = 10_000;
@@ -27,18 +26,22 @@ pub trait ViolationListener: fmt::Debug + Send + Sync {
     fn appeared(&self, violations: Vec<String>, left_out: usize);
 }
 
-/// Returns the violations that `batch` adds to `base`.
-pub(super) fn new_violations<B: ReadRows>(base: &B, batch: &Batch) -> Result<Vec<Finding>> {
+/// Returns the violations that the changes in `tables` add to `base`.
+pub(super) fn new_violations<B: ReadRows>(
+    base: &B,
+    tables: &[SortedChanges],
+) -> Result<Vec<Finding>> {
     let (mut before, mut after) = (BTreeSet::new(), Vec::new());
-    batch.violations(&mut |key, value| {
+    let violations =
+        tables.iter().filter(|it| (table::CONTINUITY..=table::AIRPLANE).contains(&it.table()));
+    for (key, value) in violations.flat_map(SortedChanges::iter) {
         if let Some(was) = base.get(key, |value| Finding::decode(key, value))? {
             before.insert(was.subject());
         }
         if let Some(value) = value {
             after.push(Finding::decode(key, value)?);
         }
-        Ok::<_, StoreError>(())
-    })?;
+    }
     after.retain(|finding| !before.contains(&finding.subject()));
     Ok(after)
 }
@@ -68,7 +71,7 @@ mod tests {
 
     use super::super::finding::Subject;
     use super::super::follower::Follower;
-    use super::super::key::{Key, table};
+    use super::super::key::Key;
     use super::super::rows::{Direction, Range};
     use super::super::store::Store;
     use super::super::testing::{MemoryFeed, Model, actions};

@@ -38,7 +38,7 @@ use super::waiters::{Ready, TooManyWaiters, WaitGuard, Waiters};
 /// The longest time that an idle thread waits before it checks for shutdown.
 const IDLE_WAIT: Duration = Duration::from_millis(100);
 
-/// The number of consecutive idle steps after which the lower threshold for flushing the memtable applies: about a
+/// The number of consecutive idle steps after which the lower threshold for flushing the write buffer applies: about a
 /// second.
 const IDLE_STEPS_BEFORE_FLUSH: u32 = 10;
 
@@ -441,7 +441,7 @@ impl ProjectionState {
             };
             let is_idle = folded == before;
             rested = if is_idle { IDLE_STEPS_BEFORE_FLUSH.min(rested + 1) } else { 0 };
-            store.begin_flush(rested == IDLE_STEPS_BEFORE_FLUSH)?;
+            store.begin_flush(rested == IDLE_STEPS_BEFORE_FLUSH);
             if is_idle {
                 self.feed.wait(seen, IDLE_WAIT);
                 continue;

@@ -1,4 +1,10 @@
-//! A compact, append-only list of row changes in key order. The bulk fold produces it, and never looks rows up in it.
+//! A compact, append-only list of row changes in key order. The fold produces such lists, and the write buffer searches
+//! and merges them.
+
+use std::ops::Range;
+
+/// A row's key and its new value, which is `None` for a deletion.
+pub(crate) type Change<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// Row changes with unique keys, in ascending key order. The total size must stay below 4 GB.
 #[derive(Debug, Default)]
@@ -38,8 +44,45 @@ impl SortedChanges {
         self.push(key, true);
     }
 
+    /// Adds a change whose key must be greater than all previous keys.
+    pub(crate) fn add(&mut self, (key, value): Change<'_>) {
+        match value {
+            Some(value) => self.put(key, value),
+            None => self.delete(key),
+        }
+    }
+
+    /// Copies the changes at the indexes `range` of `other`. Their keys must be greater than all previous keys.
+    pub(crate) fn extend(&mut self, other: &Self, range: Range<usize>) {
+        let changes = &other.changes[range.clone()];
+        let Some(first) = changes.first() else { return };
+        debug_assert!(self.last_key() < Some(other.key_of(first)), "keys ascend");
+        let start = offset(self.bytes.len());
+        self.bytes.extend_from_slice(&other.bytes[usize_of(first.start)..other.start(range.end)]);
+        let moved =
+            |it: &ChangeHeader| ChangeHeader { start: it.start - first.start + start, ..*it };
+        self.changes.extend(changes.iter().map(moved));
+    }
+
+    /// Merges two lists. If both change a row, the change in `newer` wins.
+    pub(crate) fn merged(older: &Self, newer: &Self) -> Self {
+        let mut merged =
+            Self::with_capacity(older.len() + newer.len(), older.bytes() + newer.bytes());
+        let (mut old, mut new) = (0, 0);
+        while let Some(key) = newer.key(new) {
+            let end = older.position_from(old, key);
+            merged.extend(older, old..end);
+            old = end + usize::from(older.key(end) == Some(key));
+            let end = older.key(old).map_or(newer.len(), |next| newer.position_from(new + 1, next));
+            merged.extend(newer, new..end);
+            new = end;
+        }
+        merged.extend(older, old..older.len());
+        merged
+    }
+
     fn push(&mut self, key: &[u8], is_removal: bool) {
-        let start = u32::try_from(self.bytes.len()).expect("a batch is below 4 GB");
+        let start = offset(self.bytes.len());
         let length = u16::try_from(key.len()).expect("keys are short");
         self.bytes.extend_from_slice(key);
         self.changes.push(ChangeHeader { start, key: length, is_removal });
@@ -53,20 +96,72 @@ impl SortedChanges {
         self.changes.len()
     }
 
-    /// Returns the key and value of the change at an index. The value is `None` for a deletion.
-    pub(crate) fn get(&self, number: usize) -> Option<(&[u8], Option<&[u8]>)> {
-        let change = self.changes.get(number)?;
-        let start = usize_of(change.start);
-        let end =
-            self.changes.get(number + 1).map_or(self.bytes.len(), |next| usize_of(next.start));
-        let (key, value) = self.bytes[start..end].split_at(usize::from(change.key));
+    /// Returns the total size of the keys and values, in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Returns the size of the allocated memory, in bytes.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes.capacity() + self.changes.capacity() * size_of::<ChangeHeader>()
+    }
+
+    /// Returns the table of the first change. The list must not be empty.
+    pub(crate) fn table(&self) -> u8 {
+        self.bytes[0]
+    }
+
+    /// Returns the key of the change at an index.
+    pub(crate) fn key(&self, index: usize) -> Option<&[u8]> {
+        self.changes.get(index).map(|change| self.key_of(change))
+    }
+
+    /// Returns the greatest key.
+    pub(crate) fn last_key(&self) -> Option<&[u8]> {
+        self.changes.last().map(|change| self.key_of(change))
+    }
+
+    /// Returns the change at an index.
+    pub(crate) fn get(&self, index: usize) -> Option<Change<'_>> {
+        let change = self.changes.get(index)?;
+        let bytes = &self.bytes[usize_of(change.start)..self.start(index + 1)];
+        let (key, value) = bytes.split_at(usize::from(change.key));
         Some((key, (!change.is_removal).then_some(value)))
     }
 
-    /// Returns the changes in key order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> + Clone {
-        (0..self.len()).map_while(|number| self.get(number))
+    /// Returns the index of the first change whose key is at least `key`.
+    pub(crate) fn position(&self, key: &[u8]) -> usize {
+        self.changes.partition_point(|change| self.key_of(change) < key)
     }
+
+    /// Like [`Self::position`], but searches forward from the index `from`. The cost is logarithmic in the distance.
+    pub(crate) fn position_from(&self, mut from: usize, key: &[u8]) -> usize {
+        let is_before = |change: &ChangeHeader| self.key_of(change) < key;
+        let mut step = 1;
+        while self.changes.get(from + step - 1).is_some_and(is_before) {
+            from += step;
+            step *= 2;
+        }
+        from + self.changes[from..self.len().min(from + step - 1)].partition_point(is_before)
+    }
+
+    /// Returns the changes in key order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Change<'_>> + Clone {
+        (0..self.len()).map_while(|index| self.get(index))
+    }
+
+    fn key_of(&self, change: &ChangeHeader) -> &[u8] {
+        &self.bytes[usize_of(change.start)..][..usize::from(change.key)]
+    }
+
+    /// Returns the offset of the change at an index, or the end of the bytes for the index after the last change.
+    fn start(&self, index: usize) -> usize {
+        self.changes.get(index).map_or(self.bytes.len(), |change| usize_of(change.start))
+    }
+}
+
+fn offset(bytes: usize) -> u32 {
+    u32::try_from(bytes).expect("a batch is below 4 GB")
 }
 
 fn usize_of(number: u32) -> usize {
@@ -75,7 +170,46 @@ fn usize_of(number: u32) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
     use super::*;
+
+    type Model = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
+    fn model() -> impl Strategy<Value = Model> {
+        let value = prop::option::of(prop::collection::vec(any::<u8>(), 0..3));
+        prop::collection::btree_map(prop::collection::vec(0u8..4, 1..4), value, 0..40)
+    }
+
+    fn changes(model: &Model) -> impl Iterator<Item = Change<'_>> {
+        model.iter().map(|(key, value)| (key.as_slice(), value.as_deref()))
+    }
+
+    fn list(model: &Model) -> SortedChanges {
+        let mut list = SortedChanges::default();
+        changes(model).for_each(|change| list.add(change));
+        list
+    }
+
+    proptest! {
+        #[test]
+        fn newer_change_wins_in_a_merge(mut older in model(), newer in model()) {
+            let merged = SortedChanges::merged(&list(&older), &list(&newer));
+            older.extend(newer);
+            prop_assert_eq!(merged.iter().collect::<Vec<_>>(), changes(&older).collect::<Vec<_>>());
+        }
+
+        #[test]
+        fn searches_count_the_smaller_keys(model in model(), key in prop::collection::vec(0u8..4, 0..4)) {
+            let (list, smaller) = (list(&model), model.keys().filter(|it| **it < key).count());
+            prop_assert_eq!(list.position(&key), smaller);
+            for from in 0..=list.len() {
+                prop_assert_eq!(list.position_from(from, &key), smaller.max(from));
+            }
+        }
+    }
 
     #[test]
     fn changes_are_returned_in_order() {

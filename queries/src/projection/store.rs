@@ -4,27 +4,25 @@
 //! of the write batches, which keeps the rows consistent with their stored positions. Several column families would not
 //! guarantee that. Lost batches are applied again from the feed.
 //!
-//! Each value is followed by the CRC-32C of key and value, which is verified on every read.
+//! Batches collect in the [write buffer](super::write_buffer), which flushes them to RocksDB in the background.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use rotabase_engine::db::{
-    self, Db, DbOptions, DbSnapshot, Durability, Family, FamilyOptions, KeyRange, StoreError,
-};
+use rotabase_engine::db::{Db, DbOptions, Family, FamilyOptions, KeyRange, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
-use rotabase_engine::record;
 
 use super::batch::Batch;
 use super::columns::{Columns, Limits, Writing};
 use super::key::{Key, table};
-use super::merge::merge;
 use super::row::{Fields, corrupted};
 use super::row_cache::{self, RowCache};
 use super::rows::{Direction, Finder, PrefixWalker, Range, ReadRows, Result, Visitor, Walker};
+use super::sorted_changes::{Change, SortedChanges};
+use super::write_buffer::{View, WriteBuffer};
 use super::zone_table::{ZoneTable, Zones, read_zones};
 
 /// The format version of the projections. It covers both the rows that events produce and their encoding. A store of
@@ -33,10 +31,7 @@ pub const PROJECTION_VERSION: u32 = 9;
 
 const FAMILY: &str = "rows";
 
-/// The minimum number of changes for which a batch is ingested as SST files, bypassing the memtable.
-const INGEST_CHANGES_MIN: usize = 1 << 16;
-
-/// The number of rows that the fold may read and write before the memtable is flushed. Recovery from a crash repeats
+/// The number of rows that the fold may read and write before the write buffer is flushed. Recovery from a crash repeats
 /// that work, at about a million rows per second.
 const UNFLUSHED_ROWS_MAX: u64 = 1 << 19;
 
@@ -56,13 +51,12 @@ mod meta {
 pub(crate) struct Store {
     inner: Arc<StoreInner>,
     family: Family,
-    ingested_from: usize,
 }
 
 /// The open database and its caches. If the store was discarded, dropping this removes its directory.
 #[derive(Debug)]
 struct StoreInner {
-    db: Option<Arc<Db>>, // `None` only during `drop`.
+    buffer: Option<WriteBuffer>, // `None` only during `drop`.
     path: PathBuf,
     discarded: AtomicBool,
     legs: Columns,
@@ -74,10 +68,17 @@ struct StoreInner {
 
 impl Drop for StoreInner {
     fn drop(&mut self) {
-        // Dropping this last reference closes the database. A `StoreSnapshot` drops its own database reference before
-        // its reference to `StoreInner`.
-        self.db = None;
-        if self.discarded.load(Ordering::Acquire) {
+        let is_discarded = self.discarded.load(Ordering::Acquire);
+        // Dropping the buffer closes the database. A `StoreSnapshot` drops its own database reference before its
+        // reference to `StoreInner`.
+        if let Some(buffer) = self.buffer.take()
+            && !is_discarded
+            && buffer.bytes() > 0
+        {
+            // If the flush fails, the next startup applies the lost batches again.
+            let _ = buffer.flush();
+        }
+        if is_discarded {
             // If the removal fails, the next startup retries it.
             let _ = std::fs::remove_dir_all(&self.path);
         }
@@ -93,7 +94,7 @@ impl Store {
             Db::open(path, &[FamilyOptions::new(FAMILY).bloom().universal_compaction()], options)?;
         let family = db.family(FAMILY);
         let inner = StoreInner {
-            db: Some(db),
+            buffer: Some(WriteBuffer::new(db, family, options)),
             path: path.to_owned(),
             discarded: AtomicBool::new(false),
             legs: Columns::new(Limits::default()),
@@ -101,7 +102,7 @@ impl Store {
             time_zones: ZoneTable::default(),
             unflushed: AtomicU64::new(0),
         };
-        let store = Self { inner: Arc::new(inner), family, ingested_from: INGEST_CHANGES_MIN };
+        let store = Self { inner: Arc::new(inner), family };
         match store.meta(meta::VERSION)? {
             None => {
                 let version = u64::from(PROJECTION_VERSION).to_be_bytes();
@@ -126,58 +127,39 @@ impl Store {
     }
 
     /// Writes changes atomically. They are durable only after a flush.
-    pub(crate) fn write<'a>(
-        &self,
-        changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + Clone,
-    ) -> Result<()> {
-        let _writing = self.begin(changes.clone().count(), changes.clone().map(|(key, _)| key));
-        let mut batch = self.db().batch();
-        let mut sealed = Vec::new();
+    pub(crate) fn write<'a>(&self, changes: impl Iterator<Item = Change<'a>>) -> Result<()> {
+        let mut batch = Batch::default();
         for (key, value) in changes {
             match value {
-                Some(value) => {
-                    sealed.clear();
-                    sealed.extend_from_slice(value);
-                    record::seal(key, &mut sealed);
-                    batch.put(self.family, key, &sealed);
-                }
-                None => batch.delete(self.family, key),
+                Some(value) => batch.put(Key::from(key), value),
+                None => batch.delete(Key::from(key)),
             }
         }
-        self.db().write(batch, Durability::NoWal)
+        self.write_tables(batch.take_tables())
     }
 
-    /// Writes a batch atomically. A large batch is ingested as SST files, unless compaction is behind or the database
-    /// is in memory.
-    pub(crate) fn write_batch(&self, batch: &mut Batch) -> Result<()> {
-        let is_large = batch.changes() >= self.ingested_from;
-        let ingestion = if is_large { self.db().ingestion(self.family)? } else { None };
-        let _writing = self.begin(batch.changes(), batch.keys_of(&row_cache::TABLES));
-        let Some(ingestion) = ingestion else {
-            self.note(batch.changes());
-            let mut written = self.db().batch();
-            let mut sealed = Vec::new();
-            batch.drain(&mut |key, value| {
-                match value {
-                    Some(value) => written.put(self.family, key, seal(key, value, &mut sealed)),
-                    None => written.delete(self.family, key),
-                }
-                Ok::<_, StoreError>(())
-            })?;
-            return self.db().write(written, Durability::NoWal);
-        };
-        let files = batch.drain_halves(|number, sources| {
-            let mut file = ingestion.file(number)?;
-            let mut sealed = Vec::new();
-            merge(sources, &mut |key, value| match value {
-                Some(value) => file.put(key, seal(key, value, &mut sealed)),
-                None => file.delete(key),
-            })?;
-            // Finish this SST file on this thread, while the other half of the batch is still being written.
-            file.complete()
-        });
-        self.inner.unflushed.store(0, Ordering::Relaxed);
-        ingestion.finish(files.into_iter().collect::<Result<_>>()?)
+    /// Like [`Self::write`], for the result of [`Batch::take_tables`].
+    pub(crate) fn write_tables(&self, tables: Vec<SortedChanges>) -> Result<()> {
+        let rows = tables.iter().map(SortedChanges::len).sum();
+        let cached = tables.iter().filter(|it| row_cache::TABLES.contains(&it.table()));
+        let _writing = self.begin(rows, cached.flat_map(SortedChanges::iter).map(|(key, _)| key));
+        self.note(rows);
+        self.buffer().write(tables)
+    }
+
+    /// Returns whether the next write would wait for a flush.
+    pub(crate) fn is_full(&self) -> bool {
+        self.buffer().is_full()
+    }
+
+    /// Waits until the write buffer can take another batch. Fails if a flush has failed.
+    pub(crate) fn wait_for_capacity(&self) -> Result<()> {
+        self.buffer().wait_for_capacity()
+    }
+
+    /// Waits until no flush is in flight. Fails if a flush has failed.
+    pub(crate) fn wait_for_flush(&self) -> Result<()> {
+        self.buffer().wait_for_flush()
     }
 
     /// Counts rows read or written by the fold toward the flush threshold.
@@ -187,13 +169,11 @@ impl Store {
 
     /// Starts a background flush if a crash would repeat too much work. The threshold is lower when `is_resting` is
     /// true.
-    pub(crate) fn begin_flush(&self, is_resting: bool) -> Result<()> {
+    pub(crate) fn begin_flush(&self, is_resting: bool) {
         let much = if is_resting { IDLE_FLUSH_ROWS_MIN } else { UNFLUSHED_ROWS_MAX };
-        if self.inner.unflushed.load(Ordering::Relaxed) < much {
-            return Ok(());
+        if self.inner.unflushed.load(Ordering::Relaxed) >= much && self.buffer().begin_flush() {
+            self.inner.unflushed.store(0, Ordering::Relaxed);
         }
-        self.inner.unflushed.store(0, Ordering::Relaxed);
-        self.db().begin_flush(&[self.family], 0)
     }
 
     /// Announces a write of about `rows` rows to the column, row and time zone caches, so that they invalidate `keys`.
@@ -208,7 +188,7 @@ impl Store {
 
     /// Makes all previous writes durable.
     pub(crate) fn flush(&self) -> Result<()> {
-        self.db().flush(&[self.family])
+        self.buffer().flush()
     }
 
     /// Returns a consistent snapshot of the store.
@@ -217,8 +197,7 @@ impl Store {
             // Read the last finished write's number before taking the snapshot, so that the snapshot contains at least
             // that write.
             shows: self.inner.legs.ended(),
-            snapshot: self.db().snapshot(),
-            family: self.family,
+            view: self.buffer().view(),
             inner: Arc::clone(&self.inner),
         }
     }
@@ -249,9 +228,10 @@ impl Store {
         self.db().corruption().map(str::to_owned)
     }
 
-    /// Returns the approximate size of the store, in bytes.
+    /// Returns the approximate size of the store, including its write buffer, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.db().family_bytes(self.family)
+            + u64::try_from(self.buffer().bytes()).unwrap_or(u64::MAX)
     }
 
     /// Returns the size of the block cache and the row cache, in bytes.
@@ -279,10 +259,12 @@ impl Store {
         self
     }
 
-    /// Overrides the minimum batch size for SST ingestion.
+    /// Overrides the size at which the write buffer is flushed.
     #[cfg(test)]
-    pub(crate) fn ingesting_from(self, changes: usize) -> Self {
-        Self { ingested_from: changes, ..self }
+    pub(crate) fn with_buffer_bytes(mut self, bytes_max: usize) -> Self {
+        let inner = Arc::get_mut(&mut self.inner).expect("the store is not shared yet");
+        inner.buffer.as_mut().expect("the store is open").set_bytes_max(bytes_max);
+        self
     }
 
     fn write_meta(&self, rows: &[(u8, [u8; 8])]) -> Result<()> {
@@ -295,7 +277,11 @@ impl Store {
     }
 
     fn db(&self) -> &Arc<Db> {
-        self.inner.db.as_ref().expect("the value is taken only during drop")
+        self.buffer().db()
+    }
+
+    fn buffer(&self) -> &WriteBuffer {
+        self.inner.buffer.as_ref().expect("the value is taken only during drop")
     }
 }
 
@@ -303,32 +289,21 @@ fn meta_key(what: u8) -> Key {
     Key::table(table::META).bytes(&[what])
 }
 
-/// Reads the latest rows without a snapshot. Only the writer uses this.
+/// Reads the latest rows, bypassing the row cache. Only the writer uses this.
 impl ReadRows for Store {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
-        let read = |value: &[u8]| read(unseal(key, value)?);
         self.note(1);
-        self.db().get_with(self.family, key, read)?.transpose()
+        self.buffer().latest().get(key, read)
     }
 
     fn get_all(&self, keys: &[Key], read: &mut Finder<'_>) -> Result<()> {
         self.note(keys.len());
-        for (key, value) in keys.iter().zip(self.db().multi_get(self.family, keys)?) {
-            match value {
-                Some(value) => read(key, Some(unseal(key, &value)?))?,
-                None => read(key, None)?,
-            }
-        }
-        Ok(())
+        self.buffer().latest().get_all(keys, read)
     }
 
     fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
-        let mut failed = Ok(());
         self.note(keys.len());
-        self.db().walk(self.family, keys, &mut |at, value| {
-            verified_at(keys, at, value, read, &mut failed)
-        })?;
-        failed
+        self.buffer().latest().walk(keys, read)
     }
 
     fn walk_prefixes<K: AsRef<[u8]>>(
@@ -336,28 +311,18 @@ impl ReadRows for Store {
         prefixes: &[K],
         read: &mut PrefixWalker<'_>,
     ) -> Result<()> {
-        let mut failed = Ok(());
         self.note(prefixes.len());
-        self.db().walk_prefixes(self.family, prefixes, &mut |at, key, value| {
-            let mut visitor =
-                |key: &[u8], value: &[u8]| read(at, key, value).map(ControlFlow::Continue);
-            verified(key, value, &mut visitor, &mut failed)
-        })?;
-        failed
+        self.buffer().latest().walk_prefixes(prefixes, read)
     }
 
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
-        let (mut failed, mut rows) = (Ok(()), 0);
-        self.db().scan(
-            &key_range(self.family, range),
-            scan_direction(direction),
-            &mut |key, value| {
-                rows += 1;
-                verified(key, value, visitor, &mut failed)
-            },
-        )?;
+        let mut rows = 0;
+        let visited = self.buffer().latest().visit(range, direction, &mut |key, value| {
+            rows += 1;
+            visitor(key, value)
+        });
         self.note(rows);
-        failed
+        visited
     }
 }
 
@@ -366,8 +331,7 @@ impl ReadRows for Store {
 pub(crate) struct StoreSnapshot {
     /// The last write that the snapshot is guaranteed to contain.
     shows: u64,
-    snapshot: DbSnapshot,
-    family: Family,
+    view: View,
     // Declared last so that it is dropped last. It keeps the directory alive while the snapshot exists.
     inner: Arc<StoreInner>,
 }
@@ -404,83 +368,18 @@ impl ReadRows for StoreSnapshot {
         if let Some(row) = cached_rows.get(key, self.shows) {
             return read(row.value()).map(Some);
         }
-        let read = |value: &[u8]| {
-            let value = unseal(key, value)?;
+        self.view.layers().get(key, |value| {
             cached_rows.put(key, value, self.shows);
             read(value)
-        };
-        self.snapshot.get_with(self.family, key, read)?.transpose()
+        })
     }
 
     fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
-        let mut failed = Ok(());
-        self.snapshot.walk(self.family, keys, &mut |at, value| {
-            verified_at(keys, at, value, read, &mut failed)
-        })?;
-        failed
+        self.view.layers().walk(keys, read)
     }
 
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
-        let mut failed = Ok(());
-        self.snapshot.scan(
-            &key_range(self.family, range),
-            scan_direction(direction),
-            &mut |key, value| verified(key, value, visitor, &mut failed),
-        )?;
-        failed
-    }
-}
-
-fn seal<'s>(key: &[u8], value: &[u8], sealed: &'s mut Vec<u8>) -> &'s [u8] {
-    sealed.clear();
-    sealed.extend_from_slice(value);
-    record::seal(key, sealed);
-    sealed
-}
-
-fn unseal<'v>(key: &[u8], value: &'v [u8]) -> Result<&'v [u8]> {
-    record::unseal_or_corrupted("projection row", key, value)
-}
-
-fn verified(
-    key: &[u8],
-    value: &[u8],
-    visitor: &mut Visitor<'_>,
-    failed: &mut Result<()>,
-) -> ControlFlow<()> {
-    match unseal(key, value).and_then(|value| visitor(key, value)) {
-        Ok(flow) => flow,
-        Err(error) => {
-            *failed = Err(error);
-            ControlFlow::Break(())
-        }
-    }
-}
-
-fn verified_at<K: AsRef<[u8]>>(
-    keys: &[K],
-    at: usize,
-    value: &[u8],
-    read: &mut Walker<'_>,
-    failed: &mut Result<()>,
-) -> ControlFlow<()> {
-    match unseal(keys[at].as_ref(), value).and_then(|value| read(at, value)) {
-        Ok(()) => ControlFlow::Continue(()),
-        Err(error) => {
-            *failed = Err(error);
-            ControlFlow::Break(())
-        }
-    }
-}
-
-fn key_range(family: Family, range: &Range) -> KeyRange {
-    KeyRange { family, lower: range.from.to_vec(), upper: range.to.as_ref().map(|to| to.to_vec()) }
-}
-
-fn scan_direction(direction: Direction) -> db::Direction {
-    match direction {
-        Direction::Forward => db::Direction::Forward,
-        Direction::Backward => db::Direction::Backward,
+        self.view.layers().visit(range, direction, visitor)
     }
 }
 

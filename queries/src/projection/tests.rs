@@ -117,7 +117,7 @@ proptest! {
         actions in actions(20..200),
         cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..4),
         alternate: bool,
-        ingests: bool,
+        flushes: bool,
     ) {
         let directory = tempfile::tempdir().unwrap();
         let happened = Model::of(&actions).happened;
@@ -128,7 +128,7 @@ proptest! {
         let open = |name: &str| follower(&directory.path().join(name), &feed);
         let path = directory.path().join("together");
         let store = Store::open(&path, feed.shards(), &DbOptions::default()).unwrap();
-        let store = store.ingesting_from(if ingests { 0 } else { usize::MAX });
+        let store = if flushes { store.with_buffer_bytes(1) } else { store };
         let together = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
         let mut together = together.with_bulk_threshold(0);
         let mut singly = open("singly").with_bulk_threshold(usize::MAX);

@@ -43,6 +43,8 @@ impl ReplayStore {
                 return Err(PastError::Stopped);
             }
             self.0.step_or_wait(WAIT)?;
+            // Buffered rows are not compressed yet, so they would overstate the size on disk.
+            self.0.store().wait_for_flush()?;
             grow(self.0.store().bytes())?;
         }
         Ok(self.0.snapshot())

@@ -19,7 +19,10 @@ impl ProjectionState {
         }
         let Some(mut following) = self.following.try_lock() else { return };
         let Some(follower) = following.as_mut() else { return };
-        if follower.entries_behind() > ENTRIES_MAX || !self.is_settled() {
+        if follower.entries_behind() > ENTRIES_MAX
+            || follower.store().is_full()
+            || !self.is_settled()
+        {
             return;
         }
         if let Err(error) = self.step(follower, EVENTS_MAX) {

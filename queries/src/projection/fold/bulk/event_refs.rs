@@ -72,11 +72,6 @@ impl EventRefs {
     pub(super) fn pieces(&self, events: usize) -> Vec<&[EventRef]> {
         pieces(&self.0, events, |a, b| a.subject == b.subject)
     }
-
-    /// Returns the references of the subject that starts at index `from`, or an empty slice at the end.
-    pub(super) fn of_subject_from(&self, from: usize) -> &[EventRef] {
-        self.0[from..].chunk_by(|a, b| a.subject == b.subject).next().unwrap_or_default()
-    }
 }
 
 /// Groups sorted references by subject.

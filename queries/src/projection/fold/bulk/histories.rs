@@ -1,103 +1,60 @@
-//! Generates the history rows of legs and rotations for the bulk fold. They are most of a batch's rows, so they are
-//! produced lazily while it is written.
+//! Generates the history rows of legs and rotations for the bulk fold.
 
-use std::cmp::Reverse;
-
-use rotabase_engine::entry::CommittedEntry;
 use uuid::Uuid;
 
 use super::super::super::history::{EventPlace, of_legs};
 use super::super::super::key::table;
-use super::super::super::merge::Source;
-use super::event_refs::{EventRef, EventRefs};
+use super::super::super::parallel::threads_for;
+use super::super::super::sorted_changes::SortedChanges;
+use super::event_refs::{EventRef, EventRefs, by_subject};
 
 /// The key length of a leg or rotation history row, in bytes.
 const KEY_BYTES: usize = 1 + 16 + 8 + 2 + 8;
 
-/// A cursor over a batch's leg history rows, followed by its rotation history rows.
-#[derive(Debug)]
-pub(super) struct Histories {
-    // The log location of the first event of each entry.
-    entries: Vec<EventPlace>,
-    events: EventRefs,
-    of_rotations: Option<EventRefs>,
-    // The index in `events` at which the next leg or rotation starts.
-    next: usize,
-    // The remaining events of the current leg or rotation, in reverse order.
-    of_subject: Vec<EventPlace>,
-    subject: Uuid,
-    key: Option<[u8; KEY_BYTES]>,
-    // The value of a rotation history row: the number of consecutive leg events that it covers.
-    legs: Option<[u8; 4]>,
+/// The number of events per work item.
+const EVENTS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 15 };
+
+/// Returns one history row for each of the `events`, which are sorted by leg. `starts` holds the log location of each
+/// entry's first event.
+pub(super) fn leg_histories(starts: &[EventPlace], events: EventRefs) -> Vec<SortedChanges> {
+    threads_for(events.len()).each(events.pieces(EVENTS_AT_ONCE), |piece| {
+        let mut run = SortedChanges::with_capacity(piece.len(), piece.len() * KEY_BYTES);
+        visit_subjects(starts, piece, |leg, places| {
+            for place in places {
+                run.put(&key(table::LEG_HISTORY, leg, *place), &[]);
+            }
+        });
+        run
+    })
 }
 
-impl Histories {
-    /// Creates a cursor from all leg events sorted by leg, and the leg events of rotations sorted by rotation.
-    pub(super) fn new(
-        entries: &[CommittedEntry],
-        events: EventRefs,
-        of_rotations: EventRefs,
-    ) -> Self {
-        let mut histories = Self {
-            entries: entries.iter().map(|entry| EventPlace::of(entry, 0)).collect(),
-            events,
-            of_rotations: Some(of_rotations),
-            next: 0,
-            of_subject: Vec::new(),
-            subject: Uuid::nil(),
-            key: None,
-            legs: None,
-        };
-        histories.advance();
-        histories
-    }
+/// Returns one history row for each sequence of consecutive `events`, which are sorted by rotation.
+pub(super) fn rotation_histories(starts: &[EventPlace], events: EventRefs) -> Vec<SortedChanges> {
+    threads_for(events.len()).each(events.pieces(EVENTS_AT_ONCE), |piece| {
+        let mut run = SortedChanges::default();
+        visit_subjects(starts, piece, |rotation, places| {
+            for legs in places.chunk_by(|a, b| a.further(1) == *b) {
+                run.put(&key(table::ROTATION_HISTORY, rotation, legs[0]), &of_legs(legs.len()));
+            }
+        });
+        run
+    })
+}
 
-    /// Moves to the next leg or, after the last leg, to the next rotation. Returns false at the end.
-    fn begin_subject(&mut self) -> bool {
-        if self.next == self.events.len() {
-            let Some(of_rotations) = self.of_rotations.take() else { return false };
-            (self.events, self.next) = (of_rotations, 0);
-        }
-        let events = self.events.of_subject_from(self.next);
-        let Some(first) = events.first() else { return false };
-        self.subject = first.subject();
-        self.next += events.len();
-        let place = |event: &EventRef| {
-            let (entry, ordinal) = event.place();
-            self.entries[entry].further(ordinal)
-        };
-        self.of_subject.extend(events.iter().map(place));
+/// Calls `visit` with each leg or rotation and the log locations of its events, in key order.
+fn visit_subjects(
+    starts: &[EventPlace],
+    events: &[EventRef],
+    mut visit: impl FnMut(Uuid, &[EventPlace]),
+) {
+    let mut places = Vec::new();
+    for events in by_subject(events) {
+        places.clear();
+        let located = events.iter().map(EventRef::place);
+        places.extend(located.map(|(entry, ordinal)| starts[entry].further(ordinal)));
         // Arrival order can differ from key order, because a transaction's events may arrive late.
-        self.of_subject.sort_unstable_by_key(|place| Reverse(*place));
-        true
-    }
-}
-
-impl Source for Histories {
-    fn key(&self) -> Option<&[u8]> {
-        self.key.as_ref().map(<[u8; KEY_BYTES]>::as_slice)
-    }
-
-    fn value(&self) -> Option<&[u8]> {
-        Some(self.legs.as_ref().map_or(&[], <[u8; 4]>::as_slice))
-    }
-
-    fn advance(&mut self) {
-        if self.of_subject.is_empty() && !self.begin_subject() {
-            self.key = None;
-            return;
-        }
-        let Some(first) = self.of_subject.pop() else { return };
-        if self.of_rotations.is_some() {
-            self.key = Some(key(table::LEG_HISTORY, self.subject, first));
-            return;
-        }
-        let mut events = 1;
-        while self.of_subject.pop_if(|next| *next == first.further(events)).is_some() {
-            events += 1;
-        }
-        self.key = Some(key(table::ROTATION_HISTORY, self.subject, first));
-        self.legs = Some(of_legs(events));
+        places.sort_unstable();
+        visit(events[0].subject(), &places);
     }
 }
 

@@ -18,15 +18,14 @@
 //! ([`parallel`](super::super::parallel)). Their results are combined in order, so the rows equal those of a single
 //! thread.
 //!
-//! The output consists of [`SortedChanges`](super::super::sorted_changes::SortedChanges) and lazy
-//! [`Source`](super::super::merge::Source)s, which cannot be read back. No further events may be applied to the batch
-//! afterwards.
+//! The output consists of [`SortedChanges`](super::super::sorted_changes::SortedChanges), which cannot be read back. No
+//! further events may be applied to the batch afterwards.
 //!
 //! # Memory
 //!
 //! Larger batches read and compact less of the tables per event, so each event must take little memory. It stays
 //! encoded, and only a reference to it is sorted ([`event_refs`]). It is decoded when its leg is processed, a few
-//! thousand legs at a time. History rows are most of the output, and are generated while the batch is written.
+//! thousand legs at a time. History rows are most of the output, and are generated after the entries are freed.
 
 mod claims;
 mod designators;
@@ -43,14 +42,14 @@ use rustc_hash::FxHashMap;
 
 use super::super::batch::Batched;
 use super::super::count::Count;
-use super::super::history::HistoryWriter;
+use super::super::history::{EventPlace, HistoryWriter};
 use super::super::key::Key;
 use super::super::parallel::threads_for;
 use super::super::row::{LegOwner, RotationRow, corrupted, undecoded};
 use super::super::rows::{ReadRows, Result};
 use super::Fold;
 use event_refs::EventRefs;
-use histories::Histories;
+use histories::{leg_histories, rotation_histories};
 
 /// The number of work items per thread when scanning entries. Several are needed because entries differ in size.
 const PIECES_OF_THREAD: usize = 8;
@@ -72,11 +71,15 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         legs.sort();
         of_rotations.sort();
         let follows = self.fold_claims(&entries, &legs)?;
-        let changes = 2 * legs.len();
-        self.rows.batch.push_lazy(changes, Box::new(Histories::new(&entries, legs, of_rotations)));
+        let starts: Vec<EventPlace> = entries.iter().map(|it| EventPlace::of(it, 0)).collect();
         // Free the entries early: they take most of the memory.
         drop(entries);
-        self.follow(follows)
+        self.follow(follows)?;
+        let histories = [leg_histories(&starts, legs), rotation_histories(&starts, of_rotations)];
+        for run in histories.into_iter().flatten() {
+            self.rows.batch.push_run(run);
+        }
+        Ok(())
     }
 
     /// Applies the events that are not about legs, one by one.
