@@ -64,27 +64,46 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads `length` bytes.
+    #[inline]
     pub fn take(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
         let Some((taken, rest)) = self.rest.split_at_checked(length) else {
-            return Err(self.error(format!("{length} bytes expected, {} left", self.rest.len())));
+            return Err(self.truncated(length));
         };
         self.rest = rest;
         Ok(taken)
     }
 
+    #[cold]
+    fn truncated(&self, length: usize) -> DecodeError {
+        self.error(format!("{length} bytes expected, {} left", self.rest.len()))
+    }
+
     /// Reads `N` bytes into an array.
+    #[inline]
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         Ok(self.take(N)?.try_into().expect("the slice has N bytes"))
     }
 
     /// Reads one byte.
+    #[inline]
     pub fn byte(&mut self) -> Result<u8, DecodeError> {
         let [byte] = self.array()?;
         Ok(byte)
     }
 
     /// Reads an unsigned varint. Only the shortest encoding is accepted, so that equal values have equal bytes.
+    #[inline]
     pub fn unsigned(&mut self) -> Result<u64, DecodeError> {
+        match *self.rest {
+            [byte @ ..0x80, ref rest @ ..] => {
+                self.rest = rest;
+                Ok(u64::from(byte))
+            }
+            _ => self.long_unsigned(),
+        }
+    }
+
+    fn long_unsigned(&mut self) -> Result<u64, DecodeError> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
             let byte = self.byte()?;

@@ -45,7 +45,7 @@ pub struct EntryBuilder {
     offsets: Vec<u32>,
     // For each aggregate, the offset in `records` of the record that stores its id.
     aggregates: HashTable<u32>,
-    // A reusable buffer for encoding one event.
+    // A reusable buffer for encoding one event or one metadata item.
     payload: Vec<u8>,
 }
 
@@ -92,13 +92,20 @@ impl EntryBuilder {
     /// Adds metadata and returns the index by which events refer to it. Reuses the most recently added metadata if it
     /// is equal.
     pub fn metadata(&mut self, metadata: &Metadata) -> Result<u16, EntryError> {
-        let mut encoded = Vec::with_capacity(64);
+        let mut encoded = std::mem::take(&mut self.payload);
+        encoded.clear();
         encode_metadata(metadata, &mut encoded);
+        let number = self.encoded_metadata(&encoded);
+        self.payload = encoded;
+        number
+    }
+
+    fn encoded_metadata(&mut self, encoded: &[u8]) -> Result<u16, EntryError> {
         if encoded.len() > METADATA_BYTES_MAX {
             return Err(EntryError::MetadataTooLong(encoded.len()));
         }
         if let Some(last) = self.metadata_starts.last()
-            && self.metadata[*last..] == encoded
+            && self.metadata[*last..] == *encoded
         {
             return Ok(u16::try_from(self.metadata_starts.len() - 1)
                 .expect("the length was checked on insertion"));
@@ -110,7 +117,7 @@ impl EntryBuilder {
             return Err(EntryError::Full);
         }
         self.metadata_starts.push(self.metadata.len());
-        self.metadata.extend_from_slice(&encoded);
+        self.metadata.extend_from_slice(encoded);
         Ok(number)
     }
 

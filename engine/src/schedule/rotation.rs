@@ -68,6 +68,14 @@ impl Rotation {
 
     /// Returns the first leg in departure order that overlaps `block`, ignoring the leg with the id `except`.
     pub fn overlapping(&self, block: BlockTime, except: Option<LegId>) -> Option<&Leg> {
+        // Imports add legs in departure order, and such a leg needs no search.
+        if self
+            .legs
+            .last_key_value()
+            .is_none_or(|(_, last)| last.block.arrival() < block.departure())
+        {
+            return None;
+        }
         let other = |leg: &&Leg| except != Some(leg.id);
         let before = self.legs.range(..=block.departure()).rev().map(|(_, leg)| leg).find(other);
         if let Some(leg) = before.filter(|leg| leg.block.overlaps(block)) {
