@@ -3,7 +3,12 @@
 //! Aggregates are independent, so they are hashed into [`PARTITIONS`] partitions that threads decide separately. An
 //! aggregate's events appear in order in its partition's entries. The partition count is fixed, so the log does not
 //! depend on the number of threads.
+//!
+//! A partition decides one aggregate's requests after another, whatever their order in the statement. The aggregate's
+//! state then stays in the CPU cache, and its events are consecutive in the log, where the index and the histories
+//! need one row for all of them.
 
+use std::collections::hash_map::Entry;
 use std::hash::BuildHasher as _;
 
 use rotabase_engine::db::StoreError;
@@ -67,16 +72,24 @@ impl PartitionedEntries {
 /// The share of a statement that one thread decides.
 struct Partition<'e, D: Domain> {
     entries: &'e mut Entries,
-    states: FxHashMap<D::Id, Drafted<D::State>>,
-    /// The ids in `states` in request order, each with whether it was already in the draft.
-    order: Vec<(D::Id, bool)>,
-    /// The indexes of this partition's requests.
-    numbers: Vec<usize>,
+    /// The aggregates, in the order of their first request.
+    aggregates: Vec<PartitionAggregate<D>>,
+    /// Each request as the index of its aggregate in `aggregates` and its own index in the statement's piece.
+    requests: Vec<(usize, usize)>,
+}
+
+/// An aggregate that a partition decides requests for.
+struct PartitionAggregate<D: Domain> {
+    id: D::Id,
+    drafted: Drafted<D::State>,
+    /// Whether the aggregate was already in the draft.
+    was_drafted: bool,
 }
 
 /// The results of a partition's requests.
 struct PartitionResult<D: Domain> {
-    answers: Vec<(Version, u32)>,
+    /// The index of each decided request, with the resulting version and the number of events.
+    answers: Vec<(usize, (Version, u32))>,
     mismatches: Vec<usize>,
     refused: Option<(usize, D::Refusal)>,
 }
@@ -103,7 +116,7 @@ impl<D: Domain> Speculation<D> {
         };
         let mut mismatches = Vec::new();
         let mut refused: Option<(usize, D::Refusal)> = None;
-        for (partition, ran) in partitions.iter().zip(ran) {
+        for ran in ran {
             let ran = ran?;
             mismatches.extend(ran.mismatches);
             let is_first =
@@ -111,9 +124,9 @@ impl<D: Domain> Speculation<D> {
             if let Some(earlier) = ran.refused.filter(is_first) {
                 refused = Some(earlier);
             }
-            for (number, (version, emitted)) in partition.numbers.iter().zip(ran.answers) {
-                decided.versions[*number] = version;
-                decided.emitted[*number] = emitted;
+            for (number, (version, emitted)) in ran.answers {
+                decided.versions[number] = version;
+                decided.emitted[number] = emitted;
             }
         }
         if !mismatches.is_empty() {
@@ -138,42 +151,33 @@ impl<D: Domain> Speculation<D> {
     ) -> Result<Vec<Partition<'e, D>>, StoreError> {
         let partition = |entries| Partition {
             entries,
-            states: FxHashMap::default(),
-            order: Vec::new(),
-            numbers: Vec::with_capacity(requests.len().div_ceil(PARTITIONS)),
+            aggregates: Vec::new(),
+            requests: Vec::with_capacity(requests.len().div_ceil(PARTITIONS)),
         };
         let mut partitions: Vec<Partition<'e, D>> = entries.iter_mut().map(partition).collect();
-        let mut last = None;
-        for (number, request) in requests.iter().enumerate() {
-            let id = &request.id;
-            let at = match last {
-                // Requests for one aggregate are usually adjacent.
-                Some((same, at)) if same == id => at,
-                _ => partition_of::<D>(id),
+        let mut locations = FxHashMap::default();
+        for (number, Request { id, .. }) in requests.iter().enumerate() {
+            let (at, aggregate) = match locations.entry(id) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(unknown) => {
+                    let (drafted, was_drafted) = match draft.states.remove(id) {
+                        Some(drafted) => (drafted, true),
+                        None => (self.drafted(id)?, false),
+                    };
+                    let at = partition_of::<D>(id);
+                    let aggregates = &mut partitions[at].aggregates;
+                    aggregates.push(PartitionAggregate { id: id.clone(), drafted, was_drafted });
+                    *unknown.insert((at, aggregates.len() - 1))
+                }
             };
-            let partition = &mut partitions[at];
-            partition.numbers.push(number);
-            if last.replace((id, at)).is_some_and(|(same, _)| same == id)
-                || partition.states.contains_key(id)
-            {
-                continue;
-            }
-            let before = draft.states.remove(id);
-            partition.order.push((id.clone(), before.is_some()));
-            let drafted = match before {
-                Some(drafted) => drafted,
-                None => self.drafted(id)?,
-            };
-            partition.states.insert(id.clone(), drafted);
+            partitions[at].requests.push((aggregate, number));
         }
         Ok(partitions)
     }
 
     /// Moves a partition's changed states into the draft, and returns unchanged states to the cache.
     fn take_back(&mut self, draft: &mut Draft<D>, partition: Partition<'_, D>) {
-        let Partition { mut states, order, .. } = partition;
-        for (id, was_drafted) in order {
-            let mut drafted = states.remove(&id).expect("every id in the order list has a state");
+        for PartitionAggregate { id, mut drafted, was_drafted } in partition.aggregates {
             if !was_drafted && drafted.version == drafted.base {
                 if !self.ahead.contains_key(&id) {
                     self.source_mut().put(&id, drafted.state, drafted.version);
@@ -196,25 +200,25 @@ impl<D: Domain> Partition<'_, D> {
         metadata: &Metadata,
     ) -> Result<PartitionResult<D>, DecideError<D>> {
         let mut ran = PartitionResult {
-            answers: Vec::with_capacity(self.numbers.len()),
+            answers: Vec::with_capacity(self.requests.len()),
             mismatches: Vec::new(),
             refused: None,
         };
         let mut encoded = Vec::new();
-        for number in &self.numbers {
-            let request = &requests[*number];
-            let drafted =
-                self.states.get_mut(&request.id).expect("the partition received all its states");
+        self.requests.sort_unstable();
+        for &(aggregate, number) in &self.requests {
+            let (request, drafted) = (&requests[number], &mut self.aggregates[aggregate].drafted);
             if request.expected_version.is_some_and(|expected| expected != drafted.base) {
-                ran.mismatches.push(*number);
+                ran.mismatches.push(number);
             }
-            // After a failure, only check the expected versions of the remaining requests.
-            if ran.refused.is_some() || !ran.mismatches.is_empty() {
+            // After a refusal, keep deciding the earlier requests, because the first refusal is reported.
+            let follows_refusal = ran.refused.as_ref().is_some_and(|(first, _)| *first < number);
+            if follows_refusal || !ran.mismatches.is_empty() {
                 continue;
             }
             match decide_drafted(drafted, request, metadata, self.entries, &mut encoded) {
-                Ok(answer) => ran.answers.push(answer),
-                Err(DecideError::Refused(_, refusal)) => ran.refused = Some((*number, refusal)),
+                Ok(answer) => ran.answers.push((number, answer)),
+                Err(DecideError::Refused(_, refusal)) => ran.refused = Some((number, refusal)),
                 Err(error) => return Err(error),
             }
         }
@@ -299,18 +303,35 @@ mod tests {
         (answers, events, states)
     }
 
+    #[test]
+    fn interleaved_requests_emit_consecutive_events_per_aggregate() {
+        let interleaved =
+            [0, 2, 3].into_iter().flat_map(|what| (0..12).map(move |of| (of, what, false)));
+        let partitions = std::cell::RefCell::new(PartitionedEntries::default());
+        let (_, events, _) = run(
+            &[interleaved.map(request).collect()],
+            |speculation, draft, piece| {
+                let (metadata, entries) = (Metadata::default(), &mut *partitions.borrow_mut());
+                speculation.decide_long(draft, piece, &metadata, entries, Parallelism::single())
+            },
+            || partitions.take().into_entries(),
+        );
+        let lengths: Vec<usize> = events.chunk_by(|a, b| a.0 == b.0).map(<[_]>::len).collect();
+        assert_eq!(lengths, [3; 12]);
+    }
+
     proptest! {
         #[test]
         fn partitioned_decisions_match_sequential_decisions(
             pieces in prop::collection::vec(
-                prop::collection::vec((0_u8..12, 0_u8..12, prop::bool::weighted(0.02)), 0..40),
+                prop::collection::vec((0_u8..12, 1_u8..24, prop::bool::weighted(0.02)), 0..40),
                 1..4,
             ),
         ) {
-            // Create the rotations first, so that most requests succeed.
+            // Create the rotations first, so that most requests succeed. Creating one again is refused.
             let created = (0..12).map(|rotation| request((rotation, 0, false))).collect();
             let pieces = pieces.into_iter().map(|piece| {
-                piece.into_iter().map(|(of, what, it)| request((of, what.max(2), it))).collect()
+                piece.into_iter().map(|(of, what, it)| request((of, what, it))).collect()
             });
             let pieces: Vec<Vec<_>> = std::iter::once(created).chain(pieces).collect();
             let metadata = Metadata::default();

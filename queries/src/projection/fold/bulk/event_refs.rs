@@ -1,4 +1,4 @@
-//! Compact references to the events of a batch, which sort by leg or rotation without decoding the events.
+//! Compact references to the events of a batch, which sort by leg without decoding the events.
 
 use rotabase_engine::entry::{CommittedEntry, StoredEvent};
 use uuid::Uuid;
@@ -8,7 +8,7 @@ use super::super::super::parallel::{pieces, sort_parallel};
 /// The number of legs whose events are prefetched at a time: few enough to stay in the CPU cache until they are read.
 pub(super) const PREFETCH_LEGS: usize = 256;
 
-/// A reference to an event in a list of entries. Sorting groups references by subject (a leg or rotation id) and keeps
+/// A reference to an event in a list of entries. Sorting groups references by subject (a leg id) and keeps
 /// each subject's events in arrival order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct EventRef {
@@ -20,7 +20,7 @@ pub(super) struct EventRef {
 }
 
 impl EventRef {
-    /// Returns the id of the leg or rotation.
+    /// Returns the id of the leg.
     pub(super) fn subject(&self) -> Uuid {
         Uuid::from_u64_pair(self.subject.0, self.subject.1)
     }

@@ -1,10 +1,11 @@
 //! Generates the history rows of legs and rotations for the bulk fold.
 
+use rotabase_engine::schedule::RotationId;
 use uuid::Uuid;
 
 use super::super::super::history::{EventPlace, of_legs};
 use super::super::super::key::table;
-use super::super::super::parallel::threads_for;
+use super::super::super::parallel::{sort_parallel, threads_for};
 use super::super::super::sorted_changes::SortedChanges;
 use super::event_refs::{EventRef, EventRefs, by_subject};
 
@@ -19,43 +20,37 @@ const EVENTS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 15 };
 pub(super) fn leg_histories(starts: &[EventPlace], events: EventRefs) -> Vec<SortedChanges> {
     threads_for(events.len()).each(events.pieces(EVENTS_AT_ONCE), |piece| {
         let mut run = SortedChanges::with_capacity(piece.len(), piece.len() * KEY_BYTES);
-        visit_subjects(starts, piece, |leg, places| {
-            for place in places {
-                run.put(&key(table::LEG_HISTORY, leg, *place), &[]);
+        let mut places = Vec::new();
+        for events in by_subject(piece) {
+            let located = events.iter().map(EventRef::place);
+            places.extend(located.map(|(entry, ordinal)| starts[entry].further(ordinal)));
+            // Arrival order can differ from key order, because a transaction's events may arrive late.
+            places.sort_unstable();
+            for place in places.drain(..) {
+                run.put(&key(table::LEG_HISTORY, events[0].subject(), place), &[]);
             }
-        });
+        }
         run
     })
 }
 
-/// Returns one history row for each sequence of consecutive `events`, which are sorted by rotation.
-pub(super) fn rotation_histories(starts: &[EventPlace], events: EventRefs) -> Vec<SortedChanges> {
-    threads_for(events.len()).each(events.pieces(EVENTS_AT_ONCE), |piece| {
-        let mut run = SortedChanges::default();
-        visit_subjects(starts, piece, |rotation, places| {
-            for legs in places.chunk_by(|a, b| a.further(1) == *b) {
-                run.put(&key(table::ROTATION_HISTORY, rotation, legs[0]), &of_legs(legs.len()));
-            }
-        });
-        run
-    })
+/// Consecutive leg events that one rotation emitted in one entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RotationEvents {
+    pub(super) rotation: RotationId,
+    pub(super) first: EventPlace,
+    pub(super) events: usize,
 }
 
-/// Calls `visit` with each leg or rotation and the log locations of its events, in key order.
-fn visit_subjects(
-    starts: &[EventPlace],
-    events: &[EventRef],
-    mut visit: impl FnMut(Uuid, &[EventPlace]),
-) {
-    let mut places = Vec::new();
-    for events in by_subject(events) {
-        places.clear();
-        let located = events.iter().map(EventRef::place);
-        places.extend(located.map(|(entry, ordinal)| starts[entry].further(ordinal)));
-        // Arrival order can differ from key order, because a transaction's events may arrive late.
-        places.sort_unstable();
-        visit(events[0].subject(), &places);
+/// Returns one history row for each of the `sequences`.
+pub(super) fn rotation_histories(mut sequences: Vec<RotationEvents>) -> SortedChanges {
+    sort_parallel(&mut sequences, |sequence| *sequence);
+    let bytes = sequences.len() * (KEY_BYTES + size_of::<u32>());
+    let mut run = SortedChanges::with_capacity(sequences.len(), bytes);
+    for RotationEvents { rotation, first, events } in sequences {
+        run.put(&key(table::ROTATION_HISTORY, rotation.0, first), &of_legs(events));
     }
+    run
 }
 
 /// Builds the same key as [`EventPlace::key`], as an array.

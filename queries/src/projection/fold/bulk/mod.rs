@@ -49,7 +49,7 @@ use super::super::row::{LegOwner, RotationRow, corrupted, undecoded};
 use super::super::rows::{ReadRows, Result};
 use super::Fold;
 use event_refs::EventRefs;
-use histories::{leg_histories, rotation_histories};
+use histories::{RotationEvents, leg_histories, rotation_histories};
 
 /// The number of work items per thread when scanning entries. Several are needed because entries differ in size.
 const PIECES_OF_THREAD: usize = 8;
@@ -61,7 +61,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         entries: Vec<CommittedEntry>,
         history_writer: &mut HistoryWriter,
     ) -> Result<()> {
-        let ClassifiedEvents { mut legs, mut of_rotations, others, versions } =
+        let ClassifiedEvents { mut legs, of_rotations, others, versions } =
             ClassifiedEvents::of_all(&entries)?;
         self.fold_others(&entries, others, history_writer)?;
         self.count(Count::Events, i64::try_from(legs.len()).expect("a batch is below 4 GB"));
@@ -69,14 +69,13 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
             self.set_version(aggregate, version);
         }
         legs.sort();
-        of_rotations.sort();
         let follows = self.fold_claims(&entries, &legs)?;
         let starts: Vec<EventPlace> = entries.iter().map(|it| EventPlace::of(it, 0)).collect();
         // Free the entries early: they take most of the memory.
         drop(entries);
         self.follow(follows)?;
-        let histories = [leg_histories(&starts, legs), rotation_histories(&starts, of_rotations)];
-        for run in histories.into_iter().flatten() {
+        self.rows.batch.push_run(rotation_histories(of_rotations));
+        for run in leg_histories(&starts, legs) {
             self.rows.batch.push_run(run);
         }
         Ok(())
@@ -123,8 +122,8 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
 struct ClassifiedEvents<'e> {
     /// The leg events, keyed by leg.
     legs: EventRefs,
-    /// The leg events that rotations emitted, keyed by rotation.
-    of_rotations: EventRefs,
+    /// The leg events that rotations emitted.
+    of_rotations: Vec<RotationEvents>,
     /// All other events, each as the entry's index and the event's index in it.
     others: Vec<(usize, usize)>,
     /// The latest version of each aggregate.
@@ -142,9 +141,9 @@ impl<'e> ClassifiedEvents<'e> {
             crew.each(pieces.collect(), |(number, few)| ClassifiedEvents::of(number * piece, few));
         let mut all = Self { legs: EventRefs::with_capacity(events), ..Self::default() };
         for of_piece in gathered {
-            let Self { legs, of_rotations, mut others, versions } = of_piece?;
+            let Self { legs, mut of_rotations, mut others, versions } = of_piece?;
             all.legs.append(legs);
-            all.of_rotations.append(of_rotations);
+            all.of_rotations.append(&mut of_rotations);
             all.others.append(&mut others);
             all.versions.extend(versions);
         }
@@ -167,7 +166,8 @@ impl<'e> ClassifiedEvents<'e> {
                         Some(leg) => {
                             gathered.legs.push(leg.0, number, ordinal);
                             if let Some(rotation) = owner_of(&id)?.rotation() {
-                                gathered.of_rotations.push(rotation.0, number, ordinal);
+                                gathered
+                                    .add_to_rotation(rotation, EventPlace::of(committed, ordinal));
                             }
                         }
                         None => gathered.others.push((number, ordinal)),
@@ -176,6 +176,17 @@ impl<'e> ClassifiedEvents<'e> {
             }
         }
         Ok(gathered)
+    }
+
+    /// Extends the last sequence of a rotation's leg events with the event at `place`, or starts a new sequence.
+    fn add_to_rotation(&mut self, rotation: RotationId, place: EventPlace) {
+        let continues = |last: &&mut RotationEvents| {
+            last.rotation == rotation && last.first.further(last.events) == place
+        };
+        match self.of_rotations.last_mut().filter(continues) {
+            Some(last) => last.events += 1,
+            None => self.of_rotations.push(RotationEvents { rotation, first: place, events: 1 }),
+        }
     }
 }
 
