@@ -68,7 +68,9 @@ impl<'a> Bench<'a> {
         let browser = enter(server);
         let (address, _) = server.console();
         let base = address.split("/?").next().unwrap_or_default().to_owned();
-        let day = server.psql("SELECT min(departure_time)::date + 2 FROM legs").expect_success();
+        // Other parts add rotations without a name, long before the season.
+        let day = "SELECT min(first_departure)::date + 2 FROM rotations WHERE name IS NOT NULL";
+        let day = server.psql(day).expect_success();
         Self { server, browser, base, day: day.trim().to_owned() }
     }
 
@@ -123,7 +125,10 @@ impl<'a> Bench<'a> {
             fetch(`/api/${path}`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body }).then(it => it.blob());
             return new Promise(done => new PerformanceObserver(list => done(list.getEntries()[0])).observe({ type: 'resource' }))
                 .then(it => [it.responseStatus, it.responseStart - it.requestStart, it.encodedBodySize])";
-        let all = self.server.psql("SELECT id FROM rotations ORDER BY name").expect_success();
+        let all = self
+            .server
+            .psql("SELECT id FROM rotations WHERE name IS NOT NULL ORDER BY name")
+            .expect_success();
         let step = (all.lines().count() / 40).max(1);
         self.browser.open(&format!("{}/keys", self.base));
         std::thread::sleep(PAUSE);
