@@ -23,7 +23,7 @@ const ROTATIONS: u64 = 1000;
 /// Runs the selected command and lookup benchmarks.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     if !pgbench::is_installed() {
-        report.note("commands and look-ups", "skipped: no pgbench");
+        report.note("commands and lookups", "skipped: no pgbench");
         return;
     }
     let (server, postgres) = (options.start_server(), Postgres::find());
@@ -43,7 +43,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     }
     if options.begin("lookup", report) {
         report.define(
-            "look-ups by key",
+            "lookups by key",
             "pgbench -M prepared, a rotation by its id, one of 64,000 at random (pgbench/look_up.sql)",
         );
         for clients in LOOK_UPS {
@@ -104,7 +104,7 @@ fn commands(
         theirs.push(run.tps);
     }
     report.rate(
-        &format!("durable one-leg commands, {clients} clients"),
+        &format!("durable one-leg commands, {}", client_count(clients)),
         "commands/s",
         ours,
         postgres.map(|_| theirs.clone()),
@@ -131,12 +131,16 @@ fn look_ups(
         theirs.extend(postgres.map(|it| run(&options.conninfo_of(it), "postgres/look_up.sql")));
     }
     report.rate(
-        &format!("look-ups by key, prepared, {clients} clients"),
+        &format!("lookups by key, prepared, {}", client_count(clients)),
         "queries/s",
         ours,
         postgres.map(|_| theirs.clone()),
     );
     report.rate(MOST, "queries/s", most, postgres.map(|_| theirs));
+}
+
+fn client_count(clients: u32) -> String {
+    if clients == 1 { "1 client".to_owned() } else { format!("{clients} clients") }
 }
 
 fn legs(out: &str) -> u64 {

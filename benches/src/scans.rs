@@ -15,21 +15,18 @@ use crate::{Options, load};
 /// The queries with their report labels. All systems must return the same results.
 const QUERIES: [(&str, &str); 8] = [
     (
-        "continuity as SQL",
+        "continuity check",
         "SELECT count(*) FROM (SELECT arrival_airport, lead(departure_airport) OVER (PARTITION BY rotation_id ORDER BY departure_time) AS next FROM legs WHERE rotation_id IS NOT NULL) pairs WHERE arrival_airport <> next",
     ),
     (
-        "ground times as SQL",
+        "ground time check",
         "SELECT count(*) FROM (SELECT rotation_id, arrival_airport, arrival_time, lead(departure_time) OVER (PARTITION BY rotation_id ORDER BY departure_time) AS next FROM legs WHERE rotation_id IS NOT NULL) pairs LEFT JOIN airplanes ON airplanes.rotation_id = pairs.rotation_id LEFT JOIN airports ON code = arrival_airport WHERE next - arrival_time < greatest(coalesce(airports.minimum_ground_time, interval '0 minutes'), coalesce(airplanes.minimum_ground_time, interval '0 minutes'))",
     ),
     (
-        "designators as SQL",
+        "designator check",
         "SELECT count(*) FROM (SELECT 1 FROM legs GROUP BY carrier, flight_number, suffix, departure_airport, day_of_origin HAVING count(*) > 1) shared",
     ),
-    (
-        "count with a condition",
-        "SELECT count(*) FROM legs WHERE departure_airport < arrival_airport",
-    ),
+    ("filtered count", "SELECT count(*) FROM legs WHERE departure_airport < arrival_airport"),
     (
         "group by airport",
         "SELECT departure_airport, count(*) FROM legs GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10",
@@ -39,7 +36,7 @@ const QUERIES: [(&str, &str); 8] = [
         "SELECT departure_airport, count(*) FROM legs WHERE carrier = 'RB' GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10",
     ),
     (
-        "group by flight",
+        "group by flight, with min and max",
         "SELECT carrier, flight_number, count(*), min(departure_time), max(arrival_time) FROM legs GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT 10",
     ),
     (
