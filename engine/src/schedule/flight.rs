@@ -162,8 +162,9 @@ impl Flight {
         self.filing = filing;
     }
 
-    /// Adds a leg from a snapshot. Returns `false` if its id is a duplicate.
-    pub(super) fn restore_leg(&mut self, leg: Leg) -> bool {
-        self.legs.insert(ById(leg))
+    /// Sets the legs from a snapshot. Returns `false` if they repeat an id.
+    pub(super) fn restore_legs(&mut self, legs: &[Leg]) -> bool {
+        self.legs = legs.iter().copied().map(ById).collect();
+        self.legs.len() == legs.len()
     }
 }

@@ -217,15 +217,13 @@ impl Rotation {
         leg
     }
 
-    /// Adds a leg from a snapshot. Returns `false` if the rotation does not exist, the id is a duplicate or the leg
-    /// overlaps another.
-    pub(super) fn restore_leg(&mut self, leg: Leg) -> bool {
-        let fits = self.exists
-            && !self.departures.contains_key(&leg.id)
-            && self.overlapping(leg.block, None).is_none();
-        if fits {
-            self.leg_added(leg);
-        }
-        fits
+    /// Sets the legs from a snapshot. Returns `false` if they are out of order, overlap or repeat an id.
+    ///
+    /// Building the maps from all legs at once is several times faster than inserting each, and fills their nodes.
+    pub(super) fn restore_legs(&mut self, legs: &[Leg]) -> bool {
+        self.legs = legs.iter().map(|leg| (leg.block.departure(), *leg)).collect();
+        self.departures = legs.iter().map(|leg| (leg.id, leg.block.departure())).collect();
+        legs.is_sorted_by(|leg, next| leg.block.arrival() <= next.block.departure())
+            && self.departures.len() == legs.len()
     }
 }

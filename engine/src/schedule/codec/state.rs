@@ -10,7 +10,7 @@ use crate::schedule::airplane::{Airplane, RegisteredAirplane, Rotations};
 use crate::schedule::domain::AggregateState;
 use crate::schedule::flight::Flight;
 use crate::schedule::rotation::Rotation;
-use crate::schedule::{AggregateId, Filing, RotationId, Schedule};
+use crate::schedule::{AggregateId, Filing, Leg, RotationId, Schedule};
 use crate::varint::{Reader, write_bytes, write_signed, write_unsigned};
 
 /// The format version of a flight without a filing.
@@ -162,10 +162,8 @@ fn read_rotation(mut rotation: Rotation, reader: &mut Reader<'_>) -> Result<Rota
     let revision = reader.signed()?;
     rotation.created(if presence == PRESENT_WITH_OPTION { Some(reader.text()?) } else { None });
     rotation.revised(revision);
-    for _ in 0..reader.unsigned()? {
-        if !rotation.restore_leg(leg::decode(reader)?) {
-            return Err(reader.error("a leg overlaps another leg of its rotation"));
-        }
+    if !rotation.restore_legs(&read_legs(reader)?) {
+        return Err(reader.error("a leg overlaps another leg of its rotation"));
     }
     Ok(rotation)
 }
@@ -175,13 +173,15 @@ fn read_flight(
     is_filed: bool,
     reader: &mut Reader<'_>,
 ) -> Result<Flight, DecodeError> {
-    for _ in 0..reader.unsigned()? {
-        if !flight.restore_leg(leg::decode(reader)?) {
-            return Err(reader.error("a leg id occurs twice"));
-        }
+    if !flight.restore_legs(&read_legs(reader)?) {
+        return Err(reader.error("a leg id occurs twice"));
     }
     if is_filed {
         flight.filed(Filing::from_stored(reader.take(reader.remaining())?)?);
     }
     Ok(flight)
+}
+
+fn read_legs(reader: &mut Reader<'_>) -> Result<Vec<Leg>, DecodeError> {
+    (0..reader.unsigned()?).map(|_| leg::decode(reader)).collect()
 }
