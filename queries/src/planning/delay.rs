@@ -16,6 +16,9 @@ use crate::projection::{LegRow, RotationLeg, Snapshot, TimeZones};
 use crate::tables::CommandRequest;
 use crate::tables::follow_clocks_of_leg;
 
+/// The number of a rotation's legs that are read at a time. Most delays end within them.
+const LEGS_AT_ONCE: usize = 32;
+
 /// A request to shift a leg's departure.
 #[derive(Clone, Copy, Debug)]
 pub struct Delay {
@@ -84,7 +87,7 @@ struct Propagation<'s> {
     first_legs: FxHashMap<Registration, Vec<RotationLeg>>,
 }
 
-/// The legs of a rotation in departure order, and its airplanes with their minimum ground times in microseconds.
+/// Consecutive legs of a rotation in departure order, and its airplanes with their minimum ground times in microseconds.
 struct CachedRotation {
     legs: Vec<RotationLeg>,
     airplanes: Vec<(Registration, i64)>,
@@ -129,13 +132,18 @@ impl Propagation<'_> {
     fn successors(&mut self, rotation: RotationId, leg: &Leg) -> Result<Vec<(RotationLeg, i64)>> {
         let airport = self.snapshot.airport(leg.arrival_airport)?;
         let airport = airport.map_or(0, |row| row.minimum_ground_time.microseconds());
+        let snapshot = self.snapshot;
         let CachedRotation { legs, airplanes } = self.rotation(rotation)?;
-        let at = legs.partition_point(|it| it.departure <= leg.block.departure());
-        if let Some(next) = legs.get(at) {
+        let departure = leg.block.departure();
+        // The legs of a rotation are examined in departure order, so those already read are never needed again.
+        if legs.last().is_none_or(|last| last.departure <= departure) {
+            *legs = snapshot.legs_after(rotation, leg, LEGS_AT_ONCE)?;
+        }
+        if let Some(next) = legs.get(legs.partition_point(|it| it.departure <= departure)) {
             let minimums = airplanes.iter().map(|(_, minimum)| *minimum);
             return Ok(vec![(*next, minimums.fold(airport, i64::max))]);
         }
-        let Some(arrival) = legs.last().map(|it| it.arrival) else { return Ok(Vec::new()) };
+        let arrival = leg.block.arrival();
         let mut following = Vec::with_capacity(airplanes.len());
         for (registration, minimum) in airplanes.clone() {
             if let Some(first) = self.next_rotation(registration, arrival)? {
@@ -145,14 +153,16 @@ impl Propagation<'_> {
         Ok(following)
     }
 
-    fn rotation(&mut self, rotation: RotationId) -> Result<&CachedRotation> {
-        if let Entry::Vacant(unknown) = self.rotations.entry(rotation) {
-            let rows = self.snapshot.airplanes_of_rotation(rotation)?.into_iter();
-            let airplanes = rows.map(|it| (it.registration, it.minimum_ground_time.microseconds()));
-            let legs = self.snapshot.rotation_legs(rotation)?;
-            unknown.insert(CachedRotation { legs, airplanes: airplanes.collect() });
-        }
-        Ok(&self.rotations[&rotation])
+    fn rotation(&mut self, rotation: RotationId) -> Result<&mut CachedRotation> {
+        Ok(match self.rotations.entry(rotation) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => {
+                let rows = self.snapshot.airplanes_of_rotation(rotation)?.into_iter();
+                let airplanes =
+                    rows.map(|it| (it.registration, it.minimum_ground_time.microseconds()));
+                unknown.insert(CachedRotation { legs: Vec::new(), airplanes: airplanes.collect() })
+            }
+        })
     }
 
     /// Returns the first leg of the airplane's earliest rotation that departs at or after `after`.

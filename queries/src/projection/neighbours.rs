@@ -1,8 +1,8 @@
-//! Reads the part of a rotation around some legs or times, at a cost that does not depend on the rotation's length.
+//! Reads a few legs of a rotation or a few rotations of an airplane, at a cost that does not depend on their total number.
 
 use std::ops::ControlFlow;
 
-use rotabase_engine::schedule::{BlockTime, Registration, RotationId};
+use rotabase_engine::schedule::{BlockTime, Leg, Registration, RotationId};
 
 use super::assignment::AssignedRotation;
 use super::key::Key;
@@ -31,6 +31,18 @@ impl Snapshot {
             Ok(if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
         Ok(legs)
+    }
+
+    /// Returns up to `rows_max` of the legs that follow `leg` in its rotation.
+    pub(crate) fn legs_after(
+        &self,
+        rotation: RotationId,
+        leg: &Leg,
+        rows_max: usize,
+    ) -> Result<Vec<RotationLeg>> {
+        let mut range = Range::prefix(Key::legs_of(rotation));
+        range.shrink(&RotationLeg::of(rotation, leg).key(), Direction::Forward);
+        self.chunk(&mut range, rows_max, RotationLeg::decode)
     }
 
     /// Returns up to `rows_max` of an airplane's rotations whose ids follow `after`, ordered by id.
@@ -96,6 +108,7 @@ pub(super) fn legs_around(
 mod tests {
     use proptest::prelude::*;
     use rotabase_engine::db::DbOptions;
+    use rotabase_engine::env::Timestamp;
     use rotabase_engine::schedule::{AggregateId, Command};
 
     use super::super::follower::Follower;
@@ -161,7 +174,7 @@ mod tests {
         fn overlapping_legs_match_a_full_scan(departure in 0u8..220, minutes in 1u8..30) {
             let events = long_rotation().happened.into_iter();
             let events: Vec<_> = events.map(|it| (it.aggregate, it.version, it.event)).collect();
-            let snapshot = Snapshot::empty().with(Default::default(), &events).unwrap();
+            let snapshot = Snapshot::empty().with(Timestamp::default(), &events).unwrap();
             let block = block(departure, minutes);
             let mut expected = snapshot.rotation_legs(rotation(0)).unwrap();
             expected.retain(|leg| leg.departure < block.arrival() && leg.arrival > block.departure());

@@ -131,3 +131,17 @@ async fn projections_follow_a_statement_that_changes_few_legs_of_each_rotation()
         assert_eq!(client.one(DIFFERENCES).await, "", "{change}");
     }
 }
+
+#[tokio::test]
+async fn a_delay_propagates_through_many_legs_and_into_the_next_rotation() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    client.run(&schedule()).await;
+    // Each turn absorbs 30 minutes, so the delay reaches 100 legs.
+    let id = client.one(&format!("SELECT id FROM legs WHERE {}", flight(330))).await;
+    client.run(&format!("CALL delay_leg('{id}', '50 hours')")).await;
+    let delayed =
+        "SELECT min(flight_number), max(flight_number), count(*) FROM legs WHERE revision > 1";
+    assert_eq!(client.one(delayed).await, "330|429|100");
+    assert_eq!(client.one(DIFFERENCES).await, "");
+}
