@@ -23,7 +23,7 @@ const FOLDED_AT_ONCE: usize = 4096;
 const CACHE_BYTES_MAX: usize = 16 << 20;
 
 /// The size of the rows that reapplying own events produces in the time that catching up with one concurrent event takes.
-const BYTES_PER_CAUGHT_UP_EVENT: usize = if cfg!(test) { 1 } else { 1536 };
+const BYTES_PER_CAUGHT_UP_EVENT: usize = 1536;
 
 /// A transaction's base snapshot and its own events on top.
 #[derive(Debug, Default)]
