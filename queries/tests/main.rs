@@ -8,6 +8,7 @@ mod common;
 mod execution;
 mod expressions;
 mod hostile;
+mod join_work;
 mod random_select;
 mod select;
 mod spilling;

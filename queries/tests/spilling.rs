@@ -9,7 +9,7 @@ use rotabase_queries::optimize::optimize;
 use crate::common;
 
 /// Queries with enough rows to be partitioned several times.
-const QUERIES: [&str; 16] = [
+const QUERIES: [&str; 18] = [
     "SELECT DISTINCT n % 5000 FROM generate_series(1, 20000) g(n)",
     "SELECT n % 5000 FROM generate_series(1, 20000) g(n) UNION SELECT n FROM generate_series(4000, 9000) g(n)",
     "SELECT n FROM generate_series(1, 9000) g(n) INTERSECT SELECT n * 2 FROM generate_series(1, 9000) g(n)",
@@ -21,6 +21,8 @@ const QUERIES: [&str; 16] = [
     "SELECT l.n, r.m FROM generate_series(1, 9000) l(n) JOIN (SELECT m, m % 5000 AS k FROM generate_series(1, 9000) g(m)) r ON r.k = l.n",
     "SELECT l.n, r.m FROM generate_series(1, 9000) l(n) LEFT JOIN generate_series(5000, 15000) r(m) ON r.m = l.n AND r.m % 3 = 0",
     "SELECT l.n, r.m FROM generate_series(1, 9000) l(n) FULL JOIN generate_series(5000, 15000) r(m) ON r.m = l.n",
+    "SELECT l.n, r.m FROM generate_series(1, 9000) l(n) FULL JOIN generate_series(5000, 15000) r(m) ON r.m / 10 = l.n / 10 AND r.m BETWEEN l.n + 1 AND l.n + 3",
+    "SELECT n FROM generate_series(1, 9000) l(n) WHERE EXISTS (SELECT 1 FROM generate_series(5000, 15000) r(m) WHERE r.m / 10 = l.n / 10 AND r.m < l.n AND r.m + 2 > l.n)",
     "SELECT n FROM generate_series(1, 9000) l(n) WHERE NOT EXISTS (SELECT 1 FROM generate_series(5000, 15000) r(m) WHERE r.m = l.n)",
     "SELECT n, row_number() OVER (PARTITION BY n % 100 ORDER BY n DESC), sum(n) OVER (PARTITION BY n % 37 ORDER BY n ROWS 2 PRECEDING), lag(n) OVER (PARTITION BY n % 100 ORDER BY n DESC) FROM generate_series(1, 9000) g(n)",
     "WITH c AS MATERIALIZED (SELECT n, n::text || 'x' AS t FROM generate_series(1, 9000) g(n)) SELECT count(*), min(a.t) FROM c a JOIN c b ON a.n = b.n + 1",

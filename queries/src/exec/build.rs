@@ -8,7 +8,7 @@ use super::environment::Statement;
 use super::explain::Analysis;
 use super::operators::{
     BoxOperator, aggregate, cte, distinct, filter, function_scan, join, limit, project,
-    project_set, scan, set_operation, sort, values, window,
+    project_set, rescan, scan, set_operation, sort, values, window,
 };
 use crate::error::Result;
 use crate::plan::{Plan, PlanNode};
@@ -22,6 +22,15 @@ pub(crate) fn builder<'b>(
 }
 
 fn operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
+    if builder.is_rescanned() {
+        rescan::build(builder, plan, plain_operator)
+    } else {
+        plain_operator(builder, plan)
+    }
+}
+
+/// Builds an operator that computes its rows again in each run.
+fn plain_operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
     let row_operator = row_operator(builder, plan)?;
     columnar_operator(builder, plan, row_operator)
 }

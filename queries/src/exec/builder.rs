@@ -11,7 +11,7 @@ use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, subquery, 
 use crate::exec::key::Direction;
 use crate::exec::nesting::NESTING_MAX;
 use crate::exec::operators::{BoxOperator, SharedOperator, cte, measure};
-use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size};
+use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size, walk};
 
 /// The maximum total size of the plan nodes that one statement compiles for columnar execution. Each node counts with
 /// its weighted size ([`size::of_node`]) plus its number of output columns. Each operator that supports columnar
@@ -32,8 +32,23 @@ pub(crate) struct Builder<'b> {
     shared: BTreeMap<usize, SharedOperator>,
     /// The number of outer rows in scope for the plan being built.
     level: usize,
+    /// Whether the plan being built can run many times.
+    is_rescanned: bool,
     depth: usize,
     columnar_nodes: usize,
+}
+
+/// Creates builders while the statement runs, for plans that refer to no CTE and no outer row.
+pub(crate) struct DeferredBuilder {
+    statement: Arc<Statement>,
+    build: Build,
+}
+
+impl DeferredBuilder {
+    /// Returns a new builder for the statement.
+    pub(crate) fn builder(&self) -> Builder<'static> {
+        Builder::new(&self.statement, self.build, None)
+    }
 }
 
 /// A common table expression that scans may refer to.
@@ -58,6 +73,7 @@ impl<'b> Builder<'b> {
             ctes,
             shared,
             level: 0,
+            is_rescanned: false,
             depth: 0,
             columnar_nodes: 0,
         }
@@ -65,6 +81,39 @@ impl<'b> Builder<'b> {
 
     pub(crate) fn statement(&self) -> &Arc<Statement> {
         &self.statement
+    }
+
+    /// Returns a handle that builds operators after this builder has finished.
+    pub(crate) fn deferred(&self) -> DeferredBuilder {
+        DeferredBuilder { statement: Arc::clone(&self.statement), build: self.build }
+    }
+
+    /// Whether the plan being built can run many times, as part of a correlated subquery, a lateral join input or a
+    /// recursive term.
+    pub(crate) fn is_rescanned(&self) -> bool {
+        self.is_rescanned
+    }
+
+    /// Calls `build` with the given value of [`Builder::is_rescanned`].
+    pub(crate) fn with_rescans<T>(
+        &mut self,
+        is_rescanned: bool,
+        build: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let before = std::mem::replace(&mut self.is_rescanned, is_rescanned);
+        let built = build(self);
+        self.is_rescanned = before;
+        built
+    }
+
+    /// Whether a plan returns the same rows in each run.
+    pub(crate) fn is_invariant(&self, plan: &Plan) -> bool {
+        !self.has_changing_inputs(plan) && references::is_repeatable_plan(plan)
+    }
+
+    /// Whether a plan depends on outer rows or on a CTE that changes during the statement.
+    pub(crate) fn has_changing_inputs(&self, plan: &Plan) -> bool {
+        !references::outer_references(plan).is_empty() || self.reads_working_table(plan)
     }
 
     /// Builds the operator of a plan.
@@ -105,6 +154,11 @@ impl<'b> Builder<'b> {
         Ok(Box::new(operator))
     }
 
+    /// Ensures that no operator is registered for `plan`. A temporary plan may have had the same address.
+    pub(crate) fn unshare(&mut self, plan: &Plan) {
+        self.shared.remove(&std::ptr::from_ref(plan).addr());
+    }
+
     /// Returns the operator that [`Builder::share`] registered for `plan`, if any.
     pub(crate) fn shared(&self, plan: &Plan) -> Option<SharedOperator> {
         self.shared.get(&std::ptr::from_ref(plan).addr()).cloned()
@@ -114,7 +168,8 @@ impl<'b> Builder<'b> {
     /// join.
     pub(crate) fn correlated_operator(&mut self, plan: &Plan) -> Result<BoxOperator> {
         self.level += 1;
-        let operator = self.operator(plan);
+        let is_rescanned = self.has_changing_inputs(plan);
+        let operator = self.with_rescans(is_rescanned, |builder| builder.operator(plan));
         self.level -= 1;
         operator
     }
@@ -166,9 +221,19 @@ impl<'b> Builder<'b> {
 
     /// Returns whether `plan` reads a CTE whose rows can change during the statement: the working table of an enclosing
     /// recursive CTE, or a CTE that depends on such a table or on outer rows.
-    fn reads_working_table(&self, plan: &Plan) -> bool {
+    pub(crate) fn reads_working_table(&self, plan: &Plan) -> bool {
+        if !self.ctes.iter().any(|cte| cte.source.changes()) {
+            return false;
+        }
         let read = references::ctes_read(plan);
         self.ctes.iter().any(|cte| cte.source.changes() && read.contains(&cte.number))
+    }
+
+    /// Like [`Builder::reads_working_table`], for the subqueries of an expression.
+    pub(crate) fn expression_reads_working_table(&self, expr: &Expr) -> bool {
+        let mut reads = false;
+        walk::visit_subqueries(expr, &mut |it| reads |= self.reads_working_table(&it.plan));
+        reads
     }
 }
 
@@ -179,7 +244,10 @@ impl Host for Builder<'_> {
 
     fn subquery(&mut self, it: &Subquery, depth: usize) -> Result<SubqueryValue> {
         let before = std::mem::replace(&mut self.depth, depth);
-        let operator = self.correlated_operator(&it.plan)?;
+        let mut operator = self.correlated_operator(&it.plan)?;
+        if !matches!(it.kind, SubqueryKind::Array) {
+            operator.ignore_order();
+        }
         let kind = match &it.kind {
             SubqueryKind::Scalar => subquery::Kind::Scalar,
             SubqueryKind::Exists => subquery::Kind::Exists,

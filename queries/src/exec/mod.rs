@@ -40,6 +40,7 @@ mod large_values;
 mod memory;
 mod nesting;
 mod operators;
+mod position;
 mod reads;
 mod row_table;
 mod spill;

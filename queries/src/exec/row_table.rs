@@ -63,6 +63,16 @@ impl RowTable {
         self.place(hash, row).map(|number| (number, true))
     }
 
+    /// Like [`RowTable::insert`], for a caller that reserves the memory itself. Returns the row's number and the number
+    /// of bytes that the table has grown by.
+    pub(crate) fn insert_unreserved(&mut self, row: &[Datum]) -> Result<(usize, usize)> {
+        let hash = hash_row(row);
+        match self.find_hashed(hash, row) {
+            Some(number) => Ok((number, 0)),
+            None => Ok((self.place(hash, row)?, bytes_of(row) + ENTRY_BYTES)),
+        }
+    }
+
     /// Appends a row that is known to be absent, and returns its number.
     fn place(&mut self, hash: u64, row: &[Datum]) -> Result<usize> {
         let number = self.hashes.len();
@@ -82,7 +92,8 @@ impl RowTable {
     /// Like [`RowTable::insert`], for callers that can spill. Returns `None` if the row is new and does not fit in
     /// memory. The first row is always accepted.
     pub(crate) fn try_insert(&mut self, row: &[Datum]) -> Result<Option<(usize, bool)>> {
-        if let Some(number) = self.find(row) {
+        let hash = hash_row(row);
+        if let Some(number) = self.find_hashed(hash, row) {
             return Ok(Some((number, false)));
         }
         let bytes = bytes_of(row) + ENTRY_BYTES;
@@ -92,7 +103,7 @@ impl RowTable {
             }
             self.memory.take(bytes);
         }
-        self.place(hash_row(row), row).map(|number| Some((number, true)))
+        self.place(hash, row).map(|number| Some((number, true)))
     }
 
     /// Removes all rows and releases their reservation.

@@ -3,7 +3,7 @@
 use super::expression::{expression, set_call, sort_keys};
 use super::names::{NameContext, Names};
 use crate::catalog::names::{qualified, quote};
-use crate::exec::operators::join::JoinCondition;
+use crate::exec::operators::join::condition::{JoinCondition, Role};
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetCall, SetOperationKind, walk};
 use crate::relation::{Relation, RelationSchema};
 
@@ -272,32 +272,39 @@ fn join(
 ) -> NodeDescription {
     let (left_names, right_names) = (Names::of(left, around), Names::of(right, around));
     let names = Names::of(left, around).and(Names::of(right, around));
-    let condition = JoinCondition::split(on, left.columns.len());
     let word = if kind == JoinKind::Inner { String::new() } else { format!(" {kind}") };
-    let join_type = kind.to_string();
-    if lateral || condition.left_keys.is_empty() {
-        let word = if word.is_empty() { word } else { format!("{word} Join") };
-        let shape = NodeDescription::titled(format!("Nested Loop{word}"), "Nested Loop");
-        let shape = NodeDescription { joins: true, ..shape.with("Join Type", &join_type) };
-        return match on {
-            Some(on) => shape.with_property("Join Filter", expression(on, &names)),
-            None => shape,
+    let shown = |condition: Option<Expr>| condition.map(|it| expression(&it, &names));
+    let (hashed, range, filter) = if lateral {
+        (None, None, shown(on.cloned()))
+    } else {
+        let condition = JoinCondition::split(on, left.columns.len());
+        let keys = condition.single().into_iter();
+        let keys: Vec<String> = keys
+            .flat_map(|search| search.left_keys.iter().zip(&search.right_keys))
+            .map(|(left, right)| {
+                format!("({} = {})", expression(left, &left_names), expression(right, &right_names))
+            })
+            .collect();
+        let hashed = match keys.len() {
+            0 => shown(condition.conjunction(|role| role == Role::Alternatives)),
+            1 => Some(keys.concat()),
+            _ => Some(format!("({})", keys.join(" AND "))),
         };
-    }
-    let keys = condition.left_keys.iter().zip(&condition.right_keys);
-    let keys: Vec<String> = keys
-        .map(|(left, right)| {
-            format!("({} = {})", expression(left, &left_names), expression(right, &right_names))
-        })
-        .collect();
-    let keys = if keys.len() > 1 { format!("({})", keys.join(" AND ")) } else { keys.concat() };
-    let shape = NodeDescription::titled(format!("Hash{word} Join"), "Hash Join");
-    let shape = NodeDescription { joins: true, ..shape.with("Join Type", &join_type) };
-    let shape = shape.with_property("Hash Cond", keys);
-    match walk::conjunction(condition.residual) {
-        Some(residual) => shape.with_property("Join Filter", expression(&residual, &names)),
+        let range = shown(condition.conjunction(|role| matches!(role, Role::Range { .. })));
+        (hashed, range, shown(condition.conjunction(|role| role == Role::Filter)))
+    };
+    let shape = if hashed.is_some() {
+        NodeDescription::titled(format!("Hash{word} Join"), "Hash Join")
+    } else {
+        let word = if word.is_empty() { word } else { format!("{word} Join") };
+        NodeDescription::titled(format!("Nested Loop{word}"), "Nested Loop")
+    };
+    let shape = NodeDescription { joins: true, ..shape.with("Join Type", &kind.to_string()) };
+    let properties = [("Hash Cond", hashed), ("Range Cond", range), ("Join Filter", filter)];
+    properties.into_iter().fold(shape, |shape, (name, value)| match value {
+        Some(value) => shape.with_property(name, value),
         None => shape,
-    }
+    })
 }
 
 fn aggregate(names: &Names<'_>, group: &[Expr], grouping_sets: &[Vec<usize>]) -> NodeDescription {

@@ -32,6 +32,16 @@ impl Comparison {
         }
     }
 
+    /// Whether the comparison requires its first operand to be at least its second.
+    pub(crate) fn has_lower_limit(self) -> bool {
+        matches!(self, Self::Equal | Self::Greater | Self::GreaterOrEqual)
+    }
+
+    /// Whether the comparison requires its first operand to be at most its second.
+    pub(crate) fn has_upper_limit(self) -> bool {
+        self.commuted().has_lower_limit()
+    }
+
     /// Returns the equivalent operator for swapped operands.
     pub(crate) fn commuted(self) -> Self {
         match self {
@@ -52,6 +62,17 @@ pub(crate) fn comparison(function: &ScalarFunction) -> Option<Comparison> {
         return None;
     }
     named(function.name)
+}
+
+/// Returns the comparison that `function` implements between two different types among `date`, `timestamp` and
+/// `timestamptz`, such as `date_lt_timestamptz`.
+pub(crate) fn datetime_comparison(function: &ScalarFunction) -> Option<Comparison> {
+    let is_datetime = |ty| matches!(ty, PgType::Date | PgType::Timestamp | PgType::TimestampTz);
+    let [left, right] = function.arguments else { return None };
+    if left == right || !is_datetime(*left) || !is_datetime(*right) {
+        return None;
+    }
+    named(function.name.rsplit_once('_')?.0)
 }
 
 /// Returns the comparison for a `pg_proc` function name such as `int4eq`.

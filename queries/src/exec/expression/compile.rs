@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::environment::{Env, Statement};
 use crate::exec::expression::comparison::{Comparison, comparison};
+use crate::exec::expression::repeated_array::RepeatedArray;
 use crate::exec::expression::{
     Compiled, CompiledCall, CompiledComparison, CompiledQuantified, CompiledSet, SubqueryValue,
     missing_parameter,
@@ -278,6 +279,7 @@ fn quantified(
         comparison,
         array,
         all,
+        repeated: negated.map(|_| RepeatedArray::default()),
     })))
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod comparison;
 mod compile;
 mod operands;
 mod record;
+mod repeated_array;
 pub(crate) mod subquery;
 
 use std::borrow::Cow;
@@ -26,6 +27,7 @@ pub(crate) use compile::{Host, comparable, compile, too_complex};
 pub(crate) use subquery::SubqueryValue;
 
 use comparison::Comparison;
+use repeated_array::RepeatedArray;
 
 /// The longest list whose evaluation over one row does not check for cancellation.
 const UNCHECKED_ITEMS_MAX: usize = 16;
@@ -127,6 +129,8 @@ pub(crate) struct CompiledQuantified {
     comparison: Option<Comparison>,
     array: Compiled,
     all: bool,
+    /// For `= ANY` and `<> ALL`, the hash set of an array that many rows share.
+    repeated: Option<RepeatedArray>,
 }
 
 /// `input [NOT] IN (constants)`, evaluated by a lookup in a hash set of the non-null constants.
@@ -140,7 +144,25 @@ pub(crate) struct CompiledSet {
 
 impl Compiled {
     /// Evaluates the expression over a row.
+    #[inline]
     pub(crate) fn eval<'a>(&'a self, row: &'a [Datum], env: &Env<'a>) -> Result<Cow<'a, Datum>> {
+        match self.leaf(row) {
+            Some(value) => Ok(Cow::Borrowed(value)),
+            None => self.compute(row, env),
+        }
+    }
+
+    /// Returns the value of a column or a constant. Most operands are leaves, and this path has no call and no error.
+    #[inline]
+    fn leaf<'a>(&'a self, row: &'a [Datum]) -> Option<&'a Datum> {
+        match self {
+            Self::Column(column) => Some(&row[*column]),
+            Self::Constant(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    fn compute<'a>(&'a self, row: &'a [Datum], env: &Env<'a>) -> Result<Cow<'a, Datum>> {
         match self {
             Self::Column(column) => Ok(Cow::Borrowed(&row[*column])),
             Self::Constant(value) => Ok(Cow::Borrowed(value)),
@@ -180,7 +202,7 @@ impl Compiled {
                 let Datum::Record(fields) = &*record else { return Ok(Cow::Owned(Datum::Null)) };
                 Ok(Cow::Owned(fields.get(*field).map_or(Datum::Null, |(_, value)| value.clone())))
             }
-            Self::Subquery(subquery) => subquery.eval(row, env).map(Cow::Owned),
+            Self::Subquery(subquery) => subquery.eval(row, env),
             Self::Let { operands, body } => {
                 operands::eval_body(operands, body, row, env).map(Cow::Owned)
             }
@@ -243,7 +265,10 @@ pub(crate) fn eval_all(
     out: &mut Vec<Datum>,
 ) -> Result<()> {
     for expression in expressions {
-        out.push(expression.eval(row, env)?.into_owned());
+        match expression.leaf(row) {
+            Some(value) => out.push(value.clone()),
+            None => out.push(expression.compute(row, env)?.into_owned()),
+        }
     }
     Ok(())
 }
@@ -253,6 +278,10 @@ impl CompiledCall {
         if let [argument] = &*self.arguments {
             let value = argument.eval(row, env)?;
             return self.apply(std::slice::from_ref(&*value), env);
+        }
+        if let [first, second] = &*self.arguments {
+            let values = [first.eval(row, env)?.into_owned(), second.eval(row, env)?.into_owned()];
+            return self.apply(&values, env);
         }
         let mut values: SmallVec<[Datum; 4]> = SmallVec::with_capacity(self.arguments.len());
         for argument in &self.arguments {
@@ -286,12 +315,15 @@ impl CompiledComparison {
 
     #[inline]
     fn test(&self, row: &[Datum], env: &Env<'_>) -> Result<Option<bool>> {
-        let left = self.left.eval(row, env)?;
-        let right = self.right.eval(row, env)?;
-        if left.is_null() || right.is_null() {
-            return Ok(None);
+        if let (Some(left), Some(right)) = (self.left.leaf(row), self.right.leaf(row)) {
+            return Ok(self.apply(left, right));
         }
-        Ok(Some(self.comparison.holds(compare(&left, &right))))
+        Ok(self.apply(&*self.left.eval(row, env)?, &*self.right.eval(row, env)?))
+    }
+
+    #[inline]
+    fn apply(&self, left: &Datum, right: &Datum) -> Option<bool> {
+        (!left.is_null() && !right.is_null()).then(|| self.comparison.holds(compare(left, right)))
     }
 }
 
@@ -300,6 +332,9 @@ impl CompiledQuantified {
         let array = self.array.eval(row, env)?;
         let Datum::Array(array) = &*array else { return Ok(None) };
         let left = self.left.eval(row, env)?;
+        if let Some(found) = self.repeated.as_ref().and_then(|it| it.contains(array, &left, env)) {
+            return Ok(found.to_bool().map(|found| found != self.all));
+        }
         check_before_list(&array.elements, env)?;
         let mut unknown = false;
         for element in &array.elements {

@@ -4,9 +4,10 @@
 //! calls a volatile function. A subquery runs again after its cache has been cleared, which happens when the cache is
 //! full or a CTE that the subquery reads has changed.
 
+use std::borrow::Cow;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use smallvec::SmallVec;
@@ -16,6 +17,7 @@ use crate::exec::environment::{Env, Outer, Statement};
 use crate::exec::expression::array::{nest, vector};
 use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::exec::expression::{Compiled, apply_operator};
+use crate::exec::key::compare;
 use crate::exec::memory::Reservation;
 use crate::exec::operators::BoxOperator;
 use crate::exec::row_table::RowTable;
@@ -24,19 +26,25 @@ use crate::types::size::bytes_of;
 use crate::types::{Datum, PgType};
 
 /// The maximum number of memoised results. The cache is cleared when it is full.
-const MEMO_ENTRIES_MAX: usize = 4096;
+const MEMO_ENTRIES_MAX: usize = 65_536;
+
+/// The memoised results of one subquery hold at most the statement's memory budget divided by this number.
+const MEMO_BUDGET_DIVISOR: usize = 4;
 
 /// Returns the cache key of an outer value. Equal values such as `1.0` and `1.00`, or `1 day` and `24 hours`, can give
 /// different results, so values of those types are keyed by their representation.
-fn memo_key(value: &Datum) -> Datum {
+pub(crate) fn memo_key(value: &Datum) -> Datum {
     match value {
-        Datum::Float4(_)
-        | Datum::Float8(_)
-        | Datum::Numeric(_)
-        | Datum::Interval(_)
-        | Datum::Jsonb(_)
-        | Datum::Array(_)
-        | Datum::Record(_) => Datum::Text(format!("{value:?}").into()),
+        Datum::Float4(it) => Datum::Int4(it.to_bits().cast_signed()),
+        Datum::Float8(it) => Datum::Int8(it.to_bits().cast_signed()),
+        Datum::Interval(it) => {
+            let days =
+                u64::from(it.months.cast_unsigned()) << 32 | u64::from(it.days.cast_unsigned());
+            Datum::Uuid(uuid::Uuid::from_u64_pair(days, it.microseconds.cast_unsigned()))
+        }
+        Datum::Numeric(_) | Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => {
+            Datum::Text(format!("{value:?}").into())
+        }
         _ => value.clone(),
     }
 }
@@ -52,6 +60,8 @@ pub(crate) struct SubqueryValue {
     /// Whether the subquery reads a CTE whose rows can change during the statement, such as the working table of a
     /// recursive CTE. Its cache then expires whenever [`Statement::round`] advances.
     recursive: bool,
+    /// The result, if it is the same for the whole statement. Reading it takes no lock.
+    constant: OnceLock<SubqueryResult>,
     state: Mutex<SubqueryState>,
 }
 
@@ -72,9 +82,11 @@ pub(crate) struct QuantifiedRows {
 
 struct SubqueryState {
     operator: BoxOperator,
-    constant: Option<SubqueryResult>,
+    /// The result of an uncorrelated subquery that is valid for the current round.
+    of_round: Option<SubqueryResult>,
     memo: RowTable,
     answers: Vec<SubqueryResult>,
+    answers_bytes: usize,
     answers_memory: Reservation,
     round: u64,
 }
@@ -90,6 +102,21 @@ struct RowSet {
     table: RowTable,
     /// The numbers of the rows that hold a null.
     with_null: Vec<usize>,
+    /// The numbers of the least and the greatest row and of a null row, as far as they exist. For one column, they
+    /// decide each comparison that hashing does not.
+    extremes: OnceLock<SmallVec<[usize; 3]>>,
+}
+
+impl RowSet {
+    fn extremes(&self) -> &[usize] {
+        self.extremes.get_or_init(|| {
+            let value = |number: &usize| &self.table.row(*number)[0];
+            let order = |left: &usize, right: &usize| compare(value(left), value(right));
+            let known = (0..self.table.len()).filter(|number| !value(number).is_null());
+            let found = [known.clone().min_by(order), known.max_by(order)];
+            found.into_iter().flatten().chain(self.with_null.first().copied()).collect()
+        })
+    }
 }
 
 /// The properties of a subquery's plan that determine whether and how long its results can be cached.
@@ -110,23 +137,41 @@ impl SubqueryValue {
         let Dependencies { references, repeatable, recursive } = dependencies;
         let state = SubqueryState {
             operator,
-            constant: None,
+            of_round: None,
             memo: RowTable::new(references.len(), statement),
             answers: Vec::new(),
+            answers_bytes: 0,
             answers_memory: statement.reservation(),
             round: 0,
         };
-        Self { kind, references, repeatable, recursive, state: Mutex::new(state) }
+        Self {
+            kind,
+            references,
+            repeatable,
+            recursive,
+            constant: OnceLock::new(),
+            state: Mutex::new(state),
+        }
     }
 
     /// Evaluates the subquery with `row` as its outer row.
-    pub(super) fn eval(&self, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
-        match (&self.kind, self.answer(row, env)?) {
-            (Kind::Quantified(quantified), SubqueryResult::Rows(rows)) => {
-                Ok(quantified.test(&rows, row, env)?.map_or(Datum::Null, Datum::Bool))
+    pub(super) fn eval(&self, row: &[Datum], env: &Env<'_>) -> Result<Cow<'_, Datum>> {
+        let answer = match self.constant.get() {
+            Some(answer) => Cow::Borrowed(answer),
+            None if self.references.is_empty() && !self.recursive => {
+                let answer = self.answer(row, env)?;
+                Cow::Borrowed(self.constant.get_or_init(|| answer))
             }
-            (_, SubqueryResult::Value(value)) => Ok(value),
-            (_, SubqueryResult::Rows(_)) => {
+            None => Cow::Owned(self.answer(row, env)?),
+        };
+        if let (Kind::Quantified(quantified), SubqueryResult::Rows(rows)) = (&self.kind, &*answer) {
+            let holds = quantified.test(rows, row, env)?;
+            return Ok(Cow::Owned(holds.map_or(Datum::Null, Datum::Bool)));
+        }
+        match answer {
+            Cow::Borrowed(SubqueryResult::Value(value)) => Ok(Cow::Borrowed(value)),
+            Cow::Owned(SubqueryResult::Value(value)) => Ok(Cow::Owned(value)),
+            _ => {
                 Err(SqlError::internal("subquery returned rows where a single value was expected"))
             }
         }
@@ -140,11 +185,11 @@ impl SubqueryValue {
             state.invalidate_for_round(env.statement.round.load(Ordering::Relaxed));
         }
         if self.references.is_empty() {
-            if let Some(answer) = &state.constant {
+            if let Some(answer) = &state.of_round {
                 return Ok(answer.clone());
             }
             let answer = self.run(state, &inside)?;
-            state.constant = Some(answer.clone());
+            state.of_round = Some(answer.clone());
             return Ok(answer);
         }
         if !self.repeatable {
@@ -176,6 +221,7 @@ impl SubqueryValue {
                 let mut rows = RowSet {
                     table: RowTable::new(quantified.left.len(), env.statement),
                     with_null: Vec::new(),
+                    extremes: OnceLock::new(),
                 };
                 while let Some(batch) = operator.next(*env)? {
                     for row in batch.iter() {
@@ -195,7 +241,7 @@ impl SubqueryState {
     fn invalidate_for_round(&mut self, round: u64) {
         if self.round != round {
             self.round = round;
-            self.constant = None;
+            self.of_round = None;
             self.clear_cache();
         }
     }
@@ -203,6 +249,7 @@ impl SubqueryState {
     fn clear_cache(&mut self) {
         self.memo.clear();
         self.answers.clear();
+        self.answers_bytes = 0;
         self.answers_memory.clear();
     }
 
@@ -213,9 +260,14 @@ impl SubqueryState {
         }
         let bytes = match answer {
             SubqueryResult::Value(value) => bytes_of(std::slice::from_ref(value)),
-            SubqueryResult::Rows(_) => 64,
+            SubqueryResult::Rows(rows) => rows.table.len() * bytes_of(&[Datum::Null, Datum::Null]),
         };
-        if self.answers_memory.try_grow(bytes) && self.memo.insert(key).is_ok() {
+        let bytes = bytes + bytes_of(key) + size_of::<SubqueryResult>();
+        self.answers_bytes += bytes;
+        if self.answers_bytes <= self.answers_memory.budget_bytes() / MEMO_BUDGET_DIVISOR
+            && self.answers_memory.try_grow(bytes)
+            && self.memo.insert_unreserved(key).is_ok()
+        {
             self.answers.push(answer.clone());
         } else {
             self.clear_cache();
@@ -274,8 +326,12 @@ impl QuantifiedRows {
             let found = Self::find(rows, &left, env)?;
             return Ok(if self.all { found.map(|found| !found) } else { found });
         }
+        let (extremes, all) = match &*self.operators {
+            [(_, Some(_))] => (rows.extremes(), 0..0),
+            _ => (&[][..], 0..rows.table.len()),
+        };
         let mut unknown = false;
-        for number in 0..rows.table.len() {
+        for number in extremes.iter().copied().chain(all) {
             match self.compare(&left, rows.table.row(number), env)? {
                 None => unknown = true,
                 Some(value) if value != self.all => return Ok(Some(value)),

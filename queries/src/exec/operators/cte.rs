@@ -14,7 +14,7 @@ use crate::exec::memory::Reservation;
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
 use crate::exec::spill::{BatchStore, SharedBatches, can_spill};
-use crate::plan::{Plan, references};
+use crate::plan::Plan;
 use crate::types::size::bytes_of;
 
 /// The source of a CTE scan's rows.
@@ -113,8 +113,9 @@ pub(crate) fn bring_into_scope(
 ) -> Result<Vec<Arc<Mutex<Materialised>>>> {
     let mut changing = Vec::new();
     for (number, plan) in ctes {
-        let operator = builder.operator(plan)?;
-        let lifetime = if depends(builder, plan) { Lifetime::Rewind } else { Lifetime::Statement };
+        let changes = builder.has_changing_inputs(plan);
+        let operator = builder.with_rescans(changes, |builder| builder.operator(plan))?;
+        let lifetime = if changes { Lifetime::Rewind } else { Lifetime::Statement };
         let memory = builder.statement().reservation();
         let kept = Arc::new(Mutex::new(Materialised {
             operator,
@@ -129,13 +130,6 @@ pub(crate) fn bring_into_scope(
         builder.push_cte(*number, CteSource::Materialised(kept, lifetime));
     }
     Ok(changing)
-}
-
-/// Returns whether a plan depends on outer rows or on a CTE that changes during the statement.
-fn depends(builder: &Builder<'_>, plan: &Plan) -> bool {
-    let changing = |cte: usize| builder.cte(cte).is_ok_and(|(source, _)| source.changes());
-    !references::outer_references(plan).is_empty()
-        || references::ctes_read(plan).into_iter().any(changing)
 }
 
 impl Operator for With {
@@ -219,7 +213,7 @@ pub(crate) fn build_recursive(
     let seen = distinct.then(|| RowTable::new(start.columns.len(), builder.statement()));
     let start = builder.operator(start)?;
     builder.push_cte(number, CteSource::Round(Arc::clone(&round)));
-    let step = builder.operator(step);
+    let step = builder.with_rescans(true, |builder| builder.operator(step));
     builder.pop_cte();
     let statement = Arc::clone(builder.statement());
     Ok(Box::new(RecursiveUnion {

@@ -41,4 +41,8 @@ impl Operator for Measure {
     fn bound(&mut self, rows: usize) {
         self.input.bound(rows);
     }
+
+    fn ignore_order(&mut self) {
+        self.input.ignore_order();
+    }
 }

@@ -8,8 +8,10 @@ pub(crate) mod function_scan;
 pub(crate) mod join;
 pub(crate) mod limit;
 pub(crate) mod measure;
+pub(crate) mod memoize;
 pub(crate) mod project;
 pub(crate) mod project_set;
+pub(crate) mod rescan;
 pub(crate) mod scan;
 pub(crate) mod set_operation;
 mod shared;
@@ -37,6 +39,9 @@ pub(crate) trait Operator: Send {
     /// Declares an upper bound on the number of rows that will be requested. It is called before the first batch is
     /// read.
     fn bound(&mut self, _rows: usize) {}
+
+    /// Declares that the order of the rows never matters. It is called before the first batch is read.
+    fn ignore_order(&mut self) {}
 }
 
 /// An operator of any kind.

@@ -79,4 +79,8 @@ impl Operator for Project {
     fn bound(&mut self, rows: usize) {
         self.input.bound(rows);
     }
+
+    fn ignore_order(&mut self) {
+        self.input.ignore_order();
+    }
 }

@@ -1,4 +1,8 @@
-//! The hash join. It builds a hash table from the right input and probes it with the left input.
+//! The hash join. It loads the right input into a [`JoinTable`] and probes it with the left input. Without an equality,
+//! the table has one bucket, and the join is a range search or a nested loop.
+//!
+//! The join does not trust the estimated sizes of its inputs. It reads ahead to find a small side, whose values then
+//! restrict the other side ([`super::runtime_filter`]). An empty side skips the other.
 //!
 //! If the table does not fit in memory, both inputs are spilled into partitions by key hash, and each pair of
 //! partitions is joined separately (Grace hash join).
@@ -6,57 +10,75 @@
 use crate::error::Result;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::exec::expression::{Compiled, eval_all};
-use crate::exec::key::hash_row;
 use crate::exec::memory::Reservation;
-use crate::exec::operators::join::JoinCondition;
+use crate::exec::operators::join::condition::{JoinCondition, Search, is_correlated};
+use crate::exec::operators::join::input::Input;
+use crate::exec::operators::join::pair::Layout;
+use crate::exec::operators::join::runtime_filter::{RuntimeFilter, SMALL_SIDE_ROWS_MAX};
+use crate::exec::operators::join::table::{JoinTable, Keep};
 use crate::exec::operators::{BoxOperator, Operator, Output};
-use crate::exec::row_table::RowTable;
 use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::exec::{BATCH_ROWS, Batch};
-use crate::plan::{JoinKind, walk};
+use crate::optimize::estimate;
+use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references};
 use crate::types::Datum;
-use crate::types::size::bytes_of;
 
-/// Marks the end of a chain of rows.
-const NONE: usize = usize::MAX;
+/// The number of runs of a rescanned join that compile runtime filters. Later runs share one unfiltered table.
+const FILTERED_RUNS_MAX: usize = 16;
+
+/// The spilled left and right rows of one partition.
+type PartitionPair = (Option<SpillPartition>, Option<SpillPartition>);
 
 struct HashJoin {
-    kind: JoinKind,
-    left: BoxOperator,
-    right: BoxOperator,
-    left_keys: Vec<Compiled>,
-    right_keys: Vec<Compiled>,
-    residual: Option<Compiled>,
-    left_width: usize,
-    /// Whether to read the left input even if the right input is empty, for read tracking.
-    always_probes: bool,
-    table: Table,
-    built: bool,
+    layout: Layout,
+    strategy: Strategy,
+    left: Input,
+    right: Input,
+    table: JoinTable,
+    memory: Reservation,
+    /// Whether each right row has matched. Only filled for right and full joins.
+    matched: Vec<bool>,
+    phase: Phase,
+    /// The number of runs so far.
+    runs: usize,
+    /// Whether the table holds all rows of an input that a rescan does not change.
+    is_table_kept: bool,
+    /// Whether any run has spilled, so that the whole right input cannot be kept.
+    has_spilled: bool,
     /// How many times the current rows have been partitioned.
     depth: usize,
-    /// The spilled (left, right) partitions being joined in place of the inputs.
-    parts: Option<(Option<SpillPartition>, Option<SpillPartition>)>,
-    /// A stack of spilled partition pairs that remain to be joined.
-    waiting: Vec<(Option<SpillPartition>, Option<SpillPartition>)>,
+    /// The partitions being joined in place of the inputs.
+    parts: Option<PartitionPair>,
+    /// A stack of partitions that remain to be joined.
+    waiting: Vec<PartitionPair>,
     probe: Probe,
-    /// The next right row to check for a missing match, once the left input has ended. Used by right and full joins.
-    unmatched: usize,
 }
 
-/// The hash table of right rows.
-struct Table {
-    width: usize,
-    values: Vec<Datum>,
-    rows: usize,
-    keys: RowTable,
-    /// For each key in `keys`, the numbers of the first and the last row with that key.
-    chains: Vec<(usize, usize)>,
-    /// For each row, the number of the next row with the same key, or [`NONE`].
-    next: Vec<usize>,
-    /// Whether each row has matched. Only filled for right and full joins.
-    matched: Vec<bool>,
-    memory: Reservation,
+/// The properties of the plan that determine how the inputs may be read.
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent property")]
+struct Strategy {
+    /// Whether the left input is expected to be the small one, so that it is examined first.
+    starts_left: bool,
+    /// Whether the condition has no key, so that every pair of rows is tested.
+    is_nested_loop: bool,
+    /// Whether the left input reads a CTE, which may be an endless recursion that a `LIMIT` stops.
+    may_be_endless: bool,
+    /// Whether an input must be read even if the other one is empty, because the transaction records its key lookups.
+    reads_left: bool,
+    reads_right: bool,
+    /// Whether the join is rescanned, and each run has the same right rows.
+    is_right_invariant: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Phase {
+    Start,
+    Build,
+    Probe,
+    /// Returning the right rows without a match, starting at the given row.
+    Unmatched(usize),
+    /// The inputs or the current partitions are finished.
+    End,
 }
 
 /// The current position in the left input.
@@ -64,181 +86,223 @@ struct Table {
 struct Probe {
     batch: Batch,
     row: usize,
-    /// The right row to try next for the current left row. It is `None` before the left row's key has been looked up,
-    /// and `Some(NONE)` once no candidate remains.
-    candidate: Option<usize>,
     /// Whether the current left row has matched.
     found: bool,
-    ended: bool,
-    /// The number of row pairs tested since the last cancellation check.
-    tried: usize,
 }
 
 /// Builds a hash join.
 pub(super) fn build(
     builder: &mut Builder<'_>,
-    (left, right): (BoxOperator, BoxOperator),
-    (left_width, right_width): (usize, usize),
-    kind: JoinKind,
-    condition: JoinCondition,
-    always_probes: bool,
+    left: &Plan,
+    right: &Plan,
+    layout: Layout,
+    on: Option<&Expr>,
 ) -> Result<BoxOperator> {
-    let left_keys = builder.expressions(&condition.left_keys)?;
-    let right_keys = builder.expressions(&condition.right_keys)?;
-    let residual = builder.optional(walk::conjunction(condition.residual).as_ref())?;
-    let table = Table {
-        width: right_width,
-        values: Vec::new(),
-        rows: 0,
-        keys: RowTable::new(right_keys.len(), builder.statement()),
-        chains: Vec::new(),
-        next: Vec::new(),
-        matched: Vec::new(),
-        memory: builder.statement().reservation(),
+    let condition = JoinCondition::split(on, layout.left_width);
+    let strategy = Strategy::new(builder, left, right, &condition, on);
+    let mut filter = |plan, first, is_needed: bool| {
+        if is_needed { None } else { RuntimeFilter::new(builder, plan, first, on) }
     };
-    let probe = Probe::default();
+    let left_filter = filter(left, 0, layout.keeps_left() || strategy.reads_left);
+    let right_filter =
+        filter(right, layout.left_width, layout.keeps_right() || strategy.reads_right);
+    // The columnar join always loads the whole right input, and does so again in each run.
+    let may_use_columns = !builder.is_rescanned()
+        && !(strategy.starts_left && right_filter.is_some() && is_small(left));
+    let left_operator = builder.operator(left)?;
+    let right_operator = if may_use_columns {
+        builder.share(right)?
+    } else {
+        builder.unshare(right);
+        let is_rescanned = builder.is_rescanned() && !strategy.is_right_invariant;
+        builder.with_rescans(is_rescanned, |builder| builder.operator(right))?
+    };
+    let keep = match (layout.keeps_right(), layout.is_existential()) {
+        (true, _) => Keep::All,
+        (_, true) => Keep::AnyMatch,
+        _ => Keep::Matches,
+    };
+    let table = JoinTable::new(builder, &condition, (layout.left_width, layout.right_width), keep)?;
+    let statement = builder.statement();
     Ok(Box::new(HashJoin {
-        kind,
-        left,
-        right,
-        left_keys,
-        right_keys,
-        residual,
-        left_width,
-        always_probes,
+        layout,
+        strategy,
+        left: Input::new(left_operator, left_filter, statement),
+        right: Input::new(right_operator, right_filter, statement),
         table,
-        built: false,
+        memory: statement.reservation(),
+        matched: Vec::new(),
+        phase: Phase::Start,
+        runs: 0,
+        is_table_kept: false,
+        has_spilled: false,
         depth: 0,
         parts: None,
         waiting: Vec::new(),
-        probe,
-        unmatched: 0,
+        probe: Probe::default(),
     }))
 }
 
-impl Table {
-    fn row(&self, row: usize) -> &[Datum] {
-        &self.values[row * self.width..(row + 1) * self.width]
+impl Strategy {
+    fn new(
+        builder: &Builder<'_>,
+        left: &Plan,
+        right: &Plan,
+        condition: &JoinCondition,
+        on: Option<&Expr>,
+    ) -> Self {
+        let is_nested_loop = condition.single().is_some_and(Search::is_empty);
+        let is_hashed = condition.single().is_some_and(|search| !search.left_keys.is_empty());
+        let tracks_rows = builder.statement().tracks_rows();
+        Self {
+            starts_left: is_nested_loop || estimate::rows(left) < estimate::rows(right),
+            is_nested_loop,
+            may_be_endless: !references::ctes_read(left).is_empty(),
+            reads_left: tracks_rows && looks_up_keys(left),
+            reads_right: is_hashed
+                && (tracks_rows && looks_up_keys(right) || !references::is_repeatable_plan(right)),
+            is_right_invariant: builder.is_rescanned()
+                && builder.is_invariant(right)
+                && condition.searches.iter().all(has_invariant_keys)
+                && on.is_none_or(|on| !builder.expression_reads_working_table(on)),
+        }
     }
+}
 
-    /// Adds a row. A row with a null key cannot match, and is kept only if `keep_all` is set for an outer join. Returns
-    /// `false` if the row does not fit in memory and `spills` is set, unless the table is empty: the first row is added
-    /// even then.
-    fn add(&mut self, key: &[Datum], row: &[Datum], keep_all: bool, spills: bool) -> Result<bool> {
-        let has_null = key.iter().any(Datum::is_null);
-        if has_null && !keep_all {
-            return Ok(true);
-        }
-        let bytes = bytes_of(row) + size_of::<usize>();
-        if !spills {
-            self.memory.grow(bytes)?;
-        } else if !self.memory.try_grow_spillable(bytes + bytes_of(key)) {
-            if self.rows > 0 {
-                return Ok(false);
-            }
-            self.memory.take(bytes);
-        }
-        self.values.extend_from_slice(row);
-        let place = self.rows;
-        self.rows += 1;
-        self.next.push(NONE);
-        if keep_all {
-            self.matched.push(false);
-        }
-        if has_null {
-            return Ok(true);
-        }
-        let (number, new) = self.keys.insert(key)?;
-        if new {
-            self.chains.push((place, place));
-        } else {
-            let (_, last) = &mut self.chains[number];
-            self.next[*last] = place;
-            *last = place;
-        }
-        Ok(true)
-    }
+/// Whether the keys over the right row have the same values in each run.
+fn has_invariant_keys(search: &Search) -> bool {
+    let mut keys = search.right_keys.iter().chain(search.ranges.iter().map(|key| &key.right));
+    !keys.any(is_correlated)
+}
 
-    fn first(&self, key: &[Datum]) -> usize {
-        if key.iter().any(Datum::is_null) {
-            return NONE;
-        }
-        self.keys.find(key).map_or(NONE, |number| self.chains[number].0)
-    }
+/// Whether a plan is estimated to return few enough rows for a runtime filter.
+fn is_small(plan: &Plan) -> bool {
+    u32::try_from(SMALL_SIDE_ROWS_MAX).is_ok_and(|max| estimate::rows(plan) <= f64::from(max))
+}
 
-    fn clear(&mut self) {
-        self.values = Vec::new();
-        self.rows = 0;
-        self.keys.clear();
-        self.chains = Vec::new();
-        self.next = Vec::new();
-        self.matched = Vec::new();
-        self.memory.clear();
+/// Returns whether a plan looks up its rows by index key.
+fn looks_up_keys(plan: &Plan) -> bool {
+    match &plan.node {
+        PlanNode::Scan { access: ScanAccess::Index { prefix, .. }, .. } => !prefix.is_empty(),
+        PlanNode::Scan { access, .. } => matches!(access, ScanAccess::IndexAny { .. }),
+        PlanNode::Project { input, .. } | PlanNode::Filter { input, .. } => looks_up_keys(input),
+        _ => false,
     }
 }
 
 impl HashJoin {
-    fn keeps_right(&self) -> bool {
-        matches!(self.kind, JoinKind::Right | JoinKind::Full)
+    /// Starts a run. If the left input is small and the right one is not, restricts the right input to possible matches.
+    fn start(&mut self, env: &Env<'_>) -> Result<Phase> {
+        self.runs += 1;
+        if self.is_table_kept {
+            return self.start_probing(env);
+        }
+        let full = env.with_full_batches();
+        if self.layout.keeps_right()
+            || !self.strategy.starts_left && self.right.ends_within(SMALL_SIDE_ROWS_MAX, &full)?
+        {
+            return self.build(true, env);
+        }
+        let is_limited = self.strategy.may_be_endless && env.rows < BATCH_ROWS;
+        let rows_max =
+            if self.strategy.is_nested_loop || is_limited { 0 } else { SMALL_SIDE_ROWS_MAX };
+        if !self.left.ends_within(rows_max, &self.left_env(env))? {
+            return self.build(true, env);
+        }
+        if self.left.rows_ahead().next().is_none() && !self.strategy.reads_right {
+            return Ok(Phase::End);
+        }
+        let is_shared = self.strategy.is_right_invariant
+            && !self.has_spilled
+            && (self.runs > FILTERED_RUNS_MAX || !self.right.accepts_filter());
+        if is_shared || self.strategy.reads_right {
+            return self.build(true, env);
+        }
+        self.right.restrict(self.left.rows_ahead(), env)?;
+        self.memory.take(self.table.expect(self.left.rows_ahead(), env)?);
+        self.build(false, env)
+    }
+
+    /// Returns the environment for the left input. A nested loop reads no more left rows than its caller needs.
+    fn left_env<'e>(&self, env: &Env<'e>) -> Env<'e> {
+        if self.strategy.is_nested_loop { *env } else { env.with_full_batches() }
     }
 
     fn next_right(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
+        env.check()?;
         match &mut self.parts {
-            None => self.right.next(env.with_full_batches()),
+            None => self.right.next(&env.with_full_batches()),
             Some((_, right)) => right.as_mut().map_or(Ok(None), |part| part.reader.next(env)),
         }
     }
 
     fn next_left(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
+        env.check()?;
+        let env = self.left_env(env);
         match &mut self.parts {
-            None => self.left.next(env.with_full_batches()),
-            Some((left, _)) => left.as_mut().map_or(Ok(None), |part| part.reader.next(env)),
+            None => self.left.next(&env),
+            Some((left, _)) => left.as_mut().map_or(Ok(None), |part| part.reader.next(&env)),
         }
     }
 
-    /// Builds the hash table from the right input. Returns `false` if it did not fit and both inputs were partitioned
-    /// instead.
-    fn build_table(&mut self, env: &Env<'_>) -> Result<bool> {
-        let keep_all = self.keeps_right();
-        let spills = can_spill(env, self.depth);
-        let mut key = Vec::with_capacity(self.right_keys.len());
-        while let Some(batch) = self.next_right(env)? {
-            env.check()?;
-            for (number, row) in batch.iter().enumerate() {
-                key.clear();
-                eval_all(&self.right_keys, row, env, &mut key)?;
-                if !self.table.add(&key, row, keep_all, spills)? {
-                    self.partition_inputs(&batch, number, env)?;
-                    return Ok(false);
-                }
+    /// Loads the right rows into the table, or partitions both inputs if they do not fit. `is_whole` is true if the
+    /// rows are those of the unrestricted right input.
+    fn build(&mut self, is_whole: bool, env: &Env<'_>) -> Result<Phase> {
+        let spills = can_spill(env, self.depth) && self.table.has_equality_key();
+        while !self.table.is_complete()
+            && let Some(batch) = self.next_right(env)?
+        {
+            let bytes = self.table.add(batch, env)?;
+            if !spills {
+                self.memory.grow(bytes)?;
+            } else if self.table.len() <= 1 {
+                self.memory.take(bytes);
+            } else if !self.memory.try_grow_spillable(bytes) {
+                self.partition_inputs(env)?;
+                return Ok(Phase::End);
             }
         }
-        self.built = true;
-        Ok(true)
+        self.table.finish(env)?;
+        self.is_table_kept = is_whole && self.strategy.is_right_invariant;
+        self.start_probing(env)
     }
 
-    /// Spills both inputs into partitions: the rows in the table, those of `batch` from `from` on, and all unread rows.
-    fn partition_inputs(&mut self, batch: &Batch, from: usize, env: &Env<'_>) -> Result<()> {
-        let mut right = SpillPartitioner::new(self.table.width, self.depth);
-        let mut key = Vec::with_capacity(self.right_keys.len());
-        for row in 0..self.table.rows {
-            push_part(&mut right, &self.right_keys, self.table.row(row), &mut key, env)?;
+    /// Prepares to read the left input. Skips or restricts it if the table is empty or small.
+    fn start_probing(&mut self, env: &Env<'_>) -> Result<Phase> {
+        let rows = self.table.len();
+        if rows == 0 && !self.layout.keeps_left() && !self.strategy.reads_left {
+            return Ok(Phase::End);
         }
-        self.table.clear();
-        for row in batch.iter().skip(from) {
-            push_part(&mut right, &self.right_keys, row, &mut key, env)?;
+        if self.layout.keeps_right() {
+            self.matched = vec![false; rows];
         }
+        if self.parts.is_none() && rows <= SMALL_SIDE_ROWS_MAX && self.runs <= FILTERED_RUNS_MAX {
+            let table = &self.table;
+            self.left.restrict((0..rows).map(|row| table.row(row)), env)?;
+        }
+        self.table.start();
+        Ok(Phase::Probe)
+    }
+
+    /// Spills the rows in the table and all unread rows of both inputs into partitions.
+    fn partition_inputs(&mut self, env: &Env<'_>) -> Result<()> {
+        self.has_spilled = true;
+        let mut right = SpillPartitioner::new(self.layout.right_width, self.depth);
+        let mut row = Vec::with_capacity(self.layout.right_width);
+        for number in 0..self.table.len() {
+            self.table.row(number).clone_into(&mut row);
+            right.push(self.table.hash(&row, false, env)?, &row, env)?;
+        }
+        self.clear_table();
         while let Some(batch) = self.next_right(env)? {
-            env.check()?;
             for row in batch.iter() {
-                push_part(&mut right, &self.right_keys, row, &mut key, env)?;
+                right.push(self.table.hash(row, false, env)?, row, env)?;
             }
         }
-        let mut left = SpillPartitioner::new(self.left_width, self.depth);
+        let mut left = SpillPartitioner::new(self.layout.left_width, self.depth);
         while let Some(batch) = self.next_left(env)? {
-            env.check()?;
             for row in batch.iter() {
-                push_part(&mut left, &self.left_keys, row, &mut key, env)?;
+                left.push(self.table.hash(row, true, env)?, row, env)?;
             }
         }
         self.waiting.extend(left.finish()?.into_iter().zip(right.finish()?).rev());
@@ -246,9 +310,8 @@ impl HashJoin {
     }
 
     /// Switches to the next pair of partitions that can produce rows. Returns `false` if none remains.
-    fn advance(&mut self) -> bool {
-        let needs_left = !self.keeps_right();
-        let needs_right = !matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti);
+    fn next_partition(&mut self) -> bool {
+        let (needs_left, needs_right) = (!self.layout.keeps_right(), !self.layout.keeps_left());
         while let Some((left, right)) = self.waiting.pop() {
             if (needs_left && left.is_none()) || (needs_right && right.is_none()) {
                 continue;
@@ -264,184 +327,81 @@ impl HashJoin {
 
     fn clear_table(&mut self) {
         self.table.clear();
-        self.built = false;
+        self.memory.clear();
         self.probe = Probe::default();
-        self.unmatched = 0;
     }
 
-    /// Returns whether probing can be skipped because an empty right side makes the result empty. Always `false` if
-    /// `always_probes` is set.
-    fn has_empty_result(&self) -> bool {
-        self.table.rows == 0
-            && !self.always_probes
-            && matches!(self.kind, JoinKind::Inner | JoinKind::Semi | JoinKind::Right)
-    }
-
-    /// Probes with left rows until the output is full. Returns `false` at the end of the left input.
-    fn probe(&mut self, env: &Env<'_>, output: &mut Output) -> Result<bool> {
-        let mut key = Vec::with_capacity(self.left_keys.len());
+    /// Probes with left rows until the output is full or the left input ends.
+    fn probe(&mut self, env: &Env<'_>, output: &mut Output) -> Result<Phase> {
+        let layout = self.layout;
         while !output.is_full() {
-            if self.probe.row >= self.probe.batch.rows {
-                env.check()?;
-                match self.next_left(env)? {
-                    Some(batch) => self.probe = Probe { batch, ..Probe::default() },
-                    None => return Ok(false),
+            if self.probe.row == self.probe.batch.rows {
+                let Some(batch) = self.next_left(env)? else { return Ok(Phase::Unmatched(0)) };
+                self.probe = Probe { batch, ..Probe::default() };
+            }
+            let Probe { batch, row, found } = &mut self.probe;
+            let left = &batch.values[*row * layout.left_width..][..layout.left_width];
+            if let Some(right) = self.table.next_match(left, env)? {
+                *found = true;
+                if let Some(matched) = self.matched.get_mut(right) {
+                    *matched = true;
+                }
+                layout.put_match(left, self.table.row(right), output);
+                if !layout.is_existential() {
+                    continue;
                 }
             }
-            let width = self.left_width;
-            let left =
-                &self.probe.batch.values[self.probe.row * width..(self.probe.row + 1) * width];
-            let candidate = if let Some(candidate) = self.probe.candidate {
-                candidate
-            } else {
-                key.clear();
-                eval_all(&self.left_keys, left, env, &mut key)?;
-                self.table.first(&key)
-            };
-            if candidate == NONE {
-                if !self.probe.found
-                    && matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti)
-                {
-                    output.values().extend_from_slice(left);
-                    if self.kind != JoinKind::Anti {
-                        output.values().extend(std::iter::repeat_n(Datum::Null, self.table.width));
-                    }
-                    output.finish_row();
-                }
-                self.probe.advance();
-                continue;
+            if !std::mem::take(found) {
+                layout.put_unmatched(left, output);
             }
-            self.probe.tried += 1;
-            if self.probe.tried > BATCH_ROWS {
-                self.probe.tried = 0;
-                env.check()?;
-            }
-            let matches = join_row(
-                left,
-                self.table.row(candidate),
-                self.residual.as_ref(),
-                self.kind,
-                env,
-                output,
-            )?;
-            self.probe.candidate = Some(self.table.next[candidate]);
-            if matches {
-                self.probe.found = true;
-                if self.keeps_right() {
-                    self.table.matched[candidate] = true;
-                }
-                if matches!(self.kind, JoinKind::Semi | JoinKind::Anti) {
-                    self.probe.advance();
-                }
-            }
+            *row += 1;
+            self.table.start();
         }
-        Ok(true)
+        Ok(Phase::Probe)
     }
 
-    fn put_unmatched(&mut self, output: &mut Output) {
-        while !output.is_full() && self.unmatched < self.table.rows {
-            if !self.table.matched[self.unmatched] {
-                output.values().extend(std::iter::repeat_n(Datum::Null, self.left_width));
-                output.values().extend_from_slice(self.table.row(self.unmatched));
-                output.finish_row();
+    /// Returns the unmatched right rows from `first` on, until the output is full.
+    fn put_unmatched(&self, first: usize, output: &mut Output) -> Phase {
+        for row in (first..self.matched.len()).filter(|row| !self.matched[*row]) {
+            if output.is_full() {
+                return Phase::Unmatched(row);
             }
-            self.unmatched += 1;
+            output.values().extend(std::iter::repeat_n(Datum::Null, self.layout.left_width));
+            output.push(self.table.row(row));
         }
-    }
-}
-
-/// Spills a row into the partition of its join key.
-fn push_part(
-    parts: &mut SpillPartitioner,
-    keys: &[Compiled],
-    row: &[Datum],
-    key: &mut Vec<Datum>,
-    env: &Env<'_>,
-) -> Result<()> {
-    key.clear();
-    eval_all(keys, row, env, key)?;
-    parts.push(hash_row(key), row, env)
-}
-
-/// Tests a pair of rows and returns whether it matches. A match outputs both rows, only the left row for a semi join,
-/// or nothing for an anti join.
-pub(super) fn join_row(
-    left: &[Datum],
-    right: &[Datum],
-    condition: Option<&Compiled>,
-    kind: JoinKind,
-    env: &Env<'_>,
-    output: &mut Output,
-) -> Result<bool> {
-    let left_only = matches!(kind, JoinKind::Semi | JoinKind::Anti);
-    let Some(condition) = condition else {
-        if kind != JoinKind::Anti {
-            output.values().extend_from_slice(left);
-            if !left_only {
-                output.values().extend_from_slice(right);
-            }
-            output.finish_row();
-        }
-        return Ok(true);
-    };
-    if left_only {
-        let mut row = Vec::with_capacity(left.len() + right.len());
-        row.extend_from_slice(left);
-        row.extend_from_slice(right);
-        let holds = condition.test(&row, env)? == Some(true);
-        if holds && kind == JoinKind::Semi {
-            output.push(left);
-        }
-        return Ok(holds);
-    }
-    output.values().extend_from_slice(left);
-    output.values().extend_from_slice(right);
-    let holds = condition.test(output.unfinished(), env)? == Some(true);
-    if holds {
-        output.finish_row();
-    } else {
-        output.discard_unfinished();
-    }
-    Ok(holds)
-}
-
-impl Probe {
-    fn advance(&mut self) {
-        self.row += 1;
-        self.candidate = None;
-        self.found = false;
+        Phase::End
     }
 }
 
 impl Operator for HashJoin {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        let left_only = matches!(self.kind, JoinKind::Semi | JoinKind::Anti);
-        let width = self.left_width + if left_only { 0 } else { self.table.width };
-        loop {
-            if (self.built || self.build_table(&env)?) && !self.has_empty_result() {
-                let mut output = Output::new(width, &env);
-                if !self.probe.ended {
-                    self.probe.ended = !self.probe(&env, &mut output)?;
+        let mut output = Output::new(self.layout.width(), &env);
+        while !output.is_full() {
+            self.phase = match self.phase {
+                Phase::Start => self.start(&env)?,
+                Phase::Build => self.build(false, &env)?,
+                Phase::Probe => self.probe(&env, &mut output)?,
+                Phase::Unmatched(first) => self.put_unmatched(first, &mut output),
+                Phase::End => {
+                    if !self.next_partition() {
+                        break;
+                    }
+                    Phase::Build
                 }
-                if self.probe.ended && self.keeps_right() {
-                    self.put_unmatched(&mut output);
-                }
-                if let Some(batch) = output.finish() {
-                    return Ok(Some(batch));
-                }
-            }
-            if !self.advance() {
-                return Ok(None);
-            }
+            };
         }
+        Ok(output.finish())
     }
 
     fn rewind(&mut self) {
         self.left.rewind();
-        self.right.rewind();
-        self.depth = 0;
-        self.parts = None;
-        self.waiting.clear();
-        self.clear_table();
+        self.phase = Phase::Start;
+        self.probe = Probe::default();
+        if !self.is_table_kept {
+            self.right.rewind();
+            (self.depth, self.parts) = (0, None);
+            self.waiting.clear();
+            self.clear_table();
+        }
     }
 }

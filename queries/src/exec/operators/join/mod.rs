@@ -1,70 +1,22 @@
-//! Row-based joins. Equi-joins use a hash join. Lateral joins and all others use a nested loop.
+//! Row-based joins. A lateral join runs its right input again for each left row ([`lateral`]). All other joins load
+//! the right input into an indexed table and probe it with the left rows ([`hash`]).
 
+pub(crate) mod buckets;
+pub(crate) mod condition;
 mod hash;
-mod nested;
+mod input;
+mod lateral;
+mod pair;
+pub(crate) mod range;
+pub(crate) mod runtime_filter;
+pub(crate) mod table;
 
 use crate::error::Result;
 use crate::exec::builder::Builder;
-use crate::exec::expression::comparable;
-use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::exec::operators::BoxOperator;
-use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, references, walk};
+use crate::plan::{Expr, JoinKind, Plan, references};
 
-/// A join condition, split into equi-join keys and a residual predicate.
-#[derive(Debug, Default)]
-pub(crate) struct JoinCondition {
-    /// The key expressions over the left row.
-    pub(crate) left_keys: Vec<Expr>,
-    /// The key expressions over the right row. Each must equal the left key at the same position.
-    pub(crate) right_keys: Vec<Expr>,
-    /// The remaining conjuncts, over the concatenated row.
-    pub(crate) residual: Vec<Expr>,
-}
-
-impl JoinCondition {
-    /// Splits the condition `on` into equalities between the two sides and the remaining conjuncts. The first
-    /// `left_width` columns belong to the left side.
-    pub(crate) fn split(on: Option<&Expr>, left_width: usize) -> Self {
-        let mut condition = Self::default();
-        for conjunct in on.cloned().map(walk::conjuncts).unwrap_or_default() {
-            match equality(&conjunct, left_width) {
-                Some((left, right)) => {
-                    condition.left_keys.push(left);
-                    condition.right_keys.push(right);
-                }
-                None => condition.residual.push(conjunct),
-            }
-        }
-        condition
-    }
-}
-
-/// Returns the left and right operands if `conjunct` equates a non-volatile expression over the left input with one
-/// over the right input. The right one is renumbered to refer to the right row alone.
-fn equality(conjunct: &Expr, left_width: usize) -> Option<(Expr, Expr)> {
-    let Expr::Call(call) = conjunct else { return None };
-    if comparison(call.function) != Some(Comparison::Equal) {
-        return None;
-    }
-    let [first, second] = &*call.arguments else { return None };
-    let of_left =
-        |expr: &Expr| references::columns(expr).last().is_some_and(|last| *last < left_width);
-    let of_right =
-        |expr: &Expr| references::columns(expr).first().is_some_and(|first| *first >= left_width);
-    let (left, right) = if of_left(first) && of_right(second) {
-        (first, second)
-    } else if of_left(second) && of_right(first) {
-        (second, first)
-    } else {
-        return None;
-    };
-    if !references::is_repeatable(left) || !references::is_repeatable(right) {
-        return None;
-    }
-    let mut right = right.clone();
-    references::renumber(&mut right, &|column| column - left_width);
-    Some((comparable(left).into_owned(), comparable(&right).into_owned()))
-}
+use pair::Layout;
 
 /// Builds a join.
 pub(crate) fn build(
@@ -75,33 +27,24 @@ pub(crate) fn build(
     on: Option<&Expr>,
     lateral: bool,
 ) -> Result<BoxOperator> {
-    let widths = (left.columns.len(), right.columns.len());
+    let (left_width, right_width) = (left.columns.len(), right.columns.len());
+    let layout = Layout { kind, left_width, right_width, is_swapped: false };
     if lateral {
-        let left = builder.operator(left)?;
-        let right = builder.correlated_operator(right)?;
-        return nested::build(builder, left, right, widths, kind, on, true);
+        return lateral::build(builder, left, right, layout, on);
     }
-    let condition = JoinCondition::split(on, widths.0);
-    // A transaction that tracks its reads must record the left side's key lookups even if the right side is empty.
-    let always_probes = builder.statement().tracks_rows() && looks_up_keys(left);
-    let left = builder.operator(left)?;
-    if condition.left_keys.is_empty() {
-        let right = builder.operator(right)?;
-        return nested::build(builder, left, right, widths, kind, on, false);
+    // A table outlasts a rescan only if its rows do not change, so the unchanging input goes on the right.
+    if kind == JoinKind::Inner
+        && builder.is_rescanned()
+        && !builder.is_invariant(right)
+        && builder.is_invariant(left)
+    {
+        let mut on = on.cloned();
+        let exchange = |it: usize| it.checked_sub(left_width).unwrap_or(it + right_width);
+        on.iter_mut().for_each(|on| references::renumber(on, &exchange));
+        let layout =
+            Layout { kind, left_width: right_width, right_width: left_width, is_swapped: true };
+        builder.unshare(right);
+        return hash::build(builder, right, left, layout, on.as_ref());
     }
-    let right = builder.share(right)?;
-    hash::build(builder, (left, right), widths, kind, condition, always_probes)
-}
-
-/// Returns whether a plan looks up its rows by index key.
-fn looks_up_keys(plan: &Plan) -> bool {
-    match &plan.node {
-        PlanNode::Scan { access, .. } => match access {
-            ScanAccess::Index { prefix, .. } => !prefix.is_empty(),
-            ScanAccess::IndexAny { .. } => true,
-            ScanAccess::Full | ScanAccess::Count => false,
-        },
-        PlanNode::Project { input, .. } | PlanNode::Filter { input, .. } => looks_up_keys(input),
-        _ => false,
-    }
+    hash::build(builder, left, right, layout, on)
 }
