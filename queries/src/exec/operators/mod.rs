@@ -9,6 +9,7 @@ pub(crate) mod join;
 pub(crate) mod limit;
 pub(crate) mod measure;
 pub(crate) mod memoize;
+mod normalised_key;
 pub(crate) mod project;
 pub(crate) mod project_set;
 pub(crate) mod rescan;

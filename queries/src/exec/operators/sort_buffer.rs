@@ -1,8 +1,4 @@
 //! The in-memory sort buffer, used by sorts and window functions.
-//!
-//! Each row's keys are encoded into a few words whose numeric order equals the key order ("normalized keys": Graefe,
-//! Implementing Sorting in Database Systems, ACM Computing Surveys 38, 2006). These words decide most comparisons. The
-//! actual values are compared only if the words tie and do not hold the complete keys.
 
 use std::cmp::Ordering;
 
@@ -12,6 +8,7 @@ use crate::exec::environment::{Env, Statement};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::Direction;
 use crate::exec::memory::Reservation;
+use crate::exec::operators::normalised_key::{NormalisedKey, SORT_BYTES_PER_ROW, sort_rows};
 use crate::exec::spill::can_spill;
 use crate::types::Datum;
 use crate::types::size::bytes_of;
@@ -120,13 +117,11 @@ impl SortBuffer {
         env: &Env<'_>,
         reserve: impl FnOnce(&mut Reservation, usize) -> bool,
     ) -> Result<bool> {
-        /// The size of a row's sort entry.
-        const ENTRY_BYTES: usize = size_of::<Entry>();
         let before = self.keys.len();
         if let Keys::Computed(expressions) = &order.keys {
             eval_all(expressions, row, env, &mut self.keys)?;
         }
-        let bytes = bytes_of(row) + bytes_of(&self.keys[before..]) + ENTRY_BYTES;
+        let bytes = bytes_of(row) + bytes_of(&self.keys[before..]) + SORT_BYTES_PER_ROW;
         if !reserve(&mut self.memory, bytes) {
             self.keys.truncate(before);
             return Ok(false);
@@ -184,21 +179,12 @@ impl SortBuffer {
         let count = u32::try_from(self.rows).map_err(|_| {
             SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many rows to sort in memory")
         })?;
-        if order.directions.is_empty() {
+        if order.directions.is_empty() || count < 2 {
             return Ok((0..count).collect());
         }
-        let entry =
-            |row| Entry::new(row, &order.directions, |key| self.key(order, index(row), key));
-        let mut entries: Vec<Entry> = (0..count).map(entry).collect();
-        entries.sort_unstable_by(|left, right| {
-            let by_words = left.words.cmp(&right.words);
-            if by_words.is_ne() || (left.exact && right.exact) {
-                return by_words.then_with(|| left.row.cmp(&right.row));
-            }
-            self.compare(order, index(left.row), index(right.row))
-                .then_with(|| left.row.cmp(&right.row))
-        });
-        Ok(entries.into_iter().map(|entry| entry.row).collect())
+        let key = |row| NormalisedKey::new(&order.directions, |key| self.key(order, row, key));
+        let keys: Vec<NormalisedKey> = (0..self.rows).map(key).collect();
+        Ok(sort_rows(&keys, &|left, right| self.compare(order, left, right)))
     }
 
     /// Compares two rows by all their keys.
@@ -239,137 +225,5 @@ impl SortBuffer {
         self.keys = Vec::new();
         self.rows = 0;
         self.memory.clear();
-    }
-}
-
-/// The length of a normalised key, in 64-bit words.
-const WORDS: usize = 4;
-
-/// A row's normalised key and row number, which are sorted in place of the row.
-struct Entry {
-    words: [u64; WORDS],
-    row: u32,
-    /// Whether `words` holds the complete key, so that equal words imply equal keys.
-    exact: bool,
-}
-
-impl Entry {
-    fn new<'k>(row: u32, directions: &[Direction], key: impl Fn(usize) -> &'k Datum) -> Self {
-        let mut bytes = KeyBytes { bytes: [0; WORDS * 8], used: 0 };
-        let exact = directions
-            .iter()
-            .enumerate()
-            .all(|(number, direction)| bytes.push_key(key(number), *direction));
-        Self { words: bytes.words(), row, exact }
-    }
-}
-
-/// A normalised key under construction. Its byte order equals the key order.
-struct KeyBytes {
-    bytes: [u8; WORDS * 8],
-    used: usize,
-}
-
-impl KeyBytes {
-    /// Appends a key value. Returns `false` if it could not be encoded completely.
-    fn push_key(&mut self, value: &Datum, direction: Direction) -> bool {
-        let start = self.used;
-        if value.is_null() {
-            // Null placement is independent of the sort direction.
-            return self.push(&[if direction.nulls_first() { 0 } else { 2 }]);
-        }
-        if !self.push(&[1]) {
-            return false;
-        }
-        let whole = self.push_value(value);
-        if direction.descending() {
-            for byte in &mut self.bytes[start + 1..self.used] {
-                *byte = !*byte;
-            }
-        }
-        whole
-    }
-
-    fn push_value(&mut self, value: &Datum) -> bool {
-        match value {
-            Datum::Bool(value) => self.push(&[u8::from(*value)]),
-            Datum::Int2(value) => self.push(&signed(i64::from(*value))),
-            Datum::Int4(value) => self.push(&signed(i64::from(*value))),
-            Datum::Date(value) => self.push(&(value.cast_unsigned() ^ (1 << 31)).to_be_bytes()),
-            Datum::Int8(value)
-            | Datum::Time(value)
-            | Datum::Timestamp(value)
-            | Datum::TimestampTz(value) => self.push(&signed(*value)),
-            Datum::Oid(value) => self.push(&value.to_be_bytes()),
-            Datum::Uuid(value) => self.push(value.as_bytes()),
-            // Text contains no zero byte, so the terminator sorts a prefix before longer strings.
-            Datum::Text(value) => self.push(value.as_bytes()) && self.push(&[0]),
-            _ => false,
-        }
-    }
-
-    /// Appends as many of `bytes` as fit, and returns whether all did.
-    fn push(&mut self, bytes: &[u8]) -> bool {
-        let room = self.bytes.len() - self.used;
-        let taken = bytes.len().min(room);
-        self.bytes[self.used..self.used + taken].copy_from_slice(&bytes[..taken]);
-        self.used += taken;
-        taken == bytes.len()
-    }
-
-    fn words(&self) -> [u64; WORDS] {
-        let mut words = [0; WORDS];
-        for (word, bytes) in words.iter_mut().zip(self.bytes.as_chunks::<8>().0) {
-            *word = u64::from_be_bytes(*bytes);
-        }
-        words
-    }
-}
-
-/// Encodes a signed integer so that byte order equals numeric order.
-fn signed(value: i64) -> [u8; 8] {
-    (value.cast_unsigned() ^ (1 << 63)).to_be_bytes()
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-    use crate::exec::key::compare_rows;
-
-    fn datum() -> impl Strategy<Value = [Datum; 4]> {
-        let null =
-            |datum: BoxedStrategy<Datum>| prop_oneof![1 => Just(Datum::Null), 4 => datum].boxed();
-        let text = null("[a-c]{0,3}|[a-b]{20,40}".prop_map(Datum::text).boxed());
-        let date = null((-3..3i32).prop_map(Datum::Date).boxed());
-        let time = null(any::<i64>().prop_map(Datum::TimestampTz).boxed());
-        let float = null((-2..2i8).prop_map(|it| Datum::Float8(f64::from(it))).boxed());
-        [text, date, time, float]
-    }
-
-    fn direction() -> impl Strategy<Value = Direction> {
-        (any::<bool>(), any::<bool>())
-            .prop_map(|(descending, nulls_first)| Direction::of_parts(descending, nulls_first))
-    }
-
-    proptest! {
-        #[test]
-        fn normalised_keys_preserve_sort_order(
-            left in datum(),
-            right in datum(),
-            directions in prop::collection::vec(direction(), 4),
-            order in Just([0usize, 1, 2, 3]).prop_shuffle(),
-        ) {
-            let left = order.map(|it| left[it].clone());
-            let right = order.map(|it| right[it].clone());
-            let expected = compare_rows(&directions, &left, &right);
-            let l = Entry::new(0, &directions, |key| &left[key]);
-            let r = Entry::new(1, &directions, |key| &right[key]);
-            let words = l.words.cmp(&r.words);
-            if words.is_ne() || (l.exact && r.exact) {
-                prop_assert_eq!(words, expected);
-            }
-        }
     }
 }
