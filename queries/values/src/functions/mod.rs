@@ -10,6 +10,7 @@ mod aggregates;
 mod arguments;
 mod arrays;
 mod boolean;
+pub mod bounds;
 mod bytes;
 pub(crate) mod compare;
 mod datetime;
