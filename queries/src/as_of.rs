@@ -15,6 +15,7 @@ use crate::exec::{ExecContext, Reservation, evaluate};
 use crate::optimize::relations_read;
 use crate::plan::Plan;
 use crate::relation::{Access, Relation, RelationSchema, RowScan};
+use crate::statistics::TableStatistics;
 use crate::types::Datum;
 
 pub use crate::instant::{Instant, PastSnapshots};
@@ -137,6 +138,14 @@ impl Relation for AsOf {
 
     fn estimate(&self) -> u64 {
         self.relation.estimate()
+    }
+
+    fn statistics(&self) -> Option<&dyn TableStatistics> {
+        self.relation.statistics()
+    }
+
+    fn is_unique(&self, columns: &[usize]) -> bool {
+        self.relation.is_unique(columns)
     }
 
     fn has_past(&self) -> bool {

@@ -29,6 +29,7 @@ pub mod projection;
 mod readers;
 pub mod relation;
 pub mod sql;
+pub mod statistics;
 pub mod subscription;
 pub mod tables;
 pub mod undo;

@@ -8,6 +8,7 @@ use crate::column::ColumnSource;
 use crate::error::{Result, SqlError};
 use crate::exec::{ExecContext, Reservation};
 use crate::instant::Instant;
+use crate::statistics::TableStatistics;
 use crate::types::{Datum, PgType};
 
 /// A column of a relation.
@@ -286,8 +287,19 @@ pub trait Relation: Debug + Send + Sync {
     /// Returns the exact row count if the relation maintains one.
     fn count(&self, context: &ExecContext) -> Result<Option<u64>>;
 
-    /// Returns the estimated row count, for choosing the build side of a join.
+    /// Returns the estimated row count.
     fn estimate(&self) -> u64;
+
+    /// Returns the relation's statistics, if it keeps any.
+    fn statistics(&self) -> Option<&dyn TableStatistics> {
+        None
+    }
+
+    /// Whether a domain rule prevents two rows from having the same non-null values in exactly these columns, although
+    /// no index declares it.
+    fn is_unique(&self, _columns: &[usize]) -> bool {
+        false
+    }
 
     /// Whether the relation supports time travel with `FOR SYSTEM_TIME` or `rotabase.as_of`.
     fn has_past(&self) -> bool {

@@ -34,6 +34,7 @@ use super::rows::Result;
 use super::snapshot::Snapshot;
 use super::store::{PROJECTION_VERSION, Store, directories, directory};
 use super::waiters::{Ready, TooManyWaiters, WaitGuard, Waiters};
+use crate::statistics::samples::Samples;
 
 /// The longest time that an idle thread waits before it checks for shutdown.
 const IDLE_WAIT: Duration = Duration::from_millis(100);
@@ -150,6 +151,7 @@ struct ProjectionState {
     current: RwLock<Published>,
     past: Past,
     estimates: Arc<Estimates>,
+    samples: Arc<Samples>,
     waiters: Arc<Waiters>,
     // The follower, locked by the thread that runs a step. `None` in [`Stepped`] mode and after the thread ends.
     following: Mutex<Option<Follower>>,
@@ -254,6 +256,7 @@ impl Projections {
             current: RwLock::new(current),
             past,
             estimates: Arc::default(),
+            samples: Arc::default(),
             waiters,
             following: Mutex::new(None),
             failure: RwLock::new(None),
@@ -346,6 +349,11 @@ impl Projections {
         &self.shared.estimates
     }
 
+    /// Returns the row samples, from which statistics are computed.
+    pub(crate) fn samples(&self) -> &Arc<Samples> {
+        &self.shared.samples
+    }
+
     /// Returns the current progress, size and health.
     pub fn status(&self) -> ProjectionStatus {
         let current = self.shared.current.read().clone();
@@ -395,6 +403,7 @@ impl Projections {
             // Ignore a panic of the thread: it has ended either way.
             let _ = thread.join();
         }
+        self.shared.samples.close();
         self.shared.waiters.end(&StoreError::Io("the projections are closed".to_owned()));
     }
 
@@ -517,6 +526,7 @@ impl ProjectionState {
         for count in Count::ALL {
             self.estimates.set(count, snapshot.count(count)?);
         }
+        self.samples.publish(snapshot, &self.estimates);
         Ok(())
     }
 

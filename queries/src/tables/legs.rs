@@ -179,6 +179,9 @@ impl Table for Legs {
     /// The version is not cached, because it changes with the other legs of the aggregate.
     const VERSION: Option<usize> = Some(VERSION);
 
+    /// The legs of a rotation cannot overlap, and each has a positive block time.
+    const UNIQUE: Option<&'static [usize]> = Some(&[ROTATION_ID, DEPARTURE_TIME]);
+
     const AGGREGATE: &'static [usize] = &[ROTATION_ID, CARRIER, FLIGHT_NUMBER, SUFFIX];
 
     fn aggregate(values: &[Datum]) -> rows::Result<AggregateId> {

@@ -65,13 +65,15 @@ const VERSION: &str =
 
 /// Returns all schedule relations that SQL can query, backed by `projections`.
 pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
-    let estimates = projections.estimates();
+    let (estimates, samples) = (projections.estimates(), projections.samples());
     vec![
-        Arc::new(TableRelation::<airports::Airports>::of(estimates)),
-        Arc::new(TableRelation::<airplanes::Airplanes>::of(estimates)),
-        Arc::new(TableRelation::<airplane_rotations::AirplaneRotations>::of(estimates)),
-        Arc::new(TableRelation::<rotations::Rotations>::of(estimates)),
-        Arc::new(TableRelation::<legs::Legs>::of(estimates)),
+        Arc::new(TableRelation::<airports::Airports>::of(estimates).sampled(samples)),
+        Arc::new(TableRelation::<airplanes::Airplanes>::of(estimates).sampled(samples)),
+        Arc::new(
+            TableRelation::<airplane_rotations::AirplaneRotations>::of(estimates).sampled(samples),
+        ),
+        Arc::new(TableRelation::<rotations::Rotations>::of(estimates).sampled(samples)),
+        Arc::new(TableRelation::<legs::Legs>::of(estimates).sampled(samples)),
         Arc::new(events::EventsRelation::of(estimates)),
         Arc::new(TableRelation::<violations::ContinuityViolations>::of(estimates)),
         Arc::new(TableRelation::<violations::GroundTimeViolations>::of(estimates)),

@@ -38,6 +38,7 @@ impl Projections {
             past: Past::open(past_directory(root), 0, Arc::clone(&feed))?,
             feed,
             estimates: Arc::default(),
+            samples: Arc::default(),
             waiters: Arc::new(Waiters::new(shards, true)),
             following: Mutex::new(None),
             failure: RwLock::new(None),

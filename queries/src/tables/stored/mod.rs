@@ -23,6 +23,8 @@ use crate::error::{Result, SqlError};
 use crate::exec::{BATCH_ROWS, ExecContext};
 use crate::readers::{PARALLEL_ROWS_MIN, readers};
 use crate::relation::{Access, Relation, RelationSchema, RowScan};
+use crate::statistics::TableStatistics;
+use crate::statistics::samples::{Decode, SampledTable, Samples};
 use crate::types::{Datum, Interval};
 
 use crate::projection::assignment::{assignments_of, at_instant};
@@ -83,6 +85,9 @@ pub(super) trait Table: Debug + Send + Sync + 'static {
     /// The column with the version of the row's aggregate, which is looked up instead of cached.
     const VERSION: Option<usize> = None;
 
+    /// See [`Relation::is_unique`].
+    const UNIQUE: Option<&'static [usize]> = None;
+
     /// The columns that identify a row's aggregate.
     const AGGREGATE: &'static [usize] = &[];
 
@@ -105,6 +110,7 @@ pub(super) trait Table: Debug + Send + Sync + 'static {
 pub(super) struct TableRelation<T> {
     schema: Arc<RelationSchema>,
     estimates: Arc<Estimates>,
+    statistics: Option<SampledTable>,
     table: std::marker::PhantomData<T>,
 }
 
@@ -113,10 +119,21 @@ impl<T: Table> TableRelation<T> {
         let relation = Self {
             schema: T::schema(),
             estimates: Arc::clone(estimates),
+            statistics: None,
             table: std::marker::PhantomData,
         };
         assert!(relation.schema.indexes.len() == T::indexes().len(), "each index has its layout");
         relation
+    }
+
+    /// Gives the relation statistics.
+    pub(super) fn sampled(self, samples: &Arc<Samples>) -> Self {
+        let decode: Decode = |snapshot, column, rows| {
+            let mut versions = Versions::new(snapshot);
+            rows.iter().map(|(key, value)| T::value(column, key, value, &mut versions)).collect()
+        };
+        let (samples, prefix) = (Arc::clone(samples), T::indexes()[0].table);
+        Self { statistics: Some(SampledTable { samples, count: T::COUNT, prefix, decode }), ..self }
     }
 }
 
@@ -183,6 +200,16 @@ pub(crate) trait Projected: Debug + Send + Sync {
 
     /// See [`Relation::estimate`].
     fn estimate(&self) -> u64;
+
+    /// See [`Relation::statistics`].
+    fn statistics(&self) -> Option<&dyn TableStatistics> {
+        None
+    }
+
+    /// See [`Relation::is_unique`].
+    fn is_unique(&self, _columns: &[usize]) -> bool {
+        false
+    }
 }
 
 impl<P: Projected> Relation for P {
@@ -236,6 +263,14 @@ impl<P: Projected> Relation for P {
 
     fn estimate(&self) -> u64 {
         Projected::estimate(self)
+    }
+
+    fn statistics(&self) -> Option<&dyn TableStatistics> {
+        Projected::statistics(self)
+    }
+
+    fn is_unique(&self, columns: &[usize]) -> bool {
+        Projected::is_unique(self, columns)
     }
 
     fn has_past(&self) -> bool {
@@ -364,6 +399,14 @@ impl<T: Table> Projected for TableRelation<T> {
 
     fn estimate(&self) -> u64 {
         self.estimates.get(T::COUNT)
+    }
+
+    fn statistics(&self) -> Option<&dyn TableStatistics> {
+        Some(self.statistics.as_ref()?)
+    }
+
+    fn is_unique(&self, columns: &[usize]) -> bool {
+        T::UNIQUE == Some(columns)
     }
 }
 
