@@ -10,5 +10,6 @@ mod expressions;
 mod hostile;
 mod join_work;
 mod random_select;
+mod rewrites;
 mod select;
 mod spilling;

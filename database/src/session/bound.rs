@@ -2,7 +2,7 @@
 //!
 //! A statement is bound against the current catalog and settings ([`super::bind`]) and its plan is optimised.
 //! Properties that every execution needs are computed once ([`Planned`]). The statement is rebound after the catalog
-//! changes.
+//! or the statistics of its tables change.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use rotabase_queries::as_of::{Instant, instants};
 use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{DirectPlan, Settings, direct};
-use rotabase_queries::optimize::{optimize_within, relations};
+use rotabase_queries::optimize::{StatisticsVersions, optimize_within, relations};
 use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Statement};
@@ -102,10 +102,13 @@ pub(crate) struct Planned {
     pub(crate) relations: Vec<Arc<RelationSchema>>,
     /// The points in time of the plan's AS OF clauses.
     pub(crate) instants: Vec<Arc<Instant>>,
+    /// The statistics that the plan was made for.
+    statistics: StatisticsVersions,
 }
 
 impl Planned {
     fn new(plan: &Plan, budget: &PlanningBudget) -> Result<Self> {
+        let statistics = StatisticsVersions::of(plan);
         let plan = Arc::new(optimize_within(plan.clone(), budget)?);
         let relations = relations(&plan);
         let literal = has_literal_shape(&plan) && relations.is_empty();
@@ -114,6 +117,7 @@ impl Planned {
             literal,
             inline: literal && budget.is_brief() && is_quick_to_compute(&plan),
             instants: instants(&plan),
+            statistics: statistics.relevant_to(&plan),
             relations,
             plan,
         })
@@ -155,11 +159,16 @@ impl BoundStatement {
         })
     }
 
-    /// Returns whether the catalog generation, search path and time zone are unchanged since binding.
+    /// Returns whether the catalog generation, search path, time zone and statistics are unchanged since binding.
     pub(crate) fn is_current(&self, settings: &Settings, generation: u64) -> bool {
         self.with.generation == generation
             && self.with.search_path == settings.search_path
             && self.with.time_zone == settings.time_zone_name
+            && self.has_current_statistics()
+    }
+
+    fn has_current_statistics(&self) -> bool {
+        self.rows.as_ref().is_none_or(|rows| rows.statistics.are_current())
     }
 
     /// Returns the statement's plan. Calling this for a kind of statement without a plan is an internal error.
@@ -184,6 +193,7 @@ impl BoundStatement {
     pub(crate) fn is_for(&self, settings: &Settings, generation: u64, declared: &[PgType]) -> bool {
         self.with.generation == generation
             && self.with == BoundWith::new(settings, generation, declared)
+            && self.has_current_statistics()
     }
 
     /// Returns whether the statement is independent of the session that prepared it.

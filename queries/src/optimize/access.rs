@@ -1,15 +1,13 @@
-//! Access path selection. It chooses indexes for scans and index nested loops for joins, removes sorts that an index
-//! satisfies, and shortcuts `count(*)`, `min` and `max`.
+//! Access path selection. It chooses indexes for scans, removes sorts that an index satisfies, and shortcuts
+//! `count(*)`, `min` and `max`.
 
 use std::sync::Arc;
 
 use crate::budget::PlanningBudget;
 use crate::optimize::copying::may_repeat_in_key;
-use crate::optimize::join_order::LOOKUP_ROWS;
-use crate::optimize::{ctid, estimate, index_choice};
+use crate::optimize::{ctid, estimate, index_choice, shape};
 use crate::plan::{
-    AggregateCall, Expr, JoinKind, OutputColumn, Plan, PlanNode, ScanAccess, SortKey, references,
-    walk,
+    AggregateCall, Expr, OutputColumn, Plan, PlanNode, ScanAccess, SortKey, references, walk,
 };
 use crate::relation::{Relation, RelationSchema};
 use crate::types::{Datum, PgType};
@@ -24,15 +22,12 @@ fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
     if budget.is_interrupted() {
         return;
     }
-    // `prefer_lookups` moves the join condition into an input, so call it first. Otherwise the subqueries of that
-    // condition would be visited twice.
-    prefer_lookups(plan, budget);
     walk::expressions_mut(&mut plan.node, &mut |expr| choose_in_expression(expr, budget));
     let are_aggregated = aggregates_inputs(&plan.node, is_aggregated);
     walk::inputs_mut(&mut plan.node, &mut |input, _| choose_in(input, are_aggregated, budget));
     match &mut plan.node {
         PlanNode::Scan { relation, columns, access, filter, .. } => {
-            choose_index(&**relation, columns, access, filter, is_aggregated, budget);
+            choose_index(relation, columns, access, filter, is_aggregated, budget);
         }
         PlanNode::Sort { .. } => drop_sort(plan, false),
         PlanNode::Limit { input, ties: None, .. } => drop_sort(input, true),
@@ -68,7 +63,7 @@ fn choose_in_expression(expr: &mut Expr, budget: &PlanningBudget) {
 }
 
 fn choose_index(
-    relation: &dyn Relation,
+    relation: &Arc<dyn Relation>,
     columns: &[usize],
     access: &mut ScanAccess,
     filter: &mut Option<Expr>,
@@ -80,13 +75,14 @@ fn choose_index(
     }
     let Some(condition) = filter.take() else { return };
     let conditions = ctid::by_keys(walk::conjuncts(condition), budget);
-    match index_choice::choose(relation.schema(), columns, &conditions, budget) {
-        Some(choice) if beats_full_scan(relation, columns, &choice.access) => {
-            *access = choice.access;
+    match (estimate::Scan { relation, columns }).best_index(&conditions) {
+        Some(mut choice) if beats_full_scan(&**relation, columns, &choice.access) => {
             let is_broad = is_aggregated
                 && conditions.iter().all(|it| may_repeat_in_key(it, budget))
-                && mark_broad(relation, columns, access);
-            *filter = walk::conjunction(if is_broad { conditions } else { choice.rest });
+                && mark_broad(&**relation, columns, &mut choice.access);
+            *filter =
+                walk::conjunction(if is_broad { conditions } else { choice.rest(conditions) });
+            *access = choice.access;
         }
         _ => *filter = walk::conjunction(conditions),
     }
@@ -114,89 +110,6 @@ fn mark_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAcces
     *noted
 }
 
-/// Turns a join whose right input is a full table scan into a lateral index lookup (an index nested loop), if its left
-/// input is small enough to make that cheaper than the scan.
-fn prefer_lookups(plan: &mut Plan, budget: &PlanningBudget) {
-    let PlanNode::Join { left, right, kind, on, lateral } = &mut plan.node else { return };
-    if *lateral
-        || !matches!(kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti)
-    {
-        return;
-    }
-    let PlanNode::Scan { relation, columns, access: ScanAccess::Full, filter, alias } = &right.node
-    else {
-        return;
-    };
-    let Some(condition) = &*on else { return };
-    let left_width = left.columns.len();
-    let mut conditions: Vec<Expr> = filter.clone().map(walk::conjuncts).unwrap_or_default();
-    conditions.iter_mut().for_each(references::shift_out_references);
-    let own = conditions.len();
-    for mut condition in walk::conjuncts(condition.clone()) {
-        if !references::is_repeatable(&condition) {
-            return;
-        }
-        into_right_side(&mut condition, left_width);
-        conditions.push(condition);
-    }
-    let Some(choice) = index_choice::choose(relation.schema(), columns, &conditions, budget) else {
-        return;
-    };
-    let ScanAccess::Index { index, prefix, .. } = &choice.access else { return };
-    // The index key must depend on the left row. Otherwise every lookup would read the same range.
-    if prefix.is_empty() || !prefix.iter().any(refers_to_left) {
-        return;
-    }
-    let found = estimate::keyed(&**relation, *index, prefix.len());
-    if own > 0 && estimate::rows(right) <= estimate::rows(left) {
-        return;
-    }
-    if estimate::rows(left) * LOOKUP_ROWS * found >= estimate::total(&**relation) {
-        return;
-    }
-    let node = PlanNode::Scan {
-        relation: Arc::clone(relation),
-        columns: columns.clone(),
-        access: choice.access,
-        filter: walk::conjunction(choice.rest),
-        alias: alias.clone(),
-    };
-    let looked_up = Plan { node, columns: Arc::clone(&right.columns) };
-    **right = looked_up;
-    *on = None;
-    *lateral = true;
-}
-
-/// Rewrites a join condition as a predicate of the lateral right input, in which left columns are outer references.
-fn into_right_side(condition: &mut Expr, left_width: usize) {
-    walk::transform(condition, 0, &mut |expr, level| match expr {
-        Expr::Column(column, ty) if level == 0 => {
-            if *column < left_width {
-                *expr = Expr::Outer { depth: 1, column: *column, ty: *ty };
-            } else {
-                *column -= left_width;
-            }
-        }
-        Expr::Outer { depth, column, .. } if level > 0 && *depth == level => {
-            if *column < left_width {
-                *depth += 1;
-            } else {
-                *column -= left_width;
-            }
-        }
-        Expr::Outer { depth, .. } if *depth > level => *depth += 1,
-        _ => {}
-    });
-}
-
-fn refers_to_left(key: &Expr) -> bool {
-    let mut found = false;
-    walk::visit(key, 0, &mut |expr, level| {
-        found |= matches!(expr, Expr::Outer { depth, .. } if *depth == level + 1);
-    });
-    found
-}
-
 /// Removes a sort if an index can return its input in order. Without a limit only the primary key qualifies, because
 /// any other index costs a lookup per row.
 fn drop_sort(plan: &mut Plan, limited: bool) {
@@ -217,7 +130,7 @@ fn drop_sort(plan: &mut Plan, limited: bool) {
                 order_input(input, keys, limited)
             });
             if ordered {
-                let sorted = super::take(input);
+                let sorted = shape::take(input);
                 plan.node = sorted.node;
             }
         }
@@ -275,11 +188,11 @@ fn narrow(
     match index_choice::range(schema, columns, &conditions, *index) {
         Some(choice) => {
             let ordered = *ordered;
+            *filter = walk::conjunction(choice.rest(conditions));
             *access = choice.access;
             if let ScanAccess::Index { backward, .. } = access {
                 *backward = ordered;
             }
-            *filter = walk::conjunction(choice.rest);
         }
         None => *filter = walk::conjunction(conditions),
     }
@@ -420,7 +333,7 @@ fn use_index_for_min_max(plan: &mut Plan) {
     }
     let columns = Arc::clone(&input.columns);
     let node = PlanNode::Limit {
-        input: Box::new(super::take(input)),
+        input: Box::new(shape::take(input)),
         limit: Some(Expr::Literal(Datum::Int8(1), PgType::Int8)),
         offset: None,
         ties: None,

@@ -1,48 +1,69 @@
-//! Matches the predicates of a scan against a relation's indexes and picks the best access path.
+//! Matches the predicates of a scan against a relation's indexes.
 
-use super::copying::may_repeat_in_key;
-use crate::budget::PlanningBudget;
-use crate::exec::expression::comparison::{Comparison, comparison};
+use super::estimate::values;
+use super::predicate::{Restriction, Test, ends, is_strict};
+use crate::exec::expression::comparison::Comparison;
 use crate::plan::{Expr, ScanAccess, references};
 use crate::relation::{Index, RelationSchema};
-use crate::types::{Datum, PgType};
+use crate::types::PgType;
+use crate::types::compare::any as order_of;
+use crate::types::functions::bounds::End;
 
-/// An access path with its residual predicates.
+/// An access path through an index.
 pub(super) struct Choice {
     pub(super) access: ScanAccess,
-    /// The predicates that the access path does not enforce.
-    pub(super) rest: Vec<Expr>,
+    /// The positions of the predicates that the access path enforces.
+    pub(super) used: Vec<usize>,
+    /// Whether the path specifies a complete unique key.
+    pub(super) is_key: bool,
 }
 
-/// An indexable constraint on one column: a comparison with a value, or membership in an array.
-enum Constraint {
-    Compared(Comparison, Expr),
-    AnyOf(Expr),
+impl Choice {
+    /// Returns the predicates that the access path enforces.
+    pub(super) fn conditions<'e>(&self, all: &'e [Expr]) -> impl Iterator<Item = &'e Expr> {
+        self.used.iter().map(|position| &all[*position])
+    }
+
+    /// Returns the predicates that the access path does not enforce.
+    pub(super) fn rest(&self, all: Vec<Expr>) -> Vec<Expr> {
+        let rest =
+            all.into_iter().enumerate().filter(|(position, _)| !self.used.contains(position));
+        rest.map(|(_, condition)| condition).collect()
+    }
 }
 
-/// Returns the best index access for `conditions`, whose column references are positions in `read`. Returns `None` if
-/// no index applies.
-pub(super) fn choose(
+/// For each predicate of a scan, the relation's column that it restricts and its test, if an index could enforce it.
+type Constraints<'e> = [Option<(usize, Test<'e>)>];
+
+fn constraints<'e>(
+    schema: &RelationSchema,
+    read: &[usize],
+    conditions: &'e [Expr],
+) -> Vec<Option<(usize, Test<'e>)>> {
+    let is_text = |ty| matches!(ty, PgType::Text | PgType::Varchar | PgType::Name);
+    let constraint = |condition: &'e Expr| {
+        let Restriction { column, ty, test } = Restriction::of(condition)?;
+        let column = *read.get(column)?;
+        let stored = schema.columns.get(column)?.ty;
+        (ty == stored || (is_text(ty) && is_text(stored))).then_some((column, test))
+    };
+    conditions.iter().map(constraint).collect()
+}
+
+/// Returns the index accesses for `conditions`, whose column references are positions in `read`. The access that
+/// matches its index best comes first.
+pub(super) fn candidates(
     schema: &RelationSchema,
     read: &[usize],
     conditions: &[Expr],
-    budget: &PlanningBudget,
-) -> Option<Choice> {
-    let mut constraints: Vec<Option<(usize, Constraint)>> =
-        conditions.iter().map(|condition| column_constraint(condition, schema, read)).collect();
-    // Append the key lists implied by `OR`s. They are numbered after the conditions, so using one leaves its `OR` in
-    // the residual filter.
-    constraints.extend(conditions.iter().map(|condition| {
-        one_of_keys(condition, schema, read).filter(|_| may_repeat_in_key(condition, budget))
-    }));
-    let candidates = schema
-        .indexes
-        .iter()
-        .enumerate()
-        .filter_map(|(place, index)| candidate(place, index, schema, &constraints));
-    let (_, access, used) = candidates.max_by_key(|(score, ..)| *score)?;
-    let rest = conditions.iter().enumerate().filter(|(place, _)| !used.contains(place));
-    Some(Choice { access, rest: rest.map(|(_, condition)| condition.clone()).collect() })
+) -> Vec<Choice> {
+    let constraints = constraints(schema, read, conditions);
+    let indexes = schema.indexes.iter().enumerate();
+    let mut candidates: Vec<(Score, Choice)> = indexes
+        .filter_map(|(place, index)| candidate(place, index, schema, &constraints))
+        .collect();
+    candidates.sort_by_key(|(score, _)| std::cmp::Reverse(*score));
+    candidates.into_iter().map(|(_, choice)| choice).collect()
 }
 
 /// Returns a range scan of one specific index, if `conditions` bound its first column.
@@ -52,14 +73,9 @@ pub(super) fn range(
     conditions: &[Expr],
     index: usize,
 ) -> Option<Choice> {
-    let constraints: Vec<Option<(usize, Constraint)>> =
-        conditions.iter().map(|condition| column_constraint(condition, schema, read)).collect();
-    let (_, access, used) = candidate(index, schema.indexes.get(index)?, schema, &constraints)?;
-    if !is_range(&access) {
-        return None;
-    }
-    let rest = conditions.iter().enumerate().filter(|(place, _)| !used.contains(place));
-    Some(Choice { access, rest: rest.map(|(_, condition)| condition.clone()).collect() })
+    let constraints = constraints(schema, read, conditions);
+    let (_, choice) = candidate(index, schema.indexes.get(index)?, schema, &constraints)?;
+    is_range(&choice.access).then_some(choice)
 }
 
 /// Returns whether an access scans an index without an equality prefix, which may cover most of the table.
@@ -67,29 +83,25 @@ pub(super) fn is_range(access: &ScanAccess) -> bool {
     matches!(access, ScanAccess::Index { prefix, .. } if prefix.is_empty())
 }
 
-/// The rank of an access path, where higher is better. The fields are compared in order:
+/// How well an access path matches its index, where higher is better. The fields are compared in order:
 ///
 /// 1. The class: 4 for a complete unique key, 3 for an equality prefix, 2 for a key list and 1 for a plain range.
 /// 2. Two points for each column of the equality prefix, plus one for each bound.
-/// 3. The position of the index, with earlier indexes preferred.
-type Score = (u8, usize, std::cmp::Reverse<usize>);
-
-/// An access path with its score and the numbers of the predicates that it enforces.
-type Candidate = (Score, ScanAccess, Vec<usize>);
+type Score = (u8, usize);
 
 /// Builds the best access path through one index, if the constraints allow any.
 fn candidate(
     place: usize,
     index: &Index,
     schema: &RelationSchema,
-    constraints: &[Option<(usize, Constraint)>],
-) -> Option<Candidate> {
+    constraints: &Constraints<'_>,
+) -> Option<(Score, Choice)> {
     let mut used = Vec::new();
     let mut prefix = Vec::new();
     for column in &index.columns {
         let equal = constraints.iter().enumerate().find_map(|(number, it)| match it {
-            Some((of, Constraint::Compared(Comparison::Equal, value))) if of == column => {
-                Some((number, value))
+            Some((of, Test::Compared(Comparison::Equal, value))) if of == column => {
+                Some((number, *value))
             }
             _ => None,
         });
@@ -97,67 +109,54 @@ fn candidate(
         used.push(number);
         prefix.push(value.clone());
     }
-    let order = std::cmp::Reverse(place);
     if !(index.ordered || prefix.is_empty() || prefix.len() == index.columns.len()) {
         return None;
     }
     if prefix.is_empty()
-        && let Some((bounds, access, used)) = among_keys(place, index, schema, constraints)
+        && let Some(choice) = among_keys(place, index, schema, constraints)
     {
-        return Some(((2, bounds, order), access, used));
+        return Some(((2, choice.used.len() - 1), choice));
     }
     let [lower, upper] = bounds(index, prefix.len(), constraints, &mut used);
     let decided = prefix.len() + usize::from(lower.is_some() || upper.is_some());
     if used.is_empty() || !holds_all_rows(index, schema, decided) {
         return None;
     }
-    let whole = index.unique && prefix.len() == index.columns.len();
-    let class = if whole {
+    let is_key = index.unique && prefix.len() == index.columns.len();
+    let class = if is_key {
         4
     } else if prefix.is_empty() {
         1
     } else {
         3
     };
-    let score = (
-        class,
-        prefix.len() * 2 + usize::from(lower.is_some()) + usize::from(upper.is_some()),
-        order,
-    );
-    Some((
-        score,
-        ScanAccess::Index { index: place, prefix, lower, upper, backward: false, broad: false },
-        used,
-    ))
+    let score = (class, prefix.len() + used.len());
+    let access =
+        ScanAccess::Index { index: place, prefix, lower, upper, backward: false, broad: false };
+    Some((score, Choice { access, used, is_key }))
 }
 
-/// Builds a multi-key lookup for an `IN` or `= ANY` on an index's first column. Returns the number of bounds on the
-/// second column, the access path and the predicates used.
+/// Builds an access path for a list of values of the index's first column, if the constraints have one.
 fn among_keys(
     place: usize,
     index: &Index,
     schema: &RelationSchema,
-    constraints: &[Option<(usize, Constraint)>],
-) -> Option<(usize, ScanAccess, Vec<usize>)> {
-    let (number, keys) = constraints.iter().enumerate().find_map(|(number, it)| match it {
-        Some((of, Constraint::AnyOf(keys))) if Some(of) == index.columns.first() => {
-            Some((number, keys))
-        }
+    constraints: &Constraints<'_>,
+) -> Option<Choice> {
+    let first = *index.columns.first().filter(|_| holds_all_rows(index, schema, 1))?;
+    let (number, keys) = constraints.iter().enumerate().find_map(|(number, it)| match *it {
+        Some((of, Test::AnyOf(keys))) if of == first => Some((number, keys.clone())),
+        Some((of, Test::OneOf(items))) if of == first => Some((
+            number,
+            Expr::Array { elements: items.to_vec(), ty: schema.columns[first].ty.array()? },
+        )),
         _ => None,
     })?;
-    if !holds_all_rows(index, schema, 1) {
-        return None;
-    }
     let mut used = vec![number];
     let [lower, upper] = bounds(index, 1, constraints, &mut used);
-    let access = ScanAccess::IndexAny {
-        index: place,
-        keys: Box::new(keys.clone()),
-        lower,
-        upper,
-        broad: false,
-    };
-    Some((used.len() - 1, access, used))
+    let access =
+        ScanAccess::IndexAny { index: place, keys: Box::new(keys), lower, upper, broad: false };
+    Some(Choice { access, used, is_key: false })
 }
 
 /// Returns the lower and upper bound for the index column at position `column`, and adds the predicates that supply
@@ -165,28 +164,36 @@ fn among_keys(
 fn bounds(
     index: &Index,
     column: usize,
-    constraints: &[Option<(usize, Constraint)>],
+    constraints: &Constraints<'_>,
     used: &mut Vec<usize>,
 ) -> [Option<(Expr, bool)>; 2] {
-    let (mut lower, mut upper) = (None, None);
-    for (number, constraint) in constraints.iter().enumerate() {
-        let Some((of, Constraint::Compared(comparison, value))) = constraint else { continue };
-        if Some(of) != index.columns.get(column) || !index.ordered {
-            continue;
+    let column = index.columns.get(column).filter(|_| index.ordered);
+    [End::Lower, End::Upper].map(|end| {
+        let bounds = constraints.iter().enumerate().filter_map(|(number, it)| match it {
+            Some((of, Test::Compared(comparison, value)))
+                if Some(of) == column && ends(*comparison) == [end] =>
+            {
+                Some((number, *comparison, *value))
+            }
+            _ => None,
+        });
+        let (number, comparison, value) = bounds
+            .reduce(|best, next| if is_tighter(next.2, best.2, end) { next } else { best })?;
+        used.push(number);
+        Some((value.clone(), !is_strict(comparison)))
+    })
+}
+
+/// Whether one bound probably excludes more rows than another. A bound from the outer row usually lies within those
+/// that hold for all outer rows.
+fn is_tighter(bound: &Expr, other: &Expr, end: End) -> bool {
+    match (values::constant(bound), values::constant(other)) {
+        (Some(bound), Some(other)) => {
+            order_of(&bound, &other)
+                == end.pick(std::cmp::Ordering::Greater, std::cmp::Ordering::Less)
         }
-        let bound = match comparison {
-            Comparison::Greater | Comparison::GreaterOrEqual => &mut lower,
-            Comparison::Less | Comparison::LessOrEqual => &mut upper,
-            Comparison::Equal | Comparison::NotEqual => continue,
-        };
-        if bound.is_none() {
-            let included =
-                matches!(comparison, Comparison::GreaterOrEqual | Comparison::LessOrEqual);
-            *bound = Some((value.clone(), included));
-            used.push(number);
-        }
+        _ => references::uses_enclosing_row(bound) && !references::uses_enclosing_row(other),
     }
-    [lower, upper]
 }
 
 /// Returns whether an index contains every row that has no null in its leading `first` columns. An index omits rows
@@ -195,115 +202,4 @@ pub(super) fn holds_all_rows(index: &Index, schema: &RelationSchema, first: usiz
     let never_null =
         |column: &usize| schema.columns.get(*column).is_some_and(|column| column.not_null);
     index.columns.iter().skip(first).all(never_null)
-}
-
-/// Extracts the column and constraint of a predicate that compares a column with a row-independent value.
-fn column_constraint(
-    condition: &Expr,
-    schema: &RelationSchema,
-    read: &[usize],
-) -> Option<(usize, Constraint)> {
-    let column = |expr: &Expr| match expr {
-        Expr::Column(column, _) => read.get(*column).copied(),
-        _ => None,
-    };
-    let ty = |column: usize| schema.columns.get(column).map(|column| column.ty);
-    match condition {
-        Expr::Call(call) => {
-            let comparison = comparison(call.function)?;
-            let [left, right] = &*call.arguments else { return None };
-            let (column, comparison, value) = match (column(left), column(right)) {
-                (Some(column), _) => (column, comparison, right),
-                (None, Some(column)) => (column, comparison.commuted(), left),
-                (None, None) => return None,
-            };
-            Some((column, Constraint::Compared(comparison, key(value, ty(column)?)?)))
-        }
-        Expr::Quantified { left, operator, array, all: false }
-            if comparison(operator) == Some(Comparison::Equal) =>
-        {
-            let column = column(left)?;
-            let same = array.ty().element() == ty(column);
-            (same && is_fixed(array)).then(|| (column, Constraint::AnyOf((**array).clone())))
-        }
-        Expr::InList { input, items, negated: false } => {
-            let column = column(input)?;
-            let ty = ty(column)?;
-            let elements = items.iter().map(|item| key(item, ty)).collect::<Option<Vec<_>>>()?;
-            Some((column, Constraint::AnyOf(Expr::Array { elements, ty: ty.array()? })))
-        }
-        _ => None,
-    }
-}
-
-/// Derives a list of primary or foreign key values from an `OR` whose branches all restrict that key to specific
-/// values.
-fn one_of_keys(
-    condition: &Expr,
-    schema: &RelationSchema,
-    read: &[usize],
-) -> Option<(usize, Constraint)> {
-    let Expr::Or(branches) = condition else { return None };
-    let keys = schema.indexes.iter().filter(|index| index.primary).map(|index| &index.columns);
-    let keys = keys.chain(schema.foreign_keys.iter().map(|key| &key.columns));
-    keys.filter_map(|columns| if let [column] = &**columns { Some(*column) } else { None })
-        .find_map(|column| {
-            let mut elements = Vec::new();
-            for branch in branches {
-                elements.extend(allowed_values(branch, column, schema, read)?);
-            }
-            let ty = schema.columns.get(column)?.ty.array()?;
-            Some((column, Constraint::AnyOf(Expr::Array { elements, ty })))
-        })
-}
-
-/// Returns the values that a predicate restricts `column` to, if it does.
-fn allowed_values(
-    condition: &Expr,
-    column: usize,
-    schema: &RelationSchema,
-    read: &[usize],
-) -> Option<Vec<Expr>> {
-    if let Expr::And(conjuncts) = condition {
-        return conjuncts.iter().find_map(|it| allowed_values(it, column, schema, read));
-    }
-    match column_constraint(condition, schema, read)? {
-        (of, Constraint::Compared(Comparison::Equal, value)) if of == column => Some(vec![value]),
-        (of, Constraint::AnyOf(Expr::Array { elements, .. })) if of == column => Some(elements),
-        _ => None,
-    }
-}
-
-/// Converts a value to an index key of type `ty`. Returns `None` if it depends on the row or has an incompatible type.
-fn key(value: &Expr, ty: PgType) -> Option<Expr> {
-    if !is_fixed(value) {
-        return None;
-    }
-    if value.ty() == ty || (is_text(value.ty()) && is_text(ty)) {
-        return Some(value.clone());
-    }
-    // An integer literal need not have the column's integer type, so convert it if its value fits.
-    let Expr::Literal(literal, _) = value else { return None };
-    let number = match literal {
-        Datum::Int2(number) => i64::from(*number),
-        Datum::Int4(number) => i64::from(*number),
-        Datum::Int8(number) => *number,
-        _ => return None,
-    };
-    let literal = match ty {
-        PgType::Int2 => Datum::Int2(i16::try_from(number).ok()?),
-        PgType::Int4 => Datum::Int4(i32::try_from(number).ok()?),
-        PgType::Int8 => Datum::Int8(number),
-        _ => return None,
-    };
-    Some(Expr::Literal(literal, ty))
-}
-
-fn is_text(ty: PgType) -> bool {
-    matches!(ty, PgType::Text | PgType::Varchar | PgType::Name)
-}
-
-/// Whether an expression has one value for the whole scan.
-fn is_fixed(expr: &Expr) -> bool {
-    references::columns(expr).is_empty() && references::is_repeatable(expr)
 }

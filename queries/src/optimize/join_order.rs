@@ -1,16 +1,32 @@
-//! Greedy ordering of inner joins. It starts with the smallest input, and avoids cross products wherever a predicate
-//! connects two inputs.
+//! Orders inner joins by cost.
+//!
+//! The search is greedy: it repeatedly adds the input that is cheapest to join, and avoids cross products wherever a
+//! predicate connects two inputs. For a few inputs, it tries each of them as the first.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::estimate::{
+    self, ColumnEstimate, Estimate, JoinEstimate, OuterRows, cost, lateral_conditions,
+    lookups_cost, scan_lookup,
+};
+use super::lateral::Side;
+use super::{pushdown, shape, transitive};
 use crate::budget::PlanningBudget;
-use crate::optimize::copying::may_copy;
-use crate::optimize::{estimate, pushdown};
-use crate::plan::{Call, Expr, JoinKind, OutputColumn, Plan, PlanNode, references, walk};
+use crate::plan::{Expr, JoinKind, Plan, PlanNode, references, walk};
 
-/// The cost of one index lookup, in sequentially scanned rows.
-pub(super) const LOOKUP_ROWS: f64 = 8.0;
+/// The most inputs for which each is tried as the first. With more, the smallest one is first.
+const ALL_STARTS_INPUTS_MAX: usize = 6;
+
+/// The most inputs whose costs are compared at each step. They are the smallest connected ones.
+const CANDIDATES_MAX: usize = 4;
+
+/// The work of estimating one step, in the nodes that a brief [`PlanningBudget`] counts.
+const STEP_WORK: usize = 32;
+
+/// A later order replaces an earlier one only if it costs less than this share, so that ties keep the smallest input
+/// first.
+const IMPROVEMENT: f64 = 0.95;
 
 /// A flattened tree of inner joins: its inputs and all predicates over them. Columns are numbered consecutively across
 /// the inputs.
@@ -23,60 +39,40 @@ struct Graph {
     conditions: Vec<Expr>,
 }
 
-/// One input or a join of several, with the graph column behind each of its output columns.
+/// An input of the graph, with its own predicates pushed into it.
+struct Input {
+    plan: Plan,
+    estimate: Estimate,
+    /// The graph's number for its first column.
+    start: usize,
+    /// The positions of the shared predicates that refer to it.
+    conditions: Vec<usize>,
+}
+
+/// The inputs and the predicates that refer to several of them.
+struct Search {
+    inputs: Vec<Input>,
+    /// Each shared predicate with the inputs that it refers to.
+    conditions: Vec<(Expr, BTreeSet<usize>)>,
+    /// The estimates for all columns of the graph.
+    columns: Vec<ColumnEstimate>,
+}
+
+/// The addition of one input to those that are already joined.
+struct Step {
+    input: usize,
+    /// The positions of the shared predicates that this join evaluates.
+    conditions: Vec<usize>,
+    /// Whether the input becomes the left side, so that the joined inputs are hashed.
+    goes_left: bool,
+    rows: f64,
+    cost: f64,
+}
+
+/// A join of inputs, with the graph column behind each of its output columns.
 struct Joined {
     plan: Plan,
-    /// The number of the graph input that this plan started from, before other inputs were joined to it. It is only
-    /// read while the plan is still that single input.
-    input: usize,
     columns: Vec<usize>,
-    rows: f64,
-}
-
-/// The predicates that reference several inputs. Each becomes ready once all but one of its inputs are joined.
-struct SharedConditions {
-    /// Each condition with the inputs that it needs and that are not joined yet. `None` once a join has taken the
-    /// condition.
-    conditions: Vec<Option<(BTreeSet<usize>, Expr)>>,
-    /// For each input, the numbers of the conditions that need it.
-    needing: Vec<Vec<usize>>,
-    /// For each input, the numbers of the conditions that lack only this input.
-    ready: Vec<BTreeSet<usize>>,
-}
-
-impl SharedConditions {
-    fn new(inputs: usize) -> Self {
-        let (needing, ready) = (vec![Vec::new(); inputs], vec![BTreeSet::new(); inputs]);
-        Self { conditions: Vec::new(), needing, ready }
-    }
-
-    fn add(&mut self, needs: BTreeSet<usize>, condition: Expr) {
-        for input in &needs {
-            self.needing[*input].push(self.conditions.len());
-        }
-        self.conditions.push(Some((needs, condition)));
-    }
-
-    /// Returns the predicates that lack only `input`, and so can be evaluated once it is joined.
-    fn connecting(&self, input: usize) -> Vec<&Expr> {
-        let ready = self.ready[input].iter().filter_map(|number| self.conditions[*number].as_ref());
-        ready.map(|(_, condition)| condition).collect()
-    }
-
-    /// Marks an input as joined and returns the predicates that this join must evaluate.
-    fn join(&mut self, input: usize) -> Vec<Expr> {
-        let mut decided = Vec::new();
-        for number in std::mem::take(&mut self.needing[input]) {
-            let Some((missing, _)) = &mut self.conditions[number] else { continue };
-            missing.remove(&input);
-            match (missing.first(), missing.len()) {
-                (None, _) => decided.extend(self.conditions[number].take().map(|(_, it)| it)),
-                (Some(last), 1) => _ = self.ready[*last].insert(number),
-                _ => {}
-            }
-        }
-        decided
-    }
 }
 
 /// For each column of the graph, its position among `columns`. The entries of columns that are not listed are
@@ -99,7 +95,7 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) 
         references::substitute(&mut condition, &outputs);
         graph.conditions.push(condition);
     }
-    graph.spread_constants(budget);
+    graph.derive_conditions(budget);
     let (joined, rest) = graph.join(budget);
     let places = positions(&joined.columns);
     let place = |column: usize| places[column];
@@ -107,13 +103,8 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) 
         references::renumber(&mut expr, &place);
         expr
     };
-    let rest = walk::conjunction(rest.into_iter().map(renumbered).collect());
     let outputs: Vec<Expr> = outputs.into_iter().map(renumbered).collect();
-    let mut plan = joined.plan;
-    if let Some(predicate) = rest {
-        let columns = Arc::clone(&plan.columns);
-        plan = Plan { node: PlanNode::Filter { input: Box::new(plan), predicate }, columns };
-    }
+    let plan = shape::filter(joined.plan, rest.into_iter().map(renumbered).collect());
     let in_place = |(place, output): (usize, &Expr)| matches!(output, Expr::Column(column, _) if *column == place);
     if outputs.len() == plan.columns.len() && outputs.iter().enumerate().all(in_place) {
         return Plan { node: plan.node, columns };
@@ -179,81 +170,44 @@ impl Graph {
         self.starts.partition_point(|start| *start <= column) - 1
     }
 
-    /// Propagates constants through equalities: `a = b AND a = 1` implies `b = 1`.
-    fn spread_constants(&mut self, budget: &PlanningBudget) {
-        let mut equalities: BTreeMap<usize, Vec<(&Call, usize)>> = BTreeMap::new();
-        let mut constants: Vec<(usize, &Expr)> = Vec::new();
-        for condition in &self.conditions {
-            let Expr::Call(call) = condition else { continue };
-            if !estimate::is_equality(condition) {
-                continue;
-            }
-            match &*call.arguments {
-                [Expr::Column(left, left_type), Expr::Column(right, right_type)]
-                    if left_type == right_type =>
-                {
-                    equalities.entry(*left).or_default().push((call, *right));
-                    equalities.entry(*right).or_default().push((call, *left));
-                }
-                [Expr::Column(column, ty), other] | [other, Expr::Column(column, ty)]
-                    if other.ty() == *ty && references::is_row_independent(other) =>
-                {
-                    constants.push((*column, other));
-                }
-                _ => {}
-            }
-        }
-        let mut known: BTreeSet<usize> = constants.iter().map(|(column, _)| *column).collect();
-        let (mut next, mut implied) = (0, Vec::new());
-        while let Some((column, constant)) = constants.get(next).copied() {
-            next += 1;
-            for (call, other) in equalities.remove(&column).unwrap_or_default() {
-                if known.insert(other) && may_copy(constant, budget) {
-                    let arguments = vec![Expr::Column(other, constant.ty()), constant.clone()];
-                    implied.push(Expr::Call(Call { arguments, ..*call }));
-                    constants.push((other, constant));
-                }
-            }
-        }
-        self.conditions.append(&mut implied);
+    /// Adds the restrictions that follow from the predicates and from those within the inputs.
+    fn derive_conditions(&mut self, budget: &PlanningBudget) {
+        let known = || {
+            let inputs = self.inputs.iter().zip(&self.starts);
+            inputs.flat_map(|(input, start)| transitive::restrictions_of(input, *start)).collect()
+        };
+        let mut derived = transitive::derive(&self.conditions, known, budget);
+        self.conditions.append(&mut derived);
     }
 
-    /// Joins all inputs greedily. Also returns the volatile predicates, which must stay above the joins.
+    /// Joins all inputs. Also returns the volatile predicates, which must stay above the joins.
     fn join(mut self, budget: &PlanningBudget) -> (Joined, Vec<Expr>) {
         let (movable, rest): (Vec<Expr>, Vec<Expr>) =
             std::mem::take(&mut self.conditions).into_iter().partition(references::is_repeatable);
-        let mut own: Vec<Vec<Expr>> = vec![Vec::new(); self.inputs.len()];
-        let mut shared = SharedConditions::new(self.inputs.len());
+        let mut own: Vec<(Vec<Expr>, Vec<usize>)> = vec![Default::default(); self.inputs.len()];
+        let mut search = Search { inputs: Vec::new(), conditions: Vec::new(), columns: Vec::new() };
         for condition in movable {
             let needs = self.needs(&condition);
             if needs.len() > 1 {
-                shared.add(needs, condition);
+                needs.iter().for_each(|input| own[*input].1.push(search.conditions.len()));
+                search.conditions.push((condition, needs));
             } else {
-                own[needs.first().copied().unwrap_or(0)].push(condition);
+                own[needs.first().copied().unwrap_or(0)].0.push(condition);
             }
         }
-        let inputs = std::mem::take(&mut self.inputs);
-        let mut waiting: Vec<Joined> = Vec::with_capacity(inputs.len());
-        for (number, (input, mut conditions)) in inputs.into_iter().zip(own).enumerate() {
-            let start = self.starts[number];
+        for ((input, start), (mut conditions, shared)) in
+            self.inputs.into_iter().zip(self.starts).zip(own)
+        {
             for condition in &mut conditions {
                 references::renumber(condition, &|column| column - start);
             }
             let plan = pushdown::push(input, conditions, budget);
-            let columns = (start..start + plan.columns.len()).collect();
-            let rows = estimate::rows(&plan);
-            waiting.push(Joined { plan, input: number, columns, rows });
+            let estimate = estimate::of(&plan, OuterRows::NONE);
+            search.columns.extend_from_slice(&estimate.columns);
+            search.inputs.push(Input { plan, estimate, start, conditions: shared });
         }
-        let mut joined = waiting.remove(smallest(&waiting));
-        shared.join(joined.input);
-        while !waiting.is_empty() {
-            let next =
-                if budget.is_interrupted() { 0 } else { best_next(&joined, &waiting, &shared) };
-            let next = waiting.remove(next);
-            let conditions = shared.join(next.input);
-            joined = joined.with(next, conditions);
-        }
-        (joined, rest)
+        let steps = search.cheapest_order(budget);
+        (search.build(steps), rest)
     }
 }
 
@@ -262,98 +216,114 @@ fn only_picks(expressions: &[Expr]) -> bool {
     expressions.iter().all(|expr| matches!(expr, Expr::Column(..)))
 }
 
-fn smallest(waiting: &[Joined]) -> usize {
-    let best =
-        waiting.iter().enumerate().min_by(|(_, left), (_, right)| left.rows.total_cmp(&right.rows));
-    best.map_or(0, |(place, _)| place)
-}
+impl Search {
+    fn cheapest_order(&self, budget: &PlanningBudget) -> Vec<Step> {
+        let mut by_size: Vec<usize> = (0..self.inputs.len()).collect();
+        let rows = |input: &usize| self.inputs[*input].estimate.rows.max(1.0);
+        by_size.sort_by(|left, right| rows(left).total_cmp(&rows(right)));
+        let starts = if by_size.len() <= ALL_STARTS_INPUTS_MAX { by_size.len() } else { 1 };
+        budget.note_work(starts * by_size.len() * CANDIDATES_MAX * STEP_WORK);
+        let cost = |steps: &[Step]| steps.iter().map(|step| step.cost).sum::<f64>();
+        let orders = (0..starts).map(|first| self.order_from(first, by_size.clone(), budget));
+        let best = orders
+            .reduce(|best, next| if cost(&next) < cost(&best) * IMPROVEMENT { next } else { best });
+        best.unwrap_or_default()
+    }
 
-/// Picks the next input to join. It prefers inputs that a predicate connects, and among those the smallest estimated
-/// result.
-fn best_next(joined: &Joined, waiting: &[Joined], shared: &SharedConditions) -> usize {
-    let cost = |candidate: &Joined| {
-        let conditions = shared.connecting(candidate.input);
-        let connected = !conditions.is_empty();
-        (!connected, joined_rows(joined, candidate, &conditions))
-    };
-    let costs: Vec<(bool, f64)> = waiting.iter().map(cost).collect();
-    let best = costs
-        .iter()
-        .enumerate()
-        .min_by(|(_, left), (_, right)| left.0.cmp(&right.0).then(left.1.total_cmp(&right.1)));
-    best.map_or(0, |(place, _)| place)
-}
-
-/// Returns the positions in `input`'s output of the columns that appear in equality predicates.
-fn keys_of(input: &Joined, conditions: &[&Expr]) -> Vec<usize> {
-    let mut keys = Vec::new();
-    for condition in conditions {
-        let Expr::Call(call) = condition else { continue };
-        if !estimate::is_equality(condition) {
-            continue;
+    /// Orders the `waiting` inputs, which are sorted by size, starting with the one at position `first`.
+    fn order_from(
+        &self,
+        first: usize,
+        mut waiting: Vec<usize>,
+        budget: &PlanningBudget,
+    ) -> Vec<Step> {
+        let input = waiting.remove(first);
+        let Estimate { rows, cost, .. } = self.inputs[input].estimate;
+        let mut steps = vec![Step { input, conditions: Vec::new(), goes_left: false, rows, cost }];
+        let mut is_joined = vec![false; self.inputs.len()];
+        while let Some(smallest) = waiting.first().copied() {
+            let Step { input: last, rows, .. } = steps[steps.len() - 1];
+            is_joined[last] = true;
+            let connecting = |input: usize| -> Vec<usize> {
+                let is_ready = |it: &usize| {
+                    self.conditions[*it].1.iter().all(|it| *it == input || is_joined[*it])
+                };
+                self.inputs[input].conditions.iter().copied().filter(is_ready).collect()
+            };
+            let candidates = waiting.iter().map(|input| (*input, connecting(*input)));
+            let candidates = candidates.filter(|(_, conditions)| !conditions.is_empty());
+            let candidates =
+                candidates.take(if budget.is_interrupted() { 1 } else { CANDIDATES_MAX });
+            // Later joins must process the rows of this one, so each of them counts like a lookup.
+            let weight = |step: &Step| step.cost + step.rows * cost::KEY_LOOKUP;
+            let step = candidates
+                .map(|(input, conditions)| self.step(rows, input, conditions))
+                .min_by(|left, right| weight(left).total_cmp(&weight(right)))
+                .unwrap_or_else(|| self.step(rows, smallest, Vec::new()));
+            waiting.retain(|input| *input != step.input);
+            steps.push(step);
         }
-        for argument in &call.arguments {
-            if let Expr::Column(column, _) = argument
-                && let Some(place) = input.columns.iter().position(|it| it == column)
-            {
-                keys.push(place);
-            }
+        steps
+    }
+
+    /// Estimates the cheapest way to join an input to `rows` rows.
+    fn step(&self, rows: f64, input: usize, conditions: Vec<usize>) -> Step {
+        let Input { plan, estimate, start, .. } = &self.inputs[input];
+        let own = *start..start + plan.columns.len();
+        let side =
+            |it: usize| if own.contains(&it) { Side::Inner(it - start) } else { Side::Outer(it) };
+        let lateral =
+            lateral_conditions(conditions.iter().map(|it| &self.conditions[*it].0), &side);
+        let outer = OuterRows { rows: rows.max(1.0), columns: &self.columns };
+        let join = JoinEstimate::new(outer, estimate, &lateral);
+        let is_larger = estimate.rows.max(1.0) > outer.rows;
+        // Hashing the smaller side saves the difference in insertions.
+        let hash = join.hash_cost(rows)
+            - (estimate.rows - rows).max(0.0) * (cost::HASH_INSERT - cost::HASH_PROBE);
+        let lookup =
+            scan_lookup(outer, plan, &lateral).map(|it| lookups_cost(JoinKind::Inner, rows, &it));
+        let lookup = lookup.filter(|cost| *cost < hash);
+        let (goes_left, cost) = lookup.map_or((is_larger, hash), |cost| (false, cost));
+        Step {
+            input,
+            conditions,
+            goes_left,
+            rows: (rows * join.matches).min(estimate::ESTIMATE_MAX),
+            cost,
         }
     }
-    keys
-}
 
-/// Estimates the rows per index lookup into `input`. Returns `None` if no index matches the join keys.
-fn lookup_rows(input: &Joined, conditions: &[&Expr]) -> Option<f64> {
-    let PlanNode::Scan { relation, columns, .. } = &input.plan.node else { return None };
-    let keys = keys_of(input, conditions).into_iter().filter_map(|key| columns.get(key).copied());
-    let (index, prefix) = estimate::best_index(relation.schema(), &keys.collect::<Vec<_>>())?;
-    Some(estimate::keyed(&**relation, index, prefix))
-}
-
-fn joined_rows(left: &Joined, right: &Joined, conditions: &[&Expr]) -> f64 {
-    if let Some(found) = lookup_rows(right, conditions) {
-        let PlanNode::Scan { relation, .. } = &right.plan.node else { return left.rows };
-        // Scale the matches by the selectivity of the input's own filter.
-        return (left.rows * found * right.rows / estimate::total(&**relation)).max(1.0);
+    fn build(mut self, steps: Vec<Step>) -> Joined {
+        let mut joined: Option<Joined> = None;
+        for Step { input, conditions, goes_left, .. } in steps {
+            let Input { plan, start, .. } = &mut self.inputs[input];
+            let next = Joined {
+                columns: (*start..*start + plan.columns.len()).collect(),
+                plan: shape::take(plan),
+            };
+            let take =
+                |it: usize| std::mem::replace(&mut self.conditions[it].0, Expr::And(Vec::new()));
+            let on = conditions.into_iter().map(take).collect();
+            joined = Some(match joined {
+                None => next,
+                Some(joined) if goes_left => next.with(joined, on),
+                Some(joined) => joined.with(next, on),
+            });
+        }
+        joined.expect("a join has inputs")
     }
-    let on = conditions.first().copied();
-    let on = conditions.iter().copied().find(|condition| estimate::is_equality(condition)).or(on);
-    estimate::join(left.rows, right.rows, JoinKind::Inner, on, false)
 }
 
 impl Joined {
-    /// Joins `next` to this plan, placing the side to look up or hash on the right.
-    fn with(self, next: Self, mut on: Vec<Expr>) -> Self {
-        let conditions: Vec<&Expr> = on.iter().collect();
-        let rows = joined_rows(&self, &next, &conditions);
-        let cheap_lookup = |left: &Self, right: &Self| {
-            let table = match &right.plan.node {
-                PlanNode::Scan { relation, .. } => estimate::total(&**relation),
-                _ => return false,
-            };
-            lookup_rows(right, &conditions)
-                .is_some_and(|found| left.rows * LOOKUP_ROWS * found.max(1.0) < table)
-        };
-        let next_goes_left =
-            !cheap_lookup(&self, &next) && (cheap_lookup(&next, &self) || next.rows > self.rows);
-        let input = self.input;
-        let (left, right) = if next_goes_left { (next, self) } else { (self, next) };
-        let mut columns = left.columns;
+    fn with(self, right: Self, mut on: Vec<Expr>) -> Self {
+        let mut columns = self.columns;
         columns.extend(right.columns);
         let places = positions(&columns);
         for condition in &mut on {
             references::renumber(condition, &|column| places[column]);
         }
-        let outputs: Vec<OutputColumn> =
-            left.plan.columns.iter().chain(right.plan.columns.iter()).cloned().collect();
-        let node = PlanNode::Join {
-            left: Box::new(left.plan),
-            right: Box::new(right.plan),
-            kind: JoinKind::Inner,
-            on: walk::conjunction(on),
-            lateral: false,
-        };
-        Self { plan: Plan::new(node, outputs), input, columns, rows }
+        let plan =
+            shape::join(self.plan, right.plan, JoinKind::Inner, walk::conjunction(on), false);
+        Self { plan, columns }
     }
 }

@@ -1,39 +1,61 @@
-//! The rule-based query optimiser. It rewrites a plan from the binder into an equivalent plan that is cheaper to
-//! execute.
+//! The query optimiser. It rewrites a plan from the binder into an equivalent plan that is cheaper to execute.
 //!
 //! 1. [`grouping`] lowers `GROUPING(..)` to a lookup by grouping set number.
-//! 2. [`unnest`] turns `EXISTS` and `IN` predicates into semi and anti joins.
-//! 3. [`pushdown`] moves predicates through projections, joins and set operations into scans, and turns outer joins
-//!    into inner joins where a predicate allows it. It calls [`join_order`] to order inner joins.
-//! 4. [`prune`] removes unused columns.
-//! 5. [`access`] chooses indexes and index nested loop joins, removes sorts that an index satisfies, and uses
-//!    maintained row counts.
+//! 2. [`unnest`] simplifies conditions ([`simplify`]), and turns `EXISTS` and `IN` predicates into semi and anti joins.
+//! 3. [`ctes`] inlines common table expressions.
+//! 4. [`pushdown`] moves predicates through projections, joins and set operations into scans, and turns outer joins
+//!    into inner joins where a predicate allows it. On the way, it derives further conditions ([`transitive`],
+//!    [`sargable`]) and orders inner joins ([`join_order`]).
+//! 5. [`prune`] removes unused columns and left joins.
+//! 6. [`limits`] and [`eager`] move limits and aggregations below joins.
+//! 7. [`join_method`] chooses between hash joins and lookups.
+//! 8. [`access`] chooses indexes, removes sorts that an index satisfies, and uses maintained row counts.
 //!
 //! Plans are cached, so the optimiser sees neither snapshots nor parameter values, and each choice must be valid for
-//! all of them. Decisions that depend on a parameter are made when execution starts. The only statistic is
-//! [`crate::relation::Relation::estimate`].
+//! all of them. Statistics ([`estimate`]) affect only the cost of a plan, never its result. A plan's
+//! [`StatisticsVersions`] show when it should be made again.
 //!
 //! A rewrite that duplicates expressions checks with [`copying`] first, which bounds the growth of the plan.
 
 mod access;
 mod copying;
+mod ctes;
 mod ctid;
+mod eager;
 pub(crate) mod estimate;
 mod grouping;
 mod index_choice;
+mod join_method;
 mod join_order;
+mod lateral;
+mod limits;
+mod monotone;
+mod neighbours;
 mod nulls;
+mod ordered_join;
+mod predicate;
 mod prune;
 mod pushdown;
 mod relations;
+mod sargable;
+mod shape;
+mod simplify;
+mod transitive;
+mod unique;
 mod unnest;
 
-pub use relations::relations;
+use std::collections::BTreeMap;
+
 pub(crate) use relations::relations_read;
+pub use relations::{StatisticsVersions, relations};
 
 use crate::budget::PlanningBudget;
 use crate::error::Result;
-use crate::plan::{Expr, Plan, PlanNode, size, walk};
+use crate::plan::{Plan, PlanNode, size, walk};
+use shape::take;
+
+/// The work of choosing the method of one join, in the nodes that a brief [`PlanningBudget`] counts.
+const JOIN_WORK: usize = 512;
 
 /// Rewrites a bound plan into an equivalent, faster one. Every plan must be optimised before it is executed.
 #[must_use]
@@ -54,6 +76,20 @@ pub fn optimize_within(plan: Plan, budget: &PlanningBudget) -> Result<Plan> {
 fn apply_rules(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     grouping::lower(&mut plan);
     let mut plan = rewrite(plan, budget);
+    // Most statements have neither a join nor a limit.
+    let (mut joins, mut has_limit) = (0, false);
+    walk::each_plan(&plan, &mut |plan| {
+        joins += usize::from(matches!(plan.node, PlanNode::Join { .. }));
+        has_limit |= matches!(plan.node, PlanNode::Limit { .. });
+    });
+    budget.note_work(joins * JOIN_WORK);
+    if has_limit && !budget.is_interrupted() {
+        limits::push_down(&mut plan);
+    }
+    if joins > 0 && !budget.is_interrupted() {
+        eager::aggregate_early(&mut plan);
+        join_method::choose(&mut plan, budget);
+    }
     access::choose(&mut plan, budget);
     plan
 }
@@ -64,6 +100,7 @@ fn rewrite(mut plan: Plan, budget: &PlanningBudget) -> Plan {
         return plan;
     }
     plan = unnest::unnest(plan, budget);
+    ctes::inline(&mut plan, budget);
     rewrite_subqueries(&mut plan, budget);
     let plan = pushdown::push(plan, Vec::new(), budget);
     if budget.is_interrupted() { plan } else { prune::prune_root(plan) }
@@ -71,17 +108,16 @@ fn rewrite(mut plan: Plan, budget: &PlanningBudget) -> Plan {
 
 /// Rewrites the plan of each subquery and CTE independently.
 fn rewrite_subqueries(plan: &mut Plan, budget: &PlanningBudget) {
-    fn of_expression(expr: &mut Expr, budget: &PlanningBudget) {
-        walk::parts_mut(expr, &mut |part| of_expression(part, budget));
-        if let Expr::Subquery(subquery) = expr {
-            rewrite_in_place(&mut subquery.plan, budget);
-        }
-    }
-    walk::expressions_mut(&mut plan.node, &mut |expr| of_expression(expr, budget));
+    walk::subqueries_mut(&mut plan.node, &mut |it| rewrite_in_place(&mut it.plan, budget));
     if let PlanNode::With { ctes, body } = &mut plan.node {
-        for (_, cte) in ctes {
-            rewrite_in_place(std::sync::Arc::make_mut(cte), budget);
+        let mut sizes = BTreeMap::new();
+        for (number, cte) in ctes {
+            let cte = std::sync::Arc::make_mut(cte);
+            ctes::note_sizes(cte, &sizes);
+            rewrite_in_place(cte, budget);
+            sizes.insert(*number, estimate::rows(cte));
         }
+        ctes::note_sizes(body, &sizes);
         rewrite_subqueries(body, budget);
         return;
     }
@@ -90,14 +126,4 @@ fn rewrite_subqueries(plan: &mut Plan, budget: &PlanningBudget) {
 
 fn rewrite_in_place(plan: &mut Plan, budget: &PlanningBudget) {
     *plan = rewrite(take(plan), budget);
-}
-
-/// Returns an empty placeholder plan.
-fn nothing() -> Plan {
-    Plan::new(PlanNode::Values(Vec::new()), Vec::new())
-}
-
-/// Moves a plan out of its parent, leaving a placeholder.
-fn take(plan: &mut Plan) -> Plan {
-    std::mem::replace(plan, nothing())
 }

@@ -21,7 +21,7 @@ pub(super) fn rejects_nulls(condition: &Expr, of_side: &dyn Fn(usize) -> bool) -
 }
 
 /// Returns `true` if an expression is provably null when all columns selected by `of_side` are null.
-fn is_null(expr: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
+pub(super) fn is_null(expr: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
     match expr {
         Expr::Column(column, _) => of_side(*column),
         Expr::Call(call) => {

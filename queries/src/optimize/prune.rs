@@ -1,8 +1,10 @@
-//! Column pruning: removes unused columns from scans and intermediate results.
+//! Column pruning: removes unused columns from scans and intermediate results, and left joins that add only such
+//! columns.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::{shape, unique};
 use crate::plan::{
     Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, SortKey,
     references, walk,
@@ -189,7 +191,7 @@ fn project_set(
     let columns = remaining(columns, &places);
     let kept = items.into_iter().zip(&places).filter(|(_, place)| place.is_some());
     let items = kept.map(|(item, _)| item).collect();
-    let node = PlanNode::ProjectSet { input: Box::new(super::nothing()), items };
+    let node = PlanNode::ProjectSet { input: Box::new(shape::nothing()), items };
     (with_input(node, input, BTreeSet::new(), columns).0, places)
 }
 
@@ -231,7 +233,7 @@ fn passing(
     else {
         return (Plan { node, columns: Arc::clone(&columns) }, identity(columns.len()));
     };
-    let input = super::take(input);
+    let input = shape::take(input);
     if matches!(node, PlanNode::Distinct { on: None, .. }) {
         needed = (0..columns.len()).collect();
         let input = exactly(input, &needed);
@@ -279,7 +281,7 @@ fn aggregate(
         aggregates.into_iter().zip(&places[calls.clone()]).filter(|(_, place)| place.is_some());
     let aggregates = kept.map(|(call, _)| call).collect();
     let node =
-        PlanNode::Aggregate { input: Box::new(super::nothing()), group, grouping_sets, aggregates };
+        PlanNode::Aggregate { input: Box::new(shape::nothing()), group, grouping_sets, aggregates };
     (with_input(node, *input, BTreeSet::new(), remaining(columns, &places)).0, places)
 }
 
@@ -303,7 +305,7 @@ fn window(
         places.resize(columns.len(), None);
         return (input, places);
     }
-    let node = PlanNode::Window { input: Box::new(super::nothing()), calls };
+    let node = PlanNode::Window { input: Box::new(shape::nothing()), calls };
     let (plan, mut places) = with_input(node, *input, needed, Arc::clone(columns));
     let PlanNode::Window { input, .. } = &plan.node else { unreachable!("constructed above") };
     let before = input.columns.len();
@@ -328,6 +330,16 @@ fn join(
 ) -> (Plan, PrunedColumns) {
     let Sides { left, mut right, kind, mut on, lateral } = sides;
     let left_width = left.columns.len();
+    if kind == JoinKind::Left
+        && wanted.last().is_none_or(|last| *last < left_width)
+        && unique::matches_at_most_once(&right, on.as_ref(), left_width)
+        && on.iter().all(references::is_repeatable)
+        && references::is_repeatable_plan(&right)
+    {
+        let (left, mut places) = prune(left, wanted);
+        places.resize(columns.len(), None);
+        return (left, places);
+    }
     let mut needed = wanted.clone();
     if let Some(on) = &on {
         references::collect_columns(on, &mut needed);

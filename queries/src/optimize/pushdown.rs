@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use crate::budget::PlanningBudget;
 use crate::optimize::copying::{Replacements, may_copy};
-use crate::optimize::join_order;
 use crate::optimize::nulls::{is_of, rejects_nulls};
+use crate::optimize::shape::{self, filter};
+use crate::optimize::{join_order, sargable, transitive};
 use crate::plan::{
-    Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, WindowCall,
-    references, walk,
+    Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, references,
+    walk,
 };
+use crate::types::{Datum, PgType};
 
 /// Returns `plan` filtered by `conditions`, with these and the plan's own predicates pushed down as far as possible.
 pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
@@ -31,6 +33,7 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
         PlanNode::Scan { relation, columns: read, access, filter, alias } => {
             let mut conditions = filter.map(walk::conjuncts).unwrap_or_default();
             conditions.extend(movable);
+            let conditions = sargable::complete(conditions, budget);
             Plan {
                 node: PlanNode::Scan {
                     relation,
@@ -54,13 +57,6 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
         node => single_input(node, columns, movable, budget),
     };
     filter(pushed, fixed)
-}
-
-/// Wraps a plan in a filter, unless `conditions` is empty.
-fn filter(plan: Plan, conditions: Vec<Expr>) -> Plan {
-    let Some(predicate) = walk::conjunction(conditions) else { return plan };
-    let columns = Arc::clone(&plan.columns);
-    Plan { node: PlanNode::Filter { input: Box::new(plan), predicate }, columns }
 }
 
 fn project(
@@ -142,12 +138,12 @@ fn single_input(
         | PlanNode::Limit { input, .. }
         | PlanNode::Distinct { input, .. }
         | PlanNode::With { body: input, .. } => {
-            let below = std::mem::replace(&mut **input, super::nothing());
+            let below = std::mem::replace(&mut **input, shape::nothing());
             **input = push(below, down, budget);
         }
         PlanNode::RecursiveUnion { start, step, .. } => {
             for side in [start, step] {
-                let below = std::mem::replace(&mut **side, super::nothing());
+                let below = std::mem::replace(&mut **side, shape::nothing());
                 **side = push(below, Vec::new(), budget);
             }
         }
@@ -169,6 +165,7 @@ fn passing(
         PlanNode::Sort { .. } | PlanNode::Distinct { on: None, .. } | PlanNode::With { .. } => {
             (conditions, Vec::new())
         }
+        PlanNode::Distinct { on: Some(keys), .. } => on_keys_only(conditions, &plain_columns(keys)),
         PlanNode::ProjectSet { items, .. } => {
             let expressions = items.iter().map(|item| match item {
                 ProjectSetItem::Expr(expr) => Some(expr),
@@ -185,16 +182,13 @@ fn passing(
             through(&Replacements::repeatable(group), conditions, budget)
         }
         PlanNode::Window { calls, .. } => {
-            let partitioned = calls.iter().map(partition_columns);
+            let partitioned = calls.iter().map(|call| plain_columns(&call.partition));
             let Some(common) =
                 partitioned.reduce(|left, right| left.intersection(&right).copied().collect())
             else {
                 return (conditions, Vec::new());
             };
-            let within = |column: usize| common.contains(&column);
-            conditions.into_iter().partition(|condition| {
-                !references::columns(condition).is_empty() && is_of(condition, &within)
-            })
+            on_keys_only(conditions, &common)
         }
         _ => (Vec::new(), conditions),
     }
@@ -218,9 +212,15 @@ fn through(
     (down, up)
 }
 
-fn partition_columns(call: &WindowCall) -> BTreeSet<usize> {
-    let columns = call.partition.iter().filter_map(|expr| references::column_at(expr, 0));
+fn plain_columns(keys: &[Expr]) -> BTreeSet<usize> {
+    let columns = keys.iter().filter_map(|expr| references::column_at(expr, 0));
     columns.map(|(column, _)| column).collect()
+}
+
+/// Splits predicates into those that refer to `keys` only, and so keep or drop whole groups, and the rest.
+fn on_keys_only(conditions: Vec<Expr>, keys: &BTreeSet<usize>) -> (Vec<Expr>, Vec<Expr>) {
+    let is_key = |column: usize| keys.contains(&column);
+    conditions.into_iter().partition(|it| references::uses_row(it) && is_of(it, &is_key))
 }
 
 /// Merges a projection that only selects columns into the aggregation above it.
@@ -230,7 +230,7 @@ fn merge_aggregate_input(node: &mut PlanNode) {
     if !expressions.iter().all(|expr| matches!(expr, Expr::Column(..))) {
         return;
     }
-    let PlanNode::Project { input: below, expressions } = super::take(input).node else { return };
+    let PlanNode::Project { input: below, expressions } = shape::take(input).node else { return };
     **input = *below;
     walk::expressions_mut(node, &mut |expr| references::substitute(expr, &expressions));
 }
@@ -262,8 +262,35 @@ fn push_join(
             };
             join_order::order(Plan { node, columns }, conditions, budget)
         }
+        (JoinKind::Right, false) => {
+            let JoinParts { left, right, kind, on, lateral } = parts;
+            let join = Plan { node: PlanNode::Join { left, right, kind, on, lateral }, columns };
+            push(shape::swap_inputs(join, JoinKind::Left), conditions, budget)
+        }
+        (JoinKind::Left, _)
+            if let Some(at) = conditions.iter().position(|it| means_unmatched(it, &parts)) =>
+        {
+            let mut conditions = conditions;
+            conditions.remove(at);
+            let JoinParts { left, right, on, lateral, .. } = parts;
+            let mut expressions = shape::columns_of(&left);
+            expressions.extend(right.columns.iter().map(|it| Expr::Literal(Datum::Null, it.ty)));
+            let anti_join = shape::join(*left, *right, JoinKind::Anti, on, lateral);
+            project(anti_join, expressions, columns, conditions, budget)
+        }
         _ => push_ordered_join(parts, columns, conditions, budget),
     }
+}
+
+/// Whether a condition over a left join is true exactly for the left rows without a match, which makes it an anti join.
+fn means_unmatched(condition: &Expr, join: &JoinParts) -> bool {
+    let Expr::IsNull(input) = condition else { return false };
+    let Expr::Column(column, ty) = **input else { return false };
+    let Some(of_right) = column.checked_sub(join.left.columns.len()) else { return false };
+    let is_required = matches!(&join.right.node, PlanNode::Scan { relation, columns, .. }
+        if relation.schema().columns[columns[of_right]].not_null);
+    ty != PgType::Record
+        && (is_required || join.on.as_ref().is_some_and(|on| rejects_nulls(on, &|it| it == column)))
 }
 
 /// Returns the simpler join kind that results if `conditions` reject an outer join's null-extended rows.
@@ -311,7 +338,14 @@ fn push_ordered_join(
             above.push(condition);
         }
     }
-    for condition in on.map(walk::conjuncts).unwrap_or_default() {
+    let on = on.map(walk::conjuncts).unwrap_or_default();
+    // Each left row of a semi join has a match, so it inherits the restrictions of the right input.
+    if kind == Semi && !lateral {
+        let derived =
+            transitive::derive(&on, || transitive::restrictions_of(&right, left_width), budget);
+        left_conditions.extend(derived.into_iter().filter(|it| is_of(it, &of_left)));
+    }
+    for condition in on {
         let repeatable = references::is_repeatable(&condition);
         let rowless = references::columns(&condition).is_empty();
         if repeatable && is_of(&condition, &of_right) && matches!(kind, Inner | Left | Semi | Anti)
@@ -327,13 +361,18 @@ fn push_ordered_join(
             kept.push(condition);
         }
     }
+    let left = Box::new(push(*left, left_conditions, budget));
+    // Only matching right rows affect the result, so they inherit the restrictions of the left input.
+    if matches!(kind, Left | Semi | Anti) && !lateral {
+        let derived = transitive::derive(&kept, || transitive::restrictions_of(&left, 0), budget);
+        right_conditions.extend(derived.into_iter().filter(|it| is_of(it, &of_right)));
+    }
     for condition in &mut right_conditions {
         references::renumber(condition, &|column| column - left_width);
         if lateral {
             references::shift_out_references(condition);
         }
     }
-    let left = Box::new(push(*left, left_conditions, budget));
     let right = Box::new(push(*right, right_conditions, budget));
     let node = PlanNode::Join { left, right, kind, on: walk::conjunction(kept), lateral };
     filter(Plan { node, columns }, above)

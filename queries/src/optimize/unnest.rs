@@ -8,19 +8,24 @@ use std::sync::Arc;
 
 use crate::budget::PlanningBudget;
 use crate::optimize::copying::Replacements;
+use crate::optimize::{shape, simplify};
 use crate::plan::{Call, Expr, JoinKind, Plan, PlanNode, Subquery, SubqueryKind, references, walk};
 use crate::types::PgType;
 
 /// The most conditions of one filter that become joins. Each makes the plan one level deeper.
 const UNNESTED_CONDITIONS_MAX: usize = 64;
 
-/// Unnests the subqueries in all filters of a plan. Filters inside subqueries are handled when those are rewritten.
+/// Simplifies all conditions of a plan, and unnests the subqueries in its filters. Filters inside subqueries are handled
+/// when those are rewritten.
 pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
-    walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(super::take(input), budget));
+    walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(shape::take(input), budget));
+    if let PlanNode::Join { on, .. } = &mut plan.node {
+        *on = on.take().map(simplify::conjuncts).and_then(walk::conjunction);
+    }
     let PlanNode::Filter { input, predicate } = plan.node else { return plan };
     let mut input = *input;
     let (mut kept, mut unnested) = (Vec::new(), 0);
-    for condition in walk::conjuncts(predicate) {
+    for condition in simplify::conjuncts(predicate) {
         if unnested == UNNESTED_CONDITIONS_MAX || budget.is_interrupted() {
             kept.push(condition);
             continue;
@@ -64,7 +69,8 @@ fn joined(
     };
     let columns = Arc::clone(&input.columns);
     drop(condition);
-    let right = unnest(right, budget);
+    let (right, on) =
+        (unnest(right, budget), on.map(simplify::conjuncts).and_then(walk::conjunction));
     let node =
         PlanNode::Join { left: Box::new(input), right: Box::new(right), kind, on, lateral: false };
     Ok(Plan { node, columns })
@@ -153,20 +159,13 @@ fn without_outputs(plan: &Plan) -> Plan {
 /// predicates, and the original output columns as expressions over it. Returns `None` if a projection contains a
 /// subquery or the expressions would grow too much.
 fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
-    let outputs = |plan: &Plan| -> Vec<Expr> {
-        plan.columns
-            .iter()
-            .enumerate()
-            .map(|(place, column)| Expr::Column(place, column.ty))
-            .collect()
-    };
     match plan.node {
         PlanNode::Filter { input, predicate } => {
             let (below, mut conditions, picked) = split(*input, budget)?;
-            conditions.extend(substituted(walk::conjuncts(predicate), &picked, budget)?);
+            conditions.extend(substituted(simplify::conjuncts(predicate), &picked, budget)?);
             let (correlated, own): (Vec<Expr>, Vec<Expr>) =
-                conditions.into_iter().partition(refers_to_enclosing);
-            Some((filtered(below, own), correlated, picked))
+                conditions.into_iter().partition(references::uses_enclosing_row);
+            Some((shape::filter(below, own), correlated, picked))
         }
         PlanNode::Project { input, expressions } => {
             let (below, conditions, picked) = split(*input, budget)?;
@@ -178,16 +177,16 @@ fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Ex
         PlanNode::Scan { relation, columns, access, filter, alias } => {
             let conditions = filter.map(walk::conjuncts).unwrap_or_default();
             let (correlated, own): (Vec<Expr>, Vec<Expr>) =
-                conditions.into_iter().partition(refers_to_enclosing);
+                conditions.into_iter().partition(references::uses_enclosing_row);
             let filter = walk::conjunction(own);
             let node = PlanNode::Scan { relation, columns, access, filter, alias };
             let plan = Plan { node, columns: plan.columns };
-            let picked = outputs(&plan);
+            let picked = shape::columns_of(&plan);
             Some((plan, correlated, picked))
         }
         node => {
             let plan = Plan { node, columns: plan.columns };
-            let picked = outputs(&plan);
+            let picked = shape::columns_of(&plan);
             Some((plan, Vec::new(), picked))
         }
     }
@@ -201,21 +200,6 @@ fn substituted(
 ) -> Option<Vec<Expr>> {
     let (replaced, rest) = Replacements::new(columns.iter().map(Some)).split(expressions, budget);
     rest.is_empty().then_some(replaced)
-}
-
-fn filtered(input: Plan, conditions: Vec<Expr>) -> Plan {
-    let Some(predicate) = walk::conjunction(conditions) else { return input };
-    let columns = Arc::clone(&input.columns);
-    Plan { node: PlanNode::Filter { input: Box::new(input), predicate }, columns }
-}
-
-/// Returns whether a predicate references the immediately enclosing query.
-fn refers_to_enclosing(condition: &Expr) -> bool {
-    let mut found = false;
-    walk::visit(condition, 0, &mut |expr, level| {
-        found |= matches!(expr, Expr::Outer { depth, .. } if *depth == level + 1);
-    });
-    found
 }
 
 /// Adjusts the outer references of a subquery's plan that becomes a join input, and so has one enclosing query fewer.

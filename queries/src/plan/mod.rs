@@ -5,6 +5,7 @@
 //! must produce the same rows for a plan.
 
 mod backward;
+pub(crate) mod equality;
 pub(crate) mod references;
 pub(crate) mod size;
 pub(crate) mod walk;
@@ -356,6 +357,10 @@ pub enum PlanNode {
         cte: usize,
         /// The CTE's name, for `EXPLAIN`.
         name: Arc<str>,
+        /// Whether the optimiser may replace this node with the CTE's plan.
+        inlining: Inlining,
+        /// The estimated number of rows, once the optimiser knows it.
+        rows: Option<f64>,
     },
     /// `WITH RECURSIVE`: returns the rows of `start`, then repeats `step` until it returns no rows. `step` reads the
     /// previous iteration's rows through a `CteScan` of `cte`.
@@ -377,6 +382,17 @@ pub enum PlanNode {
         /// Whether to append an `int8` row number (`WITH ORDINALITY`).
         ordinality: bool,
     },
+}
+
+/// When the optimiser may merge a CTE into the query that reads it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inlining {
+    /// Never: the CTE is `MATERIALIZED`, recursive or data-modifying.
+    Never,
+    /// If the statement reads the CTE only once.
+    IfReadOnce,
+    /// For every reference: the CTE is `NOT MATERIALIZED`.
+    Always,
 }
 
 /// The access path of a scan. Key values are expressions over parameters and enclosing rows.

@@ -104,7 +104,7 @@ pub(crate) fn ctes_read(plan: &Plan) -> BTreeSet<usize> {
 pub(crate) fn cte_name(plan: &Plan, number: usize) -> Option<&str> {
     let mut found = None;
     each_plan(plan, &mut |plan| {
-        if let PlanNode::CteScan { cte, name } = &plan.node
+        if let PlanNode::CteScan { cte, name, .. } = &plan.node
             && *cte == number
         {
             found = Some(&**name);
@@ -168,6 +168,26 @@ pub(crate) fn remove_lateral_level(plan: &mut Plan) {
             *depth -= 1;
         }
     });
+}
+
+/// Increments the depth of a plan's outer references by `levels`, for a plan that moves that many query levels deeper.
+pub(crate) fn add_levels(plan: &mut Plan, levels: usize) {
+    transform_plan(plan, 0, &mut |expr, level| {
+        if let Expr::Outer { depth, .. } = expr
+            && *depth > level
+        {
+            *depth += levels;
+        }
+    });
+}
+
+/// Whether an expression refers to the row of the immediately enclosing query.
+pub(crate) fn uses_enclosing_row(expr: &Expr) -> bool {
+    let mut found = false;
+    visit(expr, 0, &mut |expr, level| {
+        found |= matches!(expr, Expr::Outer { depth, .. } if *depth == level + 1);
+    });
+    found
 }
 
 /// Sets the column number of an input or outer column reference.

@@ -401,6 +401,24 @@ pub(crate) fn visit_subqueries<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Subquer
     }
 }
 
+/// Calls `f` with mutable access to each subquery in the expressions of a plan node, without entering subquery plans.
+pub(crate) fn subqueries_mut(node: &mut PlanNode, f: &mut dyn FnMut(&mut Subquery)) {
+    fn of_expression(expr: &mut Expr, f: &mut dyn FnMut(&mut Subquery)) {
+        parts_mut(expr, &mut |part| of_expression(part, f));
+        if let Expr::Subquery(subquery) = expr {
+            f(subquery);
+        }
+    }
+    expressions_mut(node, &mut |expr| of_expression(expr, f));
+}
+
+/// Like [`each_plan`], but with mutable access and bottom-up.
+pub(crate) fn each_plan_mut(plan: &mut Plan, f: &mut dyn FnMut(&mut Plan)) {
+    inputs_mut(&mut plan.node, &mut |input, _| each_plan_mut(input, f));
+    subqueries_mut(&mut plan.node, &mut |subquery| each_plan_mut(&mut subquery.plan, f));
+    f(plan);
+}
+
 /// Like [`transform`], but top-down. Skips the children of an expression for which `f` returns false.
 pub(crate) fn descend(expr: &mut Expr, level: usize, f: &mut dyn FnMut(&mut Expr, usize) -> bool) {
     if !f(expr, level) {

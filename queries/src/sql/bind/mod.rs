@@ -8,7 +8,6 @@ mod binder;
 mod copy;
 mod copy_schedule;
 mod definition;
-mod equality;
 mod expression;
 mod fuzzy;
 mod hints;

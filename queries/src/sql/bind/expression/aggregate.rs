@@ -5,10 +5,10 @@ use sqlparser::ast::{self, DuplicateTreatment, Expr as Ast, FunctionArgumentClau
 use super::call::{BoundArguments, CallName};
 use super::record::unannotated;
 use crate::error::{Result, SqlError, SqlState};
+use crate::plan::equality::same;
 use crate::plan::walk::{aggregate_expressions, aggregate_expressions_mut, transform, visit};
 use crate::plan::{AggregateCall, Expr, SortKey};
 use crate::sql::bind::binder::{Binder, unsupported};
-use crate::sql::bind::equality::same;
 use crate::sql::bind::query::check_comparable;
 use crate::sql::bind::scope::{AGGREGATES, Clause};
 use crate::types::PgType;

@@ -10,11 +10,11 @@ use sqlparser::ast::{
 
 use super::operands::SharedOperands;
 use crate::error::{Result, SqlError, SqlState};
+use crate::plan::equality::same_set_call;
 use crate::plan::references::{column_at, is_repeatable, uses_row};
 use crate::plan::walk::visit;
 use crate::plan::{Call, Expr, SetCall};
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
-use crate::sql::bind::equality::same_set_call;
 use crate::sql::bind::scope::{AGGREGATES, Clause, Grouping, SETS};
 use crate::sql::parse::dialect::VARIADIC;
 use crate::types::functions::resolve::signature;

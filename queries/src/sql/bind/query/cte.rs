@@ -11,7 +11,7 @@ use super::search_cycle::{Traversal, split_clauses};
 use super::with_queries::{CteState, WithContext};
 use super::{Tail, Untyped};
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::{OutputColumn, Plan, PlanNode};
+use crate::plan::{Inlining, OutputColumn, Plan, PlanNode};
 use crate::sql::bind::binder::{Binder, QueryColumns, unsupported};
 use crate::sql::bind::scope::NamedRelation;
 use crate::sql::bound::WritingCte;
@@ -67,7 +67,12 @@ impl Binder<'_> {
             let columns = self.cte_columns(cte, &plan)?;
             let number = self.with.take_number();
             plans.push((number, Arc::new(plan)));
-            let state = CteState::Ready { number, columns, fields, unexpanded: 0 };
+            let inlining = match cte.materialized {
+                Some(ast::CteAsMaterialized::Materialized) => Inlining::Never,
+                Some(ast::CteAsMaterialized::NotMaterialized) => Inlining::Always,
+                None => Inlining::IfReadOnce,
+            };
+            let state = CteState::Ready { number, columns, fields, unexpanded: 0, inlining };
             self.with.show(name.value.clone(), state);
         }
         Ok(plans)
@@ -89,9 +94,11 @@ impl Binder<'_> {
             None => CteState::WithoutReturning,
             Some(columns) => {
                 let name = Arc::from(cte.alias.name.value.as_str());
-                let plan = Plan { node: PlanNode::CteScan { cte: number, name }, columns };
+                let inlining = Inlining::Never;
+                let node = PlanNode::CteScan { cte: number, name, inlining, rows: None };
+                let plan = Plan { node, columns };
                 let columns = self.cte_columns(cte, &plan)?;
-                CteState::Ready { number, columns, fields: Vec::new(), unexpanded: 0 }
+                CteState::Ready { number, columns, fields: Vec::new(), unexpanded: 0, inlining }
             }
         };
         self.with.writes.push(WritingCte { number, statement });
@@ -146,7 +153,9 @@ impl Binder<'_> {
         let tracking = self.bind_traversal(traversal, &start_plan.columns, &mut fields)?;
         let start_plan = self.track_start(&tracking, start_plan)?;
         let (columns, unexpanded) = (Arc::clone(&start_plan.columns), tracking.added_columns());
-        let state = CteState::Ready { number, columns, fields: fields.clone(), unexpanded };
+        let inlining = Inlining::Never;
+        let state =
+            CteState::Ready { number, columns, fields: fields.clone(), unexpanded, inlining };
         self.with.show(cte.alias.name.value.clone(), state);
         let extended = tracking.extend_term(cte, step);
         let step_plan = self.bind_body(extended.as_ref().unwrap_or(step), &Tail::default());
@@ -248,8 +257,14 @@ impl Binder<'_> {
         };
         entry.reads += 1;
         match &entry.state {
-            CteState::Ready { number, columns, fields, unexpanded } => {
-                let node = PlanNode::CteScan { cte: *number, name: Arc::from(name.value.as_str()) };
+            CteState::Ready { number, columns, fields, unexpanded, inlining } => {
+                let (cte, inlining) = (*number, *inlining);
+                let node = PlanNode::CteScan {
+                    cte,
+                    name: name.value.as_str().into(),
+                    inlining,
+                    rows: None,
+                };
                 let plan = Plan { node, columns: Arc::clone(columns) };
                 let mut relation =
                     NamedRelation::of_plan(name.value.clone(), &plan).with_fields(fields);

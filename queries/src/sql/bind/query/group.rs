@@ -12,13 +12,13 @@ use super::check_comparable;
 use super::select::{each_window, set_type};
 use super::target::{Target, check_count};
 use crate::error::{Result, SqlError, SqlState};
+use crate::plan::equality::{same, same_set_call};
 use crate::plan::references::{self, column_at, set_column};
 use crate::plan::walk::{descend, visit};
 use crate::plan::{
     AggregateCall, Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, WindowCall,
 };
 use crate::sql::bind::binder::{Binder, unsupported};
-use crate::sql::bind::equality::{same, same_set_call};
 use crate::sql::bind::expression::call::has_placeholder;
 use crate::sql::bind::expression::strip;
 use crate::sql::bind::scope::{AGGREGATES, Clause, Grouping, Namespace, SETS, WINDOWS};

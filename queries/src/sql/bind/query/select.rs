@@ -14,13 +14,13 @@ use super::group::{GroupRewrite, Groups, aggregated, expand_grouped_set_calls};
 use super::target::{Target, check_count};
 use super::{Limits, Tail, Untyped, check_comparable, group_items, sorted};
 use crate::error::{Result, SqlError, SqlState};
+use crate::plan::equality::same;
 use crate::plan::references::{column_at, set_column};
 use crate::plan::walk::{descend, transform, window_expressions_mut};
 use crate::plan::{
     Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, SortKey, WindowCall,
 };
 use crate::sql::bind::binder::{Binder, QueryColumns, unsupported};
-use crate::sql::bind::equality::same;
 use crate::sql::bind::expression::call::has_placeholder;
 use crate::sql::bind::expression::strip;
 use crate::sql::bind::expression::window::base_and_exclusion;

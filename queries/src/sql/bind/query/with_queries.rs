@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::error::{Result, SqlError};
-use crate::plan::OutputColumn;
+use crate::plan::{Inlining, OutputColumn};
 use crate::sql::bound::WritingCte;
 use crate::types::functions::row_fields::RowFields;
 
@@ -117,6 +117,7 @@ pub(super) enum CteState {
         fields: Vec<RowFields>,
         /// The number of trailing columns that `*` omits.
         unexpanded: usize,
+        inlining: Inlining,
     },
     /// The CTE is defined later in the same `WITH RECURSIVE`. It cannot be read yet, but it hides tables of the same
     /// name.

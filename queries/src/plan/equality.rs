@@ -1,7 +1,7 @@
-//! Structural equality of bound expressions, used to match `GROUP BY`, `ORDER BY` and `DISTINCT ON` items with the
-//! select list.
+//! Structural equality of expressions. The binder matches `GROUP BY`, `ORDER BY` and `DISTINCT ON` items with the
+//! select list, and the optimiser finds repeated conditions.
 
-use crate::plan::{Expr, SetCall, walk};
+use super::{Expr, SetCall, walk};
 use crate::types::Datum;
 
 /// Whether two expressions over the same row are structurally equal. The types of column references are ignored,
@@ -77,7 +77,9 @@ fn same_attributes(left: &Expr, right: &Expr) -> bool {
 /// Whether two constants are identical, which is stricter than equal: `1.0` is not `1.00`.
 fn same_value(left: &Datum, right: &Datum) -> bool {
     match (left, right) {
-        (Datum::Int4(a), Datum::Int4(b)) => a == b,
+        (Datum::Int4(a), Datum::Int4(b)) | (Datum::Date(a), Datum::Date(b)) => a == b,
+        (Datum::TimestampTz(a), Datum::TimestampTz(b)) => a == b,
+        (Datum::Uuid(a), Datum::Uuid(b)) => a == b,
         (Datum::Text(a), Datum::Text(b)) => a == b,
         _ => format!("{left:?}") == format!("{right:?}"),
     }

@@ -1,0 +1,144 @@
+//! Estimates scans and compares their access paths.
+
+use std::sync::Arc;
+
+use super::columns::{ColumnEstimate, total};
+use super::cost;
+use super::selectivity::{OuterRows, restrict};
+use super::values::array_length;
+use crate::exec::expression::comparison::Comparison;
+use crate::optimize::index_choice::{self, Choice};
+use crate::optimize::predicate::{compare, operator};
+use crate::plan::{Expr, ScanAccess};
+use crate::relation::Relation;
+
+/// The estimated output of a plan, and the cost of producing it.
+#[derive(Clone)]
+pub(in crate::optimize) struct Estimate {
+    /// The number of rows. It is below 1 if the plan often returns nothing.
+    pub(in crate::optimize) rows: f64,
+    /// The cost before the first row.
+    pub(in crate::optimize) startup: f64,
+    /// The cost of all rows, in the unit of [`cost`].
+    pub(in crate::optimize) cost: f64,
+    pub(in crate::optimize) columns: Vec<ColumnEstimate>,
+}
+
+impl Estimate {
+    /// Returns these rows as the enclosing rows of another plan.
+    pub(in crate::optimize) fn as_outer(&self) -> OuterRows<'_> {
+        OuterRows { rows: self.rows.max(1.0), columns: &self.columns }
+    }
+
+    /// Returns the cost of the first `rows` rows.
+    pub(in crate::optimize) fn cost_of(&self, rows: f64) -> f64 {
+        self.startup + (self.cost - self.startup) * (rows / self.rows.max(1.0)).min(1.0)
+    }
+}
+
+/// A scan of some columns of a relation.
+#[derive(Clone, Copy)]
+pub(in crate::optimize) struct Scan<'p> {
+    pub(in crate::optimize) relation: &'p Arc<dyn Relation>,
+    pub(in crate::optimize) columns: &'p [usize],
+}
+
+impl Scan<'_> {
+    /// Estimates the scan with a filter, assuming the cheapest access path.
+    pub(super) fn estimate(self, conditions: &[Expr], outer: OuterRows<'_>) -> Estimate {
+        let all = total(&**self.relation);
+        let mut columns = ColumnEstimate::of_table(self.relation, self.columns);
+        let choices = index_choice::candidates(self.relation.schema(), self.columns, conditions);
+        if let Some(key) = choices.iter().find(|choice| choice.is_key) {
+            // The other conditions need no statistics, because they apply to one row.
+            restrict(&mut columns, all, key.conditions(conditions), outer);
+            let rows = if key.used.len() == conditions.len() { 1.0 } else { 0.5 };
+            return Estimate { rows, startup: cost::KEY_LOOKUP, cost: cost::KEY_LOOKUP, columns };
+        }
+        let selectivity = restrict(&mut columns, all, conditions, outer);
+        let rows = all * selectivity.all;
+        let (mut startup, mut cost) = (cost::INDEX_SEEK, cost::INDEX_SEEK + all * cost::TABLE_ROW);
+        if self.relation.keeps_columns(self.columns) {
+            let search =
+                (selectivity.best_columns * cost::COLUMNS_CANDIDATE).min(cost::COLUMNS_ROW);
+            startup = cost::COLUMNS_START;
+            cost = startup + all * search + rows * cost::COLUMNS_OUTPUT;
+        }
+        for choice in &choices {
+            startup = startup.min(cost::INDEX_SEEK);
+            cost = cost.min(self.index_cost(choice, conditions, outer));
+        }
+        Estimate { rows, startup, cost, columns }
+    }
+
+    /// Returns the cheapest index access for a filter, if any index applies.
+    pub(in crate::optimize) fn best_index(self, conditions: &[Expr]) -> Option<Choice> {
+        let mut choices =
+            index_choice::candidates(self.relation.schema(), self.columns, conditions);
+        // The best match comes first. It wins ties, and a complete key needs no comparison.
+        if choices.len() < 2 || choices[0].is_key {
+            choices.truncate(1);
+            return choices.pop();
+        }
+        let costs =
+            choices.into_iter().map(|it| (self.index_cost(&it, conditions, OuterRows::NONE), it));
+        // A worse match must be clearly cheaper, because the estimates are rough.
+        let best = costs.reduce(|best, next| if next.0 * 2.0 < best.0 { next } else { best });
+        best.map(|(_, choice)| choice)
+    }
+
+    fn index_cost(self, choice: &Choice, conditions: &[Expr], outer: OuterRows<'_>) -> f64 {
+        let all = total(&**self.relation);
+        let mut columns = ColumnEstimate::of_table(self.relation, self.columns);
+        let rows = all * restrict(&mut columns, all, choice.conditions(conditions), outer).all;
+        let (index, ranges) = match &choice.access {
+            ScanAccess::Index { index, .. } => (*index, 1.0),
+            ScanAccess::IndexAny { index, keys, .. } => {
+                (*index, array_length(keys).unwrap_or(rows.min(10.0)))
+            }
+            ScanAccess::Full | ScanAccess::Count => (0, 1.0),
+        };
+        let is_primary = self.relation.schema().indexes.get(index).is_some_and(|it| it.primary);
+        ranges * cost::INDEX_SEEK
+            + rows * if is_primary { cost::TABLE_ROW } else { cost::INDEX_ROW }
+    }
+
+    /// Returns the conditions that an access path enforces.
+    pub(super) fn conditions_of(self, access: &ScanAccess) -> Vec<Expr> {
+        let (index, prefix, keys, lower, upper) = match access {
+            ScanAccess::Full | ScanAccess::Count => return Vec::new(),
+            ScanAccess::Index { index, prefix, lower, upper, .. } => {
+                (index, &**prefix, None, lower, upper)
+            }
+            ScanAccess::IndexAny { index, keys, lower, upper, .. } => {
+                (index, &[][..], Some(keys), lower, upper)
+            }
+        };
+        let schema = self.relation.schema();
+        let column = |position: usize| {
+            let column = *schema.indexes.get(*index)?.columns.get(position)?;
+            Some(Expr::Column(
+                self.columns.iter().position(|it| *it == column)?,
+                schema.columns[column].ty,
+            ))
+        };
+        let equalities = prefix.iter().enumerate();
+        let equalities =
+            equalities.map(|(at, value)| compare(column(at)?, Comparison::Equal, value.clone()));
+        let list = keys.and_then(|keys| {
+            let left = Box::new(column(0)?);
+            let operator = operator(left.ty(), Comparison::Equal, left.ty())?;
+            Some(Expr::Quantified { left, operator, array: keys.clone(), all: false })
+        });
+        let bounded = prefix.len() + usize::from(keys.is_some());
+        let bounds = [
+            (lower, [Comparison::Greater, Comparison::GreaterOrEqual]),
+            (upper, [Comparison::Less, Comparison::LessOrEqual]),
+        ];
+        let bounds = bounds.map(|(bound, comparisons)| {
+            let (value, included) = bound.as_ref()?;
+            compare(column(bounded)?, comparisons[usize::from(*included)], value.clone())
+        });
+        equalities.chain([list]).chain(bounds).flatten().collect()
+    }
+}

@@ -1,0 +1,311 @@
+//! Tests of the optimiser's rewrites. Each optimised plan must have the expected shape, and return the same rows as the
+//! plan from the binder.
+
+use std::sync::Arc;
+
+use rotabase_queries::catalog::Catalog;
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::exec::explain::text;
+use rotabase_queries::optimize::optimize;
+use rotabase_queries::types::datetime::{DAY, MINUTE, calendar, zone};
+use rotabase_queries::types::{Datum, PgType};
+
+use crate::common;
+
+/// Builds the tables `times (t, d, n)`, `items (id, kind, parent, value)` and `kinds (kind, name)`.
+///
+/// `times` has an index on each column, and a row every 50 minutes around the clock changes of the tested zones.
+fn catalog() -> Catalog {
+    use PgType::{Date, Int4, Text, TimestampTz};
+    let days = [(2006, 10, 26), (2011, 12, 27), (2026, 2, 26), (2026, 3, 26), (2026, 10, 29)];
+    let times = days.into_iter().flat_map(|(year, month, day)| {
+        (0..200).map(move |step| calendar::days(year, month, day) * DAY + step * 50 * MINUTE)
+    });
+    let times = times.zip(0..).map(|(time, n)| {
+        let day = i32::try_from(time / DAY).unwrap();
+        vec![Datum::TimestampTz(time), Datum::Date(day), Datum::Int4(n)]
+    });
+    let infinite = [(i64::MIN, i32::MIN), (i64::MAX, i32::MAX)];
+    let infinite =
+        infinite.map(|(t, n)| vec![Datum::TimestampTz(t), Datum::Date(n), Datum::Int4(n)]);
+    let item = |id: i32| {
+        let kind = if id % 50 == 0 { Datum::Null } else { Datum::Int4(id % 7) };
+        vec![Datum::Int4(id), kind, Datum::Int4(id / 3), Datum::Int4(id * 37 % 101)]
+    };
+    let kind = |kind: i32| vec![Datum::Int4(kind), Datum::text(format!("kind {}", kind % 6))];
+    Catalog::new(vec![
+        common::MemoryRelation::new(
+            "times",
+            &[("t", TimestampTz, true), ("d", Date, true), ("n", Int4, true)],
+            &[&[0], &[1], &[2]],
+            times.chain(infinite).collect(),
+        ),
+        common::MemoryRelation::new(
+            "items",
+            &[
+                ("id", Int4, true),
+                ("kind", Int4, false),
+                ("parent", Int4, true),
+                ("value", Int4, true),
+            ],
+            &[&[0], &[2, 3]],
+            (0..1200).map(item).collect(),
+        ),
+        common::MemoryRelation::new(
+            "kinds",
+            &[("kind", Int4, true), ("name", Text, true)],
+            &[&[0], &[1]],
+            (2..10).map(kind).collect(),
+        ),
+    ])
+}
+
+/// Checks that optimising a query keeps its rows. Returns their number and the optimised plan as text.
+fn compare(catalog: &Catalog, query: &str, context: &ExecContext) -> (usize, String) {
+    let bound = common::plan(catalog, query).unwrap_or_else(|error| panic!("{query}: {error:?}"));
+    let optimised = Arc::new(optimize(bound.clone()));
+    let shown = text(&optimised, false).join("\n");
+    let [expected, found] = [Arc::new(bound), optimised].map(|plan| {
+        let rows = common::run(&plan, context).unwrap_or_else(|error| panic!("{query}: {error:?}"));
+        common::comparable(query, rows)
+    });
+    assert_eq!(found, expected, "{query} in {}\n{shown}", context.eval.settings.time_zone_name);
+    (found.len(), shown)
+}
+
+/// Checks queries that return rows. Each plan must contain the given parts, and lack those that start with `!`.
+fn check(cases: &[(&str, &[&str])]) {
+    let catalog = catalog();
+    for (query, parts) in cases {
+        let (rows, shown) = compare(&catalog, query, &common::context());
+        assert!(rows > 0, "{query}");
+        for part in *parts {
+            let (part, wanted) = part.strip_prefix('!').map_or((*part, true), |it| (it, false));
+            assert_eq!(shown.contains(part), wanted, "{part} in {query}\n{shown}");
+        }
+    }
+}
+
+fn context_in(name: &str) -> ExecContext {
+    let mut context = common::context();
+    let settings = Arc::make_mut(&mut context.eval.settings);
+    (settings.time_zone, settings.time_zone_name) = (zone::find(name).unwrap(), name.to_owned());
+    context
+}
+
+/// St. John's set its clocks back across midnight, Samoa skipped a day, and Havana repeats midnight.
+#[test]
+fn conditions_on_functions_of_times_use_an_index_in_every_time_zone() {
+    let catalog = catalog();
+    let operands = [
+        "t",
+        "d",
+        "t::date",
+        "t::timestamp",
+        "(t AT TIME ZONE 'America/St_Johns')::date",
+        "date_trunc('hour', t)",
+        "date_trunc('day', t)",
+        "date_trunc('day', t, 'America/Havana')",
+        "date_trunc('month', d)",
+        "date_trunc('week', t AT TIME ZONE 'Pacific/Apia')",
+        "t + interval '1 day 2 hours'",
+        "t - interval '1 month -28 days'",
+        "d + 1",
+        "d - interval '12 hours'",
+    ];
+    for (zone, day) in [
+        ("America/St_Johns", "2006-10-29"),
+        ("Pacific/Apia", "2011-12-30"),
+        ("Asia/Kolkata", "2026-03-01"),
+        ("Europe/Berlin", "2026-03-29"),
+        ("America/Havana", "2026-11-01"),
+    ] {
+        let context = context_in(zone);
+        let values = [
+            format!("date '{day}'"),
+            format!("timestamp '{day} 02:30'"),
+            format!("timestamptz '{day} 04:00Z'"),
+        ];
+        for operand in operands {
+            for (value, operator) in
+                values.iter().flat_map(|it| ["=", "<", ">="].map(|operator| (it, operator)))
+            {
+                let query = format!("SELECT n FROM times WHERE {operand} {operator} {value}");
+                let (_, shown) = compare(&catalog, &query, &context);
+                assert!(shown.contains("Index Cond"), "{query}\n{shown}");
+            }
+        }
+    }
+}
+
+#[test]
+fn extreme_bounds_neither_fail_nor_lose_rows() {
+    let catalog = catalog();
+    for condition in [
+        "t < date '5874897-12-31'",
+        "t::date <= date '5874897-12-31'",
+        "t::date > '4713-01-01 BC'",
+        "t::date = 'infinity'",
+        "t::date > '-infinity'",
+        "d <= timestamp 'infinity'",
+        "d > timestamp '-infinity'",
+        "t - interval '1000 years' < '294276-12-31Z'",
+        "d + 5 > '4713-01-01 BC'",
+        "n < 9000000000",
+        "n >= (-9000000000)::int8",
+        "n < 'NaN'::numeric",
+        "n > 1e-400",
+        "n <= 'Infinity'::float8",
+    ] {
+        let query = format!("SELECT n FROM times WHERE {condition}");
+        let (rows, shown) = compare(&catalog, &query, &context_in("Europe/Berlin"));
+        assert!(rows > 0 && shown.contains("Index Cond"), "{query}\n{shown}");
+    }
+}
+
+#[test]
+fn other_conditions_become_sargable() {
+    let catalog = catalog();
+    for condition in [
+        "n = 7.0",
+        "n > 997.5",
+        "n = abs(7::int8)",
+        "n = abs(7::int2)",
+        "n = ANY (ARRAY[7, NULL, 9000000000])",
+        "n IN (7, 8.5, 9.0)",
+        "(t, n) > ('2026-11-04 10:00Z', 3)",
+        "(d, n + 1) <= (date '2006-10-26' + 1, 40)",
+        "t > '2026-11-04Z' OR (t = '2026-11-04Z' AND n > 3)",
+        "(n = 7 AND d > '2000-01-01') OR (n = 7 AND t IS NULL)",
+        "n BETWEEN 3 AND 5 OR n BETWEEN 9 AND 12",
+        "(n, d) IN ((1, '2006-10-26'), (2, '2006-10-27'))",
+        "t::date IN ('2026-03-01', '2026-03-02')",
+        "NOT (n <= 5 OR n >= 9)",
+        "'a' = '' OR n = coalesce(7, n)",
+        "NULL::int4 IS NOT NULL OR n IS NOT DISTINCT FROM 7",
+    ] {
+        let query = format!("SELECT n FROM times WHERE {condition}");
+        let (rows, shown) = compare(&catalog, &query, &common::context());
+        assert!(rows > 0 && shown.contains("Index Cond"), "{query}\n{shown}");
+    }
+    check(&[("SELECT kind FROM kinds WHERE name LIKE 'kind 2%'", &["name < 'kind 3'"])]);
+}
+
+#[test]
+fn restrictions_cross_joins() {
+    check(&[
+        (
+            "SELECT a.n, b.n FROM (SELECT * FROM times WHERE isfinite(t)) a, (SELECT * FROM times WHERE isfinite(t)) b \
+             WHERE a.d = '2026-03-28' AND b.d = a.d + 1 AND a.n % 9 = 0 AND b.t - a.t < '5 hours'",
+            &["b.d = add_days('2026-03-28'::date, 1)"],
+        ),
+        (
+            "SELECT k.kind, g.count FROM kinds k LEFT JOIN (SELECT kind, count(*) FROM items GROUP BY 1) g \
+             USING (kind) WHERE k.kind > 4",
+            &["items.kind > 4"],
+        ),
+        (
+            "SELECT * FROM kinds k JOIN (SELECT DISTINCT ON (kind) kind, id FROM items ORDER BY kind, id) f \
+             USING (kind) WHERE k.kind IN (2, 3)",
+            &["items.kind = ANY"],
+        ),
+        (
+            "WITH ranked AS (SELECT kind, rank() OVER (PARTITION BY kind ORDER BY value) FROM items) \
+             SELECT * FROM kinds k JOIN ranked USING (kind) WHERE k.kind = 3",
+            &["items.kind = 3", "!CTE"],
+        ),
+        // The preserved side of an outer join keeps the rows that the other side's restrictions exclude.
+        (
+            "SELECT k.kind, i.id FROM kinds k LEFT JOIN items i ON i.id = k.kind AND i.id < 4",
+            &["!k.kind < 4"],
+        ),
+        (
+            "SELECT kind FROM kinds k WHERE NOT EXISTS (SELECT FROM items i WHERE i.id = k.kind AND i.id < 4)",
+            &["!k.kind < 4"],
+        ),
+    ]);
+}
+
+#[test]
+fn ctes_are_inlined_as_in_postgresql() {
+    check(&[
+        ("WITH x AS (TABLE items) SELECT * FROM x WHERE id = 5", &["Index Cond", "!CTE"]),
+        ("WITH x AS MATERIALIZED (TABLE items) SELECT * FROM x WHERE id = 5", &["CTE Scan"]),
+        ("WITH x AS (TABLE kinds) SELECT * FROM x a JOIN x b USING (kind)", &["CTE Scan"]),
+        (
+            "WITH x AS NOT MATERIALIZED (TABLE kinds) SELECT * FROM x a JOIN x b USING (kind)",
+            &["!CTE"],
+        ),
+        ("WITH x AS (SELECT kind, random() FROM kinds) SELECT kind FROM x", &["CTE Scan"]),
+        (
+            "SELECT (WITH x AS (SELECT id, parent FROM items WHERE value > k.kind) \
+             SELECT sum((SELECT count(*) FROM x WHERE parent = o.kind)) FROM kinds o) FROM kinds k",
+            &["!CTE"],
+        ),
+    ]);
+}
+
+#[test]
+fn small_inputs_drive_lookups() {
+    check(&[
+        (
+            "SELECT k.kind, i.id FROM kinds k JOIN items i ON i.parent = k.kind AND i.value > k.kind * 5",
+            &["Index Cond: ((i.parent = k.kind) AND (i.value > "],
+        ),
+        (
+            "SELECT a.n, b.n FROM (SELECT * FROM times WHERE n = 650) a JOIN times b \
+             ON b.t BETWEEN a.t + '1 hour' AND a.t + '1 day'",
+            &["Nested Loop", "!Seq Scan"],
+        ),
+        (
+            "SELECT id FROM items WHERE parent IN (SELECT kind / 2 FROM kinds)",
+            &["!Seq Scan on items"],
+        ),
+        (
+            "SELECT * FROM kinds k JOIN (SELECT parent, sum(value) FROM items GROUP BY 1) g ON g.parent = k.kind",
+            &["!Seq Scan on items"],
+        ),
+        (
+            "SELECT k.kind, i.id FROM items i RIGHT JOIN kinds k ON i.parent = k.kind AND i.value < 20",
+            &["!Seq Scan on items"],
+        ),
+        (
+            "SELECT * FROM kinds k LEFT JOIN items i ON i.parent = k.kind AND i.value < 20 WHERE i.id IS NULL",
+            &["Anti Join"],
+        ),
+    ]);
+}
+
+#[test]
+fn only_left_joins_without_effect_are_removed() {
+    check(&[
+        ("SELECT id FROM items LEFT JOIN kinds USING (kind)", &["!kinds"]),
+        (
+            "SELECT k.kind FROM kinds k LEFT JOIN (SELECT kind FROM items GROUP BY 1) g USING (kind)",
+            &["!items"],
+        ),
+        (
+            "SELECT kind FROM kinds k LEFT JOIN LATERAL (SELECT id FROM items WHERE id > k.kind LIMIT 1) i ON true",
+            &["!items"],
+        ),
+        ("SELECT a.kind FROM kinds a LEFT JOIN kinds b USING (name)", &["Join"]),
+        ("SELECT a.kind FROM kinds a LEFT JOIN kinds b ON b.kind = b.kind", &["Join"]),
+    ]);
+}
+
+#[test]
+fn limits_and_aggregates_move_below_joins() {
+    let catalog = catalog();
+    for query in [
+        "SELECT id, name FROM items LEFT JOIN kinds USING (kind) ORDER BY value DESC, id LIMIT 5 OFFSET 20",
+        "SELECT k.kind FROM kinds k LEFT JOIN items i USING (kind) ORDER BY k.kind DESC LIMIT 5",
+        "SELECT id FROM items UNION ALL SELECT kind FROM kinds ORDER BY 1 LIMIT 9 OFFSET 1",
+    ] {
+        let (rows, shown) = compare(&catalog, query, &common::context());
+        assert!(rows > 0 && shown.matches("Limit").count() > 1, "{query}\n{shown}");
+    }
+    let query = "SELECT name, count(*), count(id), sum(value), min(value) \
+                 FROM kinds LEFT JOIN items USING (kind) GROUP BY name";
+    let (_, shown) = compare(&catalog, query, &common::context());
+    assert_eq!(shown.matches("HashAggregate").count(), 2, "{shown}");
+}
