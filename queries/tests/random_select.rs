@@ -5,7 +5,12 @@
 //! those seeds directly with that PostgreSQL server.
 
 #[path = "../../tests/src/random_select/mod.rs"]
-#[allow(dead_code, unreachable_pub, reason = "it belongs to the black-box tests, which publish it")]
+#[allow(
+    dead_code,
+    unused_imports,
+    unreachable_pub,
+    reason = "it belongs to the black-box tests, which publish it"
+)]
 mod generator;
 
 use std::collections::BTreeMap;

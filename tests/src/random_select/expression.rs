@@ -26,6 +26,9 @@ impl Generator {
     }
 
     pub(super) fn literal(&mut self, ty: Ty) -> String {
+        if let Some(literal) = self.sampled_literal(ty) {
+            return literal;
+        }
         match ty {
             Text => {
                 let values =

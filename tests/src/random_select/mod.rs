@@ -2,9 +2,12 @@
 //!
 //! A statement depends only on its seed, and its result is deterministic. Rows are ordered by all columns before a
 //! LIMIT, window functions and ordered aggregates see a total order, and floats are never summed.
+//!
+//! [`random_select`] is for a small schedule, and [`random_large_select`] for a large one.
 
 mod expression;
 mod from;
+mod large;
 mod predicate;
 mod query;
 mod source;
@@ -14,9 +17,11 @@ use std::fmt::Write as _;
 
 use source::Source;
 
+pub use large::{SAMPLE_QUERY, SampleLeg, random_large_select};
+
 /// Generates the SELECT statement for a seed.
 pub fn random_select(seed: u64) -> String {
-    Generator { state: seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ 0x5EED, aliases: 0 }.statement()
+    Generator::new(seed).statement()
 }
 
 /// The type of an expression.
@@ -39,6 +44,8 @@ enum Ty {
 struct Generator {
     state: u64,
     aliases: usize,
+    /// The legs from which literals are drawn, starting with the anchor. Empty for a small schedule.
+    sample: Vec<SampleLeg>,
 }
 
 /// A query that is usable in FROM or in a set operation.
@@ -48,6 +55,11 @@ struct Query {
 }
 
 impl Generator {
+    fn new(seed: u64) -> Self {
+        let state = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ 0x5EED;
+        Self { state, aliases: 0, sample: Vec::new() }
+    }
+
     /// The next number of `SplitMix64`.
     fn next(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9E37_79B9_7F4A_7C15);
