@@ -5,10 +5,11 @@ use jiff::tz::TimeZone;
 use super::calendar::civil;
 use super::style::write_styled;
 use super::{
-    DATE_INFINITY, DATE_MINUS_INFINITY, DAY, HOUR, MINUTE, SECOND, TIMESTAMP_INFINITY,
-    TIMESTAMP_MINUS_INFINITY, zone,
+    DATE_INFINITY, DATE_MINUS_INFINITY, DAY, SECOND, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY,
+    zone,
 };
 use crate::context::Settings;
+use crate::text::number::{write_int, write_u64};
 use crate::{Datum, Interval};
 
 /// Writes a date, time or interval value in the session's time zone and styles.
@@ -39,11 +40,22 @@ pub fn write(value: &Datum, zone: &TimeZone, out: &mut Vec<u8>) {
 /// Writes a number, zero-padded to `width` digits.
 pub(super) fn padded(value: i64, width: usize, out: &mut Vec<u8>) {
     if (0..100).contains(&value) && width == 2 {
-        let value = u8::try_from(value).expect("below 100");
-        out.extend_from_slice(&[b'0' + value / 10, b'0' + value % 10]);
-    } else {
-        out.extend_from_slice(format!("{value:0width$}").as_bytes());
+        return out.extend_from_slice(&two_digits(value));
     }
+    if value < 0 {
+        out.push(b'-');
+    }
+    let magnitude = value.unsigned_abs();
+    let digits = usize::try_from(magnitude.checked_ilog10().unwrap_or(0)).unwrap_or(0) + 1;
+    out.resize(out.len() + width.saturating_sub(digits + usize::from(value < 0)), b'0');
+    write_u64(magnitude, out);
+}
+
+/// Returns the digits of a number from 0 to 99.
+#[inline]
+fn two_digits(value: i64) -> [u8; 2] {
+    let value = u8::try_from(value).unwrap_or(0);
+    [b'0' + value / 10, b'0' + value % 10]
 }
 
 pub(super) fn write_infinity(value: i64, out: &mut Vec<u8>) {
@@ -54,11 +66,11 @@ pub(super) fn write_infinity(value: i64, out: &mut Vec<u8>) {
 fn write_day(days: i64, out: &mut Vec<u8>) -> bool {
     let day = civil(days);
     let before_christ = day.year <= 0;
-    padded(if before_christ { 1 - day.year } else { day.year }, 4, out);
-    out.push(b'-');
-    padded(day.month, 2, out);
-    out.push(b'-');
-    padded(day.day, 2, out);
+    let year = if before_christ { 1 - day.year } else { day.year };
+    padded(year / 100, 2, out);
+    let ([y1, y2], [m1, m2]) = (two_digits(year % 100), two_digits(day.month));
+    let [d1, d2] = two_digits(day.day);
+    out.extend_from_slice(&[y1, y2, b'-', m1, m2, b'-', d1, d2]);
     before_christ
 }
 
@@ -82,12 +94,7 @@ pub(super) fn write_fraction(microseconds: i64, out: &mut Vec<u8>) {
 }
 
 pub(super) fn write_time(microseconds: i64, out: &mut Vec<u8>) {
-    padded(microseconds / HOUR, 2, out);
-    out.push(b':');
-    padded(microseconds / MINUTE % 60, 2, out);
-    out.push(b':');
-    padded(microseconds / SECOND % 60, 2, out);
-    write_fraction(microseconds % SECOND, out);
+    write_clock(microseconds.unsigned_abs(), out);
 }
 
 /// Writes a UTC offset, given in seconds east, as `+hh[:mm[:ss]]`.
@@ -160,7 +167,9 @@ pub(crate) fn write_interval(interval: Interval, out: &mut Vec<u8>) {
         if negative_before && value > 0 {
             out.push(b'+');
         }
-        out.extend_from_slice(format!("{value} {unit}").as_bytes());
+        write_int(value, out);
+        out.push(b' ');
+        out.extend_from_slice(unit.as_bytes());
         if value != 1 {
             out.push(b's');
         }
@@ -185,9 +194,8 @@ pub(crate) fn write_interval(interval: Interval, out: &mut Vec<u8>) {
 fn write_clock(microseconds: u64, out: &mut Vec<u8>) {
     let part = |value: u64| i64::try_from(value).unwrap_or(0);
     padded(part(microseconds / 3_600_000_000), 2, out);
-    out.push(b':');
-    padded(part(microseconds / 60_000_000 % 60), 2, out);
-    out.push(b':');
-    padded(part(microseconds / 1_000_000 % 60), 2, out);
+    let [m1, m2] = two_digits(part(microseconds / 60_000_000 % 60));
+    let [s1, s2] = two_digits(part(microseconds / 1_000_000 % 60));
+    out.extend_from_slice(&[b':', m1, m2, b':', s1, s2]);
     write_fraction(part(microseconds % 1_000_000), out);
 }

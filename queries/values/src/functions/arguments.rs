@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use crate::error::{Result, SqlError};
 use crate::{ArrayValue, Datum, Interval, Jsonb, Numeric, PgType};
 
@@ -89,7 +91,7 @@ pub(crate) struct Typed<'a> {
     /// The values, without the types.
     pub(crate) values: &'a [Datum],
     /// The type of each value.
-    pub(crate) types: Vec<PgType>,
+    pub(crate) types: SmallVec<[PgType; 16]>,
     /// Whether the last value was passed with `VARIADIC` and is therefore an array of the actual arguments.
     pub(crate) variadic: bool,
 }

@@ -7,7 +7,7 @@ use crate::Datum;
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState};
-use crate::text::to_string;
+use crate::text::{self, to_string};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -41,8 +41,11 @@ fn concat_ws(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
 /// Implements `anynonarray || text` and `text || anynonarray`.
 fn append(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(arguments)?;
-    let shown = types.iter().zip(values).map(|(ty, value)| show(context, *ty, value));
-    Ok(shown.collect::<String>().into())
+    let mut out = Vec::with_capacity(32);
+    for (ty, value) in types.iter().zip(values) {
+        text::write(value, *ty, &context.settings, &mut out);
+    }
+    Ok(Datum::text(String::from_utf8_lossy(&out)))
 }
 
 /// Quotes an identifier if SQL requires it.

@@ -52,6 +52,7 @@ fn write_at(
                 write_string(&String::from_utf8_lossy(&word), out);
             }
         }
+        Datum::Text(it) => write_string(it, out),
         Datum::Json(it) => out.extend_from_slice(it.as_bytes()),
         Datum::Jsonb(it) => write_jsonb(it, out),
         Datum::Date(_) | Datum::Timestamp(_) | Datum::TimestampTz(_) => {

@@ -4,7 +4,7 @@ use num_bigint::BigInt;
 use num_integer::Integer;
 use num_traits::{Signed, ToPrimitive, Zero};
 
-use super::{SCALE_MAX, checked, digits_of, power_of_ten};
+use super::{SCALE_MAX, checked, digits_of, power_of_ten, small, small_power};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
 use crate::error::{Result, SqlError, SqlState};
 
@@ -26,6 +26,11 @@ fn raise(coefficient: &BigInt, from: u32, to: u32) -> BigInt {
 
 /// `numerator / denominator`, rounded half away from zero.
 pub(crate) fn divide_rounded(numerator: &BigInt, denominator: &BigInt) -> BigInt {
+    if let (Some(numerator), Some(denominator)) = (numerator.to_i128(), denominator.to_i128())
+        && let Some(quotient) = divide_small_rounded(numerator, denominator)
+    {
+        return quotient.into();
+    }
     let (quotient, remainder) = numerator.div_rem(denominator);
     if (remainder.abs() << 1_u32) >= denominator.abs() {
         let up = if numerator.is_negative() == denominator.is_negative() { 1 } else { -1 };
@@ -33,6 +38,14 @@ pub(crate) fn divide_rounded(numerator: &BigInt, denominator: &BigInt) -> BigInt
     } else {
         quotient
     }
+}
+
+/// Like [`divide_rounded`]. Returns `None` on overflow.
+fn divide_small_rounded(numerator: i128, denominator: i128) -> Option<i128> {
+    let quotient = numerator.checked_div(denominator)?;
+    let remainder = (numerator - quotient * denominator).unsigned_abs();
+    let is_rounded_up = remainder >= denominator.unsigned_abs() - remainder;
+    quotient.checked_add(i128::from(is_rounded_up) * numerator.signum() * denominator.signum())
 }
 
 /// Returns the infinity with the given sign.
@@ -46,6 +59,11 @@ impl Numeric {
         match (self, other) {
             (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
                 let scale = *s.max(t);
+                if let (Some(a), Some(b)) = (small(a, scale - s), small(b, scale - t))
+                    && let Some(sum) = a.checked_add(b)
+                {
+                    return checked(sum.into(), scale);
+                }
                 checked(raise(a, *s, scale) + raise(b, *t, scale), scale)
             }
             (NaN, _) | (_, NaN) | (Infinity, NegativeInfinity) | (NegativeInfinity, Infinity) => {
@@ -64,10 +82,14 @@ impl Numeric {
     /// `self * other`.
     pub fn mul(&self, other: &Self) -> Result<Self> {
         match (self, other) {
+            (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t })
+                if s + t <= SCALE_MAX =>
+            {
+                checked(a * b, s + t)
+            }
             (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
                 let product = Self::new(a * b, s + t);
-                let Finite { coefficient, scale } = product.round(i64::from(SCALE_MAX.min(s + t)))
-                else {
+                let Finite { coefficient, scale } = product.round(i64::from(SCALE_MAX)) else {
                     return Ok(NaN);
                 };
                 checked(coefficient, scale)
@@ -101,7 +123,14 @@ impl Numeric {
             (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
                 // a/10^s / (b/10^t) * 10^scale
                 let exponent = i64::from(*t) + i64::from(scale) - i64::from(*s);
-                let shift = power_of_ten(u32::try_from(exponent.unsigned_abs()).unwrap_or(0));
+                let shift = u32::try_from(exponent.unsigned_abs()).unwrap_or(0);
+                let (of_a, of_b) = if exponent >= 0 { (shift, 0) } else { (0, shift) };
+                if let (Some(a), Some(b)) = (small(a, of_a), small(b, of_b))
+                    && let Some(quotient) = divide_small_rounded(a, b)
+                {
+                    return checked(quotient.into(), scale);
+                }
+                let shift = power_of_ten(shift);
                 let quotient = if exponent >= 0 {
                     divide_rounded(&(a * shift), b)
                 } else {
@@ -138,6 +167,11 @@ impl Numeric {
         let whole = digits - i64::from(*scale);
         let weight = (whole - 1).div_euclid(4);
         let taken = whole - weight * 4;
+        if let Ok(dropped) = u32::try_from(digits - taken)
+            && let (Some(small), Some(power)) = (coefficient.to_i128(), small_power(dropped))
+        {
+            return (weight, u32::try_from((small / power).unsigned_abs()).unwrap_or(0));
+        }
         let magnitude = coefficient.abs();
         let first = if digits > taken {
             magnitude / power_of_ten(u32::try_from(digits - taken).unwrap_or(0))

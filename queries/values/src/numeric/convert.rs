@@ -31,7 +31,15 @@ impl Numeric {
             Self::NaN => Ok(f64::NAN),
             Self::Infinity => Ok(f64::INFINITY),
             Self::NegativeInfinity => Ok(f64::NEG_INFINITY),
-            Self::Finite { .. } => crate::text::number::read_float8(&self.to_string()),
+            Self::Finite { coefficient, scale } => {
+                // Both operands are exact as floats, so the quotient is correctly rounded.
+                let exact = |it: &i64| it.unsigned_abs() < 1 << f64::MANTISSA_DIGITS;
+                let power = 10_i64.checked_pow(*scale).filter(exact).and_then(|it| it.to_f64());
+                match (coefficient.to_i64().filter(exact).and_then(|it| it.to_f64()), power) {
+                    (Some(coefficient), Some(power)) => Ok(coefficient / power),
+                    _ => crate::text::number::read_float8(&self.to_string()),
+                }
+            }
         }
     }
 

@@ -14,6 +14,7 @@ use num_bigint::{BigInt, Sign};
 use num_traits::{Signed, ToPrimitive, Zero};
 pub use transcendental::factorial;
 
+use super::text::number::write_u64;
 use super::text::{invalid_syntax, is_space, trim};
 use super::{Datum, Numeric, PgType};
 use crate::error::{Result, SqlError, SqlState};
@@ -93,9 +94,30 @@ pub(crate) fn power_of_ten(exponent: u32) -> BigInt {
     }
 }
 
+/// Returns `coefficient * 10^exponent` if it fits in 128 bits. Most values do, and their arithmetic needs no allocation.
+#[inline]
+pub(crate) fn small(coefficient: &BigInt, exponent: u32) -> Option<i128> {
+    let coefficient = coefficient.to_i128()?;
+    if exponent == 0 { Some(coefficient) } else { coefficient.checked_mul(small_power(exponent)?) }
+}
+
+/// Returns `10^exponent` if it fits in 128 bits.
+#[inline]
+pub(crate) fn small_power(exponent: u32) -> Option<i128> {
+    const POWERS: [i128; 39] = {
+        let (mut powers, mut at) = ([1; 39], 1);
+        while at < powers.len() {
+            powers[at] = powers[at - 1] * 10;
+            at += 1;
+        }
+        powers
+    };
+    POWERS.get(usize::try_from(exponent).ok()?).copied()
+}
+
 /// Returns the number of decimal digits, or 0 for zero.
 pub(crate) fn digits_of(coefficient: &BigInt) -> u64 {
-    if let Some(small) = coefficient.abs().to_u128() {
+    if let Some(small) = coefficient.magnitude().to_u128() {
         return small.checked_ilog10().map_or(0, |log| u64::from(log) + 1);
     }
     u64::try_from(coefficient.magnitude().to_str_radix(10).len()).unwrap_or(u64::MAX)
@@ -135,6 +157,10 @@ pub fn compare(left: &Numeric, right: &Numeric) -> Ordering {
     };
     if s == t || a.sign() != b.sign() {
         return a.cmp(b);
+    }
+    let scale = *s.max(t);
+    if let (Some(a), Some(b)) = (small(a, scale - s), small(b, scale - t)) {
+        return a.cmp(&b);
     }
     if s < t { (a * power_of_ten(t - s)).cmp(b) } else { a.cmp(&(b * power_of_ten(s - t))) }
 }
@@ -262,24 +288,24 @@ pub fn write(value: &Numeric, out: &mut Vec<u8>) {
         Numeric::Infinity => return out.extend_from_slice(b"Infinity"),
         Numeric::NegativeInfinity => return out.extend_from_slice(b"-Infinity"),
     };
-    let digits = coefficient.magnitude().to_str_radix(10);
     if coefficient.is_negative() {
         out.push(b'-');
     }
+    let start = out.len();
+    match coefficient.magnitude().to_u64() {
+        Some(small) => write_u64(small, out),
+        None => out.extend_from_slice(coefficient.magnitude().to_str_radix(10).as_bytes()),
+    }
     let scale = usize::try_from(scale).unwrap_or(usize::MAX);
     if scale == 0 {
-        return out.extend_from_slice(digits.as_bytes());
+        return;
     }
-    if digits.len() > scale {
-        let (whole, fraction) = digits.split_at(digits.len() - scale);
-        out.extend_from_slice(whole.as_bytes());
-        out.push(b'.');
-        out.extend_from_slice(fraction.as_bytes());
-    } else {
-        out.extend_from_slice(b"0.");
-        out.resize(out.len() + scale - digits.len(), b'0');
-        out.extend_from_slice(digits.as_bytes());
+    // At least one digit precedes the decimal point.
+    let zeros = (scale + 1).saturating_sub(out.len() - start);
+    if zeros > 0 {
+        out.splice(start..start, std::iter::repeat_n(b'0', zeros));
     }
+    out.insert(out.len() - scale, b'.');
 }
 
 impl std::fmt::Display for Numeric {

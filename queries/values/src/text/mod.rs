@@ -117,7 +117,12 @@ pub fn write(value: &Datum, ty: PgType, settings: &Settings, out: &mut Vec<u8>) 
 
 /// Returns the text format of a value as a string. Any invalid UTF-8 becomes the replacement character.
 pub fn to_string(value: &Datum, ty: PgType, settings: &Settings) -> String {
-    let mut out = Vec::new();
+    /// The length of most scalar values in bytes, so that they need one allocation.
+    const USUAL_BYTES: usize = 40;
+    if let Datum::Text(text) = value {
+        return text.as_str().to_owned();
+    }
+    let mut out = Vec::with_capacity(USUAL_BYTES);
     write(value, ty, settings, &mut out);
     String::from_utf8(out)
         .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())

@@ -85,7 +85,8 @@ fn null_key(place: usize) -> SqlError {
 fn json_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let settings = &context.settings;
     let Some(pairs) = pairs(a, "json_build_object")? else { return Ok(Datum::Null) };
-    let mut out = vec![b'{'];
+    let mut out = Vec::with_capacity(32 * pairs.len());
+    out.push(b'{');
     for (place, [(key_type, key), (ty, value)]) in pairs.iter().enumerate() {
         if key.is_null() {
             return Err(null_key(place));
@@ -93,7 +94,10 @@ fn json_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         if place > 0 {
             out.extend_from_slice(b", ");
         }
-        json::write_string(&build::key(key, *key_type, settings)?, &mut out);
+        match key {
+            Datum::Text(key) => json::write_string(key, &mut out),
+            _ => json::write_string(&build::key(key, *key_type, settings)?, &mut out),
+        }
         out.extend_from_slice(b" : ");
         build::write_json(value, *ty, settings, &mut out)?;
     }
