@@ -43,3 +43,12 @@ pub const TIMESTAMP_MINUS_INFINITY: i64 = i64::MIN;
 pub const DATE_INFINITY: i32 = i32::MAX;
 /// The representation of `-infinity` in `date`.
 pub const DATE_MINUS_INFINITY: i32 = i32::MIN;
+
+/// The part of a local timestamp that a function's result depends on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Resolution {
+    /// The length of the smallest significant unit, in microseconds.
+    pub(crate) unit: i64,
+    /// Whether the result depends on the date, and not only on the time of day.
+    pub(crate) has_date: bool,
+}

@@ -146,15 +146,13 @@ pub(crate) fn unit(word: &str) -> Option<Unit> {
 
 /// Looks up the timestamp field names that are not interval units, such as `dow` and `epoch`.
 pub(crate) fn field(word: &str) -> Option<Unit> {
-    match find(word) {
-        Some(Token::Unit(
-            it @ (Unit::DayOfWeek
-            | Unit::DayOfYear
-            | Unit::IsoDayOfWeek
-            | Unit::IsoYear
-            | Unit::Julian),
-        )) => Some(it),
-        Some(Token::Named(SpecialValue::Epoch)) => Some(Unit::Epoch),
-        _ => None,
-    }
+    Some(match word {
+        "dow" => Unit::DayOfWeek,
+        "doy" => Unit::DayOfYear,
+        "isodow" => Unit::IsoDayOfWeek,
+        "isoyear" => Unit::IsoYear,
+        "j" | "jd" | "julian" => Unit::Julian,
+        "epoch" => Unit::Epoch,
+        _ => return None,
+    })
 }

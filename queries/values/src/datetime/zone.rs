@@ -1,6 +1,6 @@
 //! Time zone lookup and UTC offsets, following PostgreSQL's rules.
 
-use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone, TimeZoneDatabase};
 
 use super::calendar::{self, UNIX_DAYS};
 use super::error::ParseError;
@@ -13,6 +13,9 @@ const YEAR_MAX: i64 = 9_900;
 
 /// The maximum number of transitions searched for an abbreviation in each direction, as recurring rules never end.
 const TRANSITIONS_MAX: usize = 400;
+
+/// The maximum number of transitions that [`offsets_between`] lists.
+const LISTED_TRANSITIONS_MAX: usize = 64;
 
 /// 400 years in microseconds.
 const CYCLE: i64 = 146_097 * DAY;
@@ -33,7 +36,26 @@ fn unix(microseconds: i64) -> jiff::Timestamp {
 
 /// Returns the offset in seconds east of UTC at a timestamp in microseconds since 2000-01-01 UTC.
 pub fn offset_at(zone: &TimeZone, microseconds: i64) -> i64 {
-    i64::from(zone.to_offset(unix(microseconds)).seconds())
+    let offset =
+        if *zone == TimeZone::UTC { Offset::UTC } else { zone.to_offset(unix(microseconds)) };
+    i64::from(offset.seconds())
+}
+
+/// Lists the offsets in effect from `first` to `last`, each after the UTC timestamp from which it applies. The first
+/// entry applies from `first`. Returns `None` if there are too many. The timestamps must lie between 1970 and 9900.
+pub(crate) fn offsets_between(zone: &TimeZone, first: i64, last: i64) -> Option<Vec<(i64, i64)>> {
+    let mut offsets = vec![(first, offset_at(zone, first))];
+    for transition in zone.following(unix(first)) {
+        let start = transition.timestamp().as_microsecond() - UNIX_DAYS * DAY;
+        if start > last {
+            break;
+        }
+        if offsets.len() > LISTED_TRANSITIONS_MAX {
+            return None;
+        }
+        offsets.push((start, i64::from(transition.offset().seconds())));
+    }
+    Some(offsets)
 }
 
 /// Returns the zone's abbreviation at a UTC timestamp, and whether daylight saving time is in effect.
@@ -45,6 +67,9 @@ pub fn abbreviation_at(zone: &TimeZone, microseconds: i64) -> (String, bool) {
 /// Returns the offset in seconds east of UTC for a local time in microseconds since 2000-01-01 00:00. A skipped time
 /// uses the offset before the transition, and an ambiguous time uses the offset after it.
 pub fn offset_of_local(zone: &TimeZone, microseconds: i64) -> i64 {
+    if *zone == TimeZone::UTC {
+        return 0;
+    }
     let local = within(microseconds);
     let civil = calendar::civil(local.div_euclid(DAY));
     let seconds = local.rem_euclid(DAY) / SECOND;
@@ -129,7 +154,7 @@ fn posix_without_rule(name: &str) -> Option<TimeZone> {
     if magnitude.split(':').count() > 3 || seconds > 25 * 3600 {
         return None;
     }
-    jiff::tz::Offset::from_seconds(sign * seconds).ok().map(TimeZone::fixed)
+    Offset::from_seconds(sign * seconds).ok().map(TimeZone::fixed)
 }
 
 /// Parses an ISO 8601 offset such as `+02:00` into seconds east of UTC, or returns `None` if the text is not numeric. A

@@ -1,10 +1,11 @@
 //! The definitions of functions, aggregates and procedures: their signatures and implementations.
 
+use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt;
 
 use crate::context::EvalContext;
-use crate::error::Result;
+use crate::error::{Result, SqlError};
 use crate::{Datum, PgType};
 
 /// A function's volatility, which determines when a call may be folded into a constant.
@@ -67,7 +68,7 @@ pub struct AggregateFunction {
 }
 
 /// The state of an aggregate over one group.
-pub trait Accumulator: Send + fmt::Debug {
+pub trait Accumulator: Any + Send + Sync + fmt::Debug {
     /// Accumulates the argument values of one row.
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()>;
     /// Returns the result for the rows added so far. More rows may be added afterwards.
@@ -76,6 +77,21 @@ pub trait Accumulator: Send + fmt::Debug {
     fn bytes(&self) -> usize {
         0
     }
+    /// Returns whether [`Accumulator::merge`] is supported. The state then has a small size, and the order of the rows
+    /// does not affect the result's value.
+    fn can_merge(&self) -> bool {
+        false
+    }
+    /// Accumulates all rows that were added to `other`, an accumulator of the same aggregate.
+    fn merge(&mut self, _context: &EvalContext, _other: &dyn Accumulator) -> Result<()> {
+        Err(SqlError::internal("the states of this aggregate cannot be merged"))
+    }
+}
+
+/// Downcasts the argument of [`Accumulator::merge`].
+pub(super) fn downcast<T: Accumulator>(other: &dyn Accumulator) -> Result<&T> {
+    let other: &dyn Any = other;
+    other.downcast_ref().ok_or_else(|| SqlError::internal("merged states have different types"))
 }
 
 /// A set-returning function.

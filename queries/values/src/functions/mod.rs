@@ -41,6 +41,7 @@ mod unistr;
 mod windows;
 
 pub use arguments::Arguments;
+pub use datetime::buckets::TimeBuckets;
 pub use function::{
     Accumulator, AggregateFunction, CompareFn, FunctionTable, Procedure, ScalarFunction,
     SetFunction, Volatility, WindowFunction, WindowKind,

@@ -5,6 +5,7 @@ use crate::PgType::*;
 use crate::context::EvalContext;
 use crate::error::Result;
 use crate::functions::define::aggregate;
+use crate::functions::function::downcast;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
 /// An accumulator that reduces its inputs with a binary operation.
@@ -26,6 +27,19 @@ impl Accumulator for Reduction {
 
     fn value(&self, _: &EvalContext) -> Result<Datum> {
         Ok(self.value.clone())
+    }
+
+    fn can_merge(&self) -> bool {
+        true
+    }
+
+    fn merge(&mut self, context: &EvalContext, other: &dyn Accumulator) -> Result<()> {
+        let other: &Self = downcast(other)?;
+        if other.value.is_null() {
+            Ok(())
+        } else {
+            self.add(context, std::slice::from_ref(&other.value))
+        }
     }
 }
 

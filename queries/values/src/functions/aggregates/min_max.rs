@@ -7,6 +7,7 @@ use crate::context::EvalContext;
 use crate::error::Result;
 use crate::functions::compare::no_operator;
 use crate::functions::define::aggregate;
+use crate::functions::function::downcast;
 use crate::functions::{Accumulator, AggregateFunction, CompareFn};
 use crate::{Datum, compare, is_ordered};
 
@@ -35,6 +36,19 @@ impl Accumulator for Extreme {
 
     fn value(&self, _: &EvalContext) -> Result<Datum> {
         Ok(self.value.clone())
+    }
+
+    fn can_merge(&self) -> bool {
+        true
+    }
+
+    fn merge(&mut self, context: &EvalContext, other: &dyn Accumulator) -> Result<()> {
+        let other: &Self = downcast(other)?;
+        if other.value.is_null() {
+            Ok(())
+        } else {
+            self.add(context, std::slice::from_ref(&other.value))
+        }
     }
 }
 

@@ -8,9 +8,10 @@ use crate::context::EvalContext;
 use crate::datetime::arithmetic::{scale, sum};
 use crate::error::Result;
 use crate::functions::define::aggregate;
+use crate::functions::function::downcast;
 use crate::functions::integers::out_of_range;
 use crate::functions::{Accumulator, AggregateFunction, Arguments, floats};
-use crate::numeric::power_of_ten;
+use crate::numeric::{power_of_ten, small};
 
 /// The state of `count`. The aggregate is strict, so it never receives null arguments.
 #[derive(Debug, Default)]
@@ -75,12 +76,25 @@ impl Accumulator for Integers {
             SumOrAverage::Average => sum.div(&crate::Numeric::from(self.count)).map(Datum::from),
         }
     }
+
+    fn can_merge(&self) -> bool {
+        true
+    }
+
+    fn merge(&mut self, _: &EvalContext, other: &dyn Accumulator) -> Result<()> {
+        let other: &Self = downcast(other)?;
+        self.sum += other.sum;
+        self.count += other.count;
+        Ok(())
+    }
 }
 
 /// The state for `numeric`. NaN and the infinities are separate flags, which keeps the sum a plain big integer.
 #[derive(Debug)]
 struct Numerics {
+    /// The coefficient of the total is `sum + small_sum`. The latter takes all values that fit, without allocation.
     sum: BigInt,
+    small_sum: i128,
     scale: u32,
     count: i64,
     nan: bool,
@@ -94,6 +108,7 @@ impl Numerics {
         let sum = BigInt::ZERO;
         Box::new(Self {
             sum,
+            small_sum: 0,
             scale: 0,
             count: 0,
             nan: false,
@@ -101,6 +116,23 @@ impl Numerics {
             negative: false,
             wanted,
         })
+    }
+
+    fn total(&self) -> BigInt {
+        &self.sum + self.small_sum
+    }
+
+    fn add_finite(&mut self, coefficient: &BigInt, scale: u32) {
+        if scale > self.scale {
+            self.sum = self.total() * power_of_ten(scale - self.scale);
+            (self.small_sum, self.scale) = (0, scale);
+        }
+        let exponent = self.scale - scale;
+        match small(coefficient, exponent).and_then(|it| it.checked_add(self.small_sum)) {
+            Some(sum) => self.small_sum = sum,
+            None if exponent == 0 => self.sum += coefficient,
+            None => self.sum += coefficient * power_of_ten(exponent),
+        }
     }
 }
 
@@ -111,17 +143,7 @@ impl Accumulator for Numerics {
             crate::Numeric::NaN => self.nan = true,
             crate::Numeric::Infinity => self.positive = true,
             crate::Numeric::NegativeInfinity => self.negative = true,
-            crate::Numeric::Finite { coefficient, scale } if *scale == self.scale => {
-                self.sum += coefficient;
-            }
-            crate::Numeric::Finite { coefficient, scale } if *scale > self.scale => {
-                self.sum *= power_of_ten(scale - self.scale);
-                self.sum += coefficient;
-                self.scale = *scale;
-            }
-            crate::Numeric::Finite { coefficient, scale } => {
-                self.sum += coefficient * power_of_ten(self.scale - scale);
-            }
+            crate::Numeric::Finite { coefficient, scale } => self.add_finite(coefficient, *scale),
         }
         Ok(())
     }
@@ -134,12 +156,26 @@ impl Accumulator for Numerics {
             (true, ..) | (_, true, true) => crate::Numeric::NaN,
             (_, true, _) => crate::Numeric::Infinity,
             (_, _, true) => crate::Numeric::NegativeInfinity,
-            _ => crate::numeric::checked(self.sum.clone(), self.scale)?,
+            _ => crate::numeric::checked(self.total(), self.scale)?,
         };
         match self.wanted {
             SumOrAverage::Sum => Ok(Datum::from(sum)),
             SumOrAverage::Average => sum.div(&crate::Numeric::from(self.count)).map(Datum::from),
         }
+    }
+
+    fn can_merge(&self) -> bool {
+        true
+    }
+
+    fn merge(&mut self, _: &EvalContext, other: &dyn Accumulator) -> Result<()> {
+        let other: &Self = downcast(other)?;
+        self.add_finite(&other.total(), other.scale);
+        self.count += other.count;
+        self.nan |= other.nan;
+        self.positive |= other.positive;
+        self.negative |= other.negative;
+        Ok(())
     }
 }
 
@@ -225,6 +261,17 @@ impl Accumulator for Intervals {
                 Datum::Interval(scale(self.sum, |part| part / floats::from_int8(self.count))?)
             }
         })
+    }
+
+    fn can_merge(&self) -> bool {
+        true
+    }
+
+    fn merge(&mut self, _: &EvalContext, other: &dyn Accumulator) -> Result<()> {
+        let other: &Self = downcast(other)?;
+        self.sum = sum(self.sum, other.sum)?;
+        self.count += other.count;
+        Ok(())
     }
 }
 

@@ -6,6 +6,7 @@ use crate::context::EvalContext;
 use crate::error::Result;
 use crate::functions::define::aggregate;
 use crate::functions::floats::{from_int8, overflow};
+use crate::functions::function::downcast;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
 /// The statistic to compute.
@@ -24,19 +25,29 @@ struct Exact {
     count: i64,
     sum: crate::Numeric,
     squares: crate::Numeric,
+    /// The sum and the sum of squares of `int2` and `int4` inputs, which `sum` and `squares` exclude.
+    integers: (i128, i128),
     /// Whether any input was NaN or infinite.
     unusual: bool,
 }
 
+impl Exact {
+    fn add_integer(&mut self, value: i64) -> Result<()> {
+        self.integers.0 += i128::from(value);
+        self.integers.1 += i128::from(value * value);
+        Ok(())
+    }
+}
+
 impl Accumulator for Exact {
     fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
+        self.count += 1;
         let value = match arguments {
-            [Datum::Int2(it)] => crate::Numeric::from(i64::from(*it)),
-            [Datum::Int4(it)] => crate::Numeric::from(i64::from(*it)),
+            [Datum::Int2(it)] => return self.add_integer(i64::from(*it)),
+            [Datum::Int4(it)] => return self.add_integer(i64::from(*it)),
             [Datum::Int8(it)] => crate::Numeric::from(*it),
             _ => arguments.numeric(0)?.clone(),
         };
-        self.count += 1;
         if !matches!(value, crate::Numeric::Finite { .. }) {
             self.unusual = true;
             return Ok(());
@@ -54,7 +65,9 @@ impl Accumulator for Exact {
             return Ok(Datum::from(crate::Numeric::NaN));
         }
         let count = crate::Numeric::from(self.count);
-        let numerator = count.mul(&self.squares)?.sub(&self.sum.mul(&self.sum)?)?;
+        let sum = self.sum.add(&self.integers.0.into())?;
+        let squares = self.squares.add(&self.integers.1.into())?;
+        let numerator = count.mul(&squares)?.sub(&sum.mul(&sum)?)?;
         if numerator.signum() <= 0 {
             return Ok(Datum::from(crate::Numeric::zero()));
         }
@@ -63,6 +76,20 @@ impl Accumulator for Exact {
         let variance = numerator.div(&divisor)?;
         let result = if self.measure.root { variance.sqrt_to(variance.scale())? } else { variance };
         Ok(Datum::from(result))
+    }
+
+    fn can_merge(&self) -> bool {
+        true
+    }
+
+    fn merge(&mut self, _: &EvalContext, other: &dyn Accumulator) -> Result<()> {
+        let other: &Self = downcast(other)?;
+        self.count += other.count;
+        self.sum = self.sum.add(&other.sum)?;
+        self.squares = self.squares.add(&other.squares)?;
+        self.integers = (self.integers.0 + other.integers.0, self.integers.1 + other.integers.1);
+        self.unusual |= other.unusual;
+        Ok(())
     }
 }
 
@@ -112,7 +139,14 @@ impl Accumulator for Floats {
 
 fn exact(sample: bool, root: bool) -> Box<dyn Accumulator> {
     let (sum, squares) = (crate::Numeric::zero(), crate::Numeric::zero());
-    Box::new(Exact { measure: Measure { sample, root }, count: 0, sum, squares, unusual: false })
+    Box::new(Exact {
+        measure: Measure { sample, root },
+        count: 0,
+        sum,
+        squares,
+        integers: (0, 0),
+        unusual: false,
+    })
 }
 
 fn floats(sample: bool, root: bool) -> Box<dyn Accumulator> {

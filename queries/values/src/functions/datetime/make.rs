@@ -89,7 +89,7 @@ fn make_timestamptz_at(_: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let local = local(a)?;
     let name = a.text(6)?;
     let zone = match iso_offset(name)? {
-        Some(seconds) => NamedZone::Fixed(seconds),
+        Some(seconds) => NamedZone::Fixed(seconds).into(),
         None => zone_of(name)?,
     };
     Ok(Datum::TimestampTz(checked(Some(zone.to_utc(local)))?))

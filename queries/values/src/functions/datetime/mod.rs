@@ -1,6 +1,7 @@
 //! Functions and operators on dates, times, timestamps and intervals.
 
 pub(super) mod arithmetic;
+pub(super) mod buckets;
 pub(super) mod convert;
 pub(super) mod make;
 pub(super) mod part;

@@ -78,6 +78,7 @@ impl FieldValue {
 
 /// Returns the error for a unit that does not apply to a type.
 pub(super) fn unsupported(name: &str, ty: PgType) -> SqlError {
+    let name = name.to_lowercase();
     SqlError::unsupported(format!("unit \"{name}\" not supported for type {ty}"))
 }
 
@@ -87,11 +88,14 @@ pub(super) fn unrecognized(name: &str, ty: PgType) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// Looks up a unit by name. Also returns the lower-cased name, for error messages.
-pub(super) fn unit_named(name: &str, ty: PgType) -> Result<(Unit, String)> {
+/// Looks up a unit by its name in any letter case.
+pub(super) fn unit_named(name: &str, ty: PgType) -> Result<Unit> {
+    let find = |name: &str| token::unit(name).or_else(|| token::field(name));
+    if let Some(unit) = find(name) {
+        return Ok(unit);
+    }
     let lower = name.to_lowercase();
-    let found = token::unit(&lower).or_else(|| token::field(&lower));
-    found.map(|unit| (unit, lower.clone())).ok_or_else(|| unrecognized(&lower, ty))
+    find(&lower).ok_or_else(|| unrecognized(&lower, ty))
 }
 
 /// Extracts a field from a time in microseconds.
@@ -163,18 +167,18 @@ fn of_local(unit: Unit, local: i64) -> Option<FieldValue> {
 }
 
 fn timestamp(name: &str, local: i64) -> Result<FieldValue> {
-    let (unit, name) = unit_named(name, Timestamp)?;
+    let unit = unit_named(name, Timestamp)?;
     if !is_finite(local) {
         return Ok(of_infinity(unit, local > 0));
     }
     match unit {
         Unit::Epoch => Ok(FieldValue::Seconds(UNIX_DAYS * 86_400, local)),
-        _ => of_local(unit, local).ok_or_else(|| unsupported(&name, Timestamp)),
+        _ => of_local(unit, local).ok_or_else(|| unsupported(name, Timestamp)),
     }
 }
 
 fn timestamp_tz(context: &EvalContext, name: &str, moment: i64) -> Result<FieldValue> {
-    let (unit, name) = unit_named(name, TimestampTz)?;
+    let unit = unit_named(name, TimestampTz)?;
     if !is_finite(moment) {
         return Ok(of_infinity(unit, moment > 0));
     }
@@ -183,7 +187,7 @@ fn timestamp_tz(context: &EvalContext, name: &str, moment: i64) -> Result<FieldV
         Unit::Epoch => Ok(FieldValue::Seconds(UNIX_DAYS * 86_400, moment)),
         _ => of_zone(unit, offset)
             .or_else(|| of_local(unit, moment + offset * SECOND))
-            .ok_or_else(|| unsupported(&name, TimestampTz)),
+            .ok_or_else(|| unsupported(name, TimestampTz)),
     }
 }
 
@@ -198,7 +202,7 @@ fn of_zone(unit: Unit, offset: i64) -> Option<FieldValue> {
 }
 
 fn date(name: &str, days: i32) -> Result<FieldValue> {
-    let (unit, name) = unit_named(name, Date)?;
+    let unit = unit_named(name, Date)?;
     let of_clock = matches!(
         unit,
         Unit::Microsecond
@@ -211,7 +215,7 @@ fn date(name: &str, days: i32) -> Result<FieldValue> {
             | Unit::ZoneMinute
     );
     if of_clock {
-        return Err(unsupported(&name, Date));
+        return Err(unsupported(name, Date));
     }
     if !is_finite_date(days) {
         return Ok(of_infinity(unit, days > 0));
@@ -220,25 +224,25 @@ fn date(name: &str, days: i32) -> Result<FieldValue> {
     match unit {
         Unit::Julian => Ok(FieldValue::Whole(days + EPOCH_JULIAN)),
         Unit::Epoch => Ok(FieldValue::Whole((days + UNIX_DAYS) * 86_400)),
-        _ => of_day(unit, days).ok_or_else(|| unsupported(&name, Date)),
+        _ => of_day(unit, days).ok_or_else(|| unsupported(name, Date)),
     }
 }
 
 fn time(name: &str, time: i64) -> Result<FieldValue> {
-    let (unit, name) = unit_named(name, Time)?;
+    let unit = unit_named(name, Time)?;
     match unit {
         Unit::Epoch => Ok(FieldValue::Scaled(time, 6)),
-        _ => of_time(unit, time).ok_or_else(|| unsupported(&name, Time)),
+        _ => of_time(unit, time).ok_or_else(|| unsupported(name, Time)),
     }
 }
 
 fn time_tz(name: &str, (time, west): (i64, i32)) -> Result<FieldValue> {
-    let (unit, name) = unit_named(name, TimeTz)?;
+    let unit = unit_named(name, TimeTz)?;
     match unit {
         Unit::Epoch => Ok(FieldValue::Scaled(time + i64::from(west) * SECOND, 6)),
         _ => of_time(unit, time)
             .or_else(|| of_zone(unit, -i64::from(west)))
-            .ok_or_else(|| unsupported(&name, TimeTz)),
+            .ok_or_else(|| unsupported(name, TimeTz)),
     }
 }
 
@@ -247,7 +251,7 @@ const YEAR_SECONDS: i64 = 31_557_600;
 const MONTH_SECONDS: i64 = 30 * 86_400;
 
 fn interval(name: &str, it: Interval) -> Result<FieldValue> {
-    let (unit, name) = unit_named(name, PgType::Interval)?;
+    let unit = unit_named(name, PgType::Interval)?;
     let months = i64::from(it.months);
     let year = months / 12;
     Ok(match unit {
@@ -263,7 +267,7 @@ fn interval(name: &str, it: Interval) -> Result<FieldValue> {
         Unit::Decade => FieldValue::Whole(year / 10),
         Unit::Century => FieldValue::Whole(year / 100),
         Unit::Millennium => FieldValue::Whole(year / 1000),
-        _ => of_time(unit, it.microseconds).ok_or_else(|| unsupported(&name, PgType::Interval))?,
+        _ => of_time(unit, it.microseconds).ok_or_else(|| unsupported(name, PgType::Interval))?,
     })
 }
 

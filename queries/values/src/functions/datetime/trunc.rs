@@ -65,30 +65,30 @@ fn local(unit: Unit, name: &str, local: i64, ty: PgType) -> Result<i64> {
 }
 
 fn timestamp(name: &str, moment: i64) -> Result<Datum> {
-    let (unit, name) = unit_named(name, Timestamp)?;
+    let unit = unit_named(name, Timestamp)?;
     if !is_finite(moment) {
         return Ok(Datum::Timestamp(moment));
     }
-    local(unit, &name, moment, Timestamp).map(Datum::Timestamp)
+    local(unit, name, moment, Timestamp).map(Datum::Timestamp)
 }
 
 /// Truncates in a time zone. Units below a day keep the input's UTC offset, and others use the offset at the result.
 fn with_zone(name: &str, moment: i64, zone: &TimeZone) -> Result<Datum> {
-    let (unit, name) = unit_named(name, TimestampTz)?;
+    let unit = unit_named(name, TimestampTz)?;
     if !is_finite(moment) {
         return Ok(Datum::TimestampTz(moment));
     }
     let offset = zone::offset_at(zone, moment) * SECOND;
-    let start = local(unit, &name, moment + offset, TimestampTz)?;
+    let start = local(unit, name, moment + offset, TimestampTz)?;
     let utc = if clock_unit(unit).is_some() { start - offset } else { zone::to_utc(zone, start) };
     checked(Some(utc)).map(Datum::TimestampTz)
 }
 
 fn in_zone(name: &str, moment: i64, zone: &str) -> Result<Datum> {
-    match zone_of(zone)? {
-        NamedZone::Zone(zone) | NamedZone::Abbreviation(zone, _) => with_zone(name, moment, &zone),
+    match &*zone_of(zone)? {
+        NamedZone::Zone(zone) | NamedZone::Abbreviation(zone, _) => with_zone(name, moment, zone),
         NamedZone::Fixed(seconds) => {
-            let seconds = i32::try_from(seconds).unwrap_or(0);
+            let seconds = i32::try_from(*seconds).unwrap_or(0);
             let fixed = jiff::tz::Offset::from_seconds(seconds).unwrap_or(jiff::tz::Offset::UTC);
             with_zone(name, moment, &TimeZone::fixed(fixed))
         }
@@ -96,7 +96,7 @@ fn in_zone(name: &str, moment: i64, zone: &str) -> Result<Datum> {
 }
 
 fn interval(name: &str, it: Interval) -> Result<Datum> {
-    let (unit, name) = unit_named(name, PgType::Interval)?;
+    let unit = unit_named(name, PgType::Interval)?;
     let cut = |value: i32, to: i32| value / to * to;
     if let Some(length) = clock_unit(unit) {
         return Ok(Datum::Interval(Interval {
@@ -114,10 +114,10 @@ fn interval(name: &str, it: Interval) -> Result<Datum> {
         Unit::Century => months(1200),
         Unit::Millennium => months(12_000),
         Unit::Week => {
-            return Err(unsupported(&name, PgType::Interval)
+            return Err(unsupported(name, PgType::Interval)
                 .with_detail("Months usually have fractional weeks."));
         }
-        _ => return Err(unsupported(&name, PgType::Interval)),
+        _ => return Err(unsupported(name, PgType::Interval)),
     }))
 }
 

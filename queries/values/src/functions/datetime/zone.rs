@@ -1,6 +1,10 @@
 //! `AT TIME ZONE`.
 
-use jiff::tz::TimeZone;
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use jiff::tz::{Offset, TimeZone};
+use rustc_hash::FxHashMap;
 
 use crate::PgType::{self, Text, TimeTz, Timestamp, TimestampTz};
 use crate::context::EvalContext;
@@ -14,6 +18,15 @@ use crate::{Datum, Interval};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
+/// The maximum number of zone names cached per thread. A schedule's airports lie in a few hundred zones.
+const CACHED_ZONES_MAX: usize = 512;
+/// The maximum length of a cached zone name, in bytes.
+const CACHED_NAME_BYTES_MAX: usize = 64;
+
+thread_local! {
+    static ZONES: RefCell<FxHashMap<String, Rc<NamedZone>>> = RefCell::default();
+}
+
 /// A time zone given as a function argument.
 #[derive(Debug)]
 pub(crate) enum NamedZone {
@@ -25,8 +38,25 @@ pub(crate) enum NamedZone {
     Abbreviation(TimeZone, String),
 }
 
+/// Looks up a time zone abbreviation or name, or returns it from the thread's cache.
+pub(crate) fn zone_of(name: &str) -> Result<Rc<NamedZone>> {
+    if let Some(zone) = ZONES.with_borrow(|zones| zones.get(name).cloned()) {
+        return Ok(zone);
+    }
+    let zone = Rc::new(look_up(name)?);
+    if name.len() <= CACHED_NAME_BYTES_MAX {
+        ZONES.with_borrow_mut(|zones| {
+            if zones.len() == CACHED_ZONES_MAX {
+                zones.clear();
+            }
+            zones.insert(name.to_owned(), Rc::clone(&zone));
+        });
+    }
+    Ok(zone)
+}
+
 /// Looks up a time zone abbreviation or name. Abbreviations take precedence.
-pub(crate) fn zone_of(name: &str) -> Result<NamedZone> {
+fn look_up(name: &str) -> Result<NamedZone> {
     let lower = name.to_ascii_lowercase();
     match abbreviation::find(&lower) {
         Some(Abbreviation::Fixed(seconds, _)) => return Ok(NamedZone::Fixed(i64::from(seconds))),
@@ -60,6 +90,17 @@ fn zone_of_interval(it: Interval) -> Result<NamedZone> {
 }
 
 impl NamedZone {
+    /// Returns the zone's rules, or `None` for an abbreviation whose offset has changed over time.
+    pub(super) fn time_zone(&self) -> Option<TimeZone> {
+        match self {
+            Self::Fixed(seconds) => {
+                Offset::from_seconds(i32::try_from(*seconds).ok()?).ok().map(TimeZone::fixed)
+            }
+            Self::Zone(zone) => Some(zone.clone()),
+            Self::Abbreviation(..) => None,
+        }
+    }
+
     /// Converts a local timestamp to UTC.
     pub(crate) fn to_utc(&self, local: i64) -> i64 {
         let offset = match self {
@@ -104,10 +145,10 @@ fn time(context: &EvalContext, zone: &NamedZone, (time, west): (i64, i32)) -> Da
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(1159, "timezone", &[Text, TimestampTz], Timestamp, |_, a| to_local(&zone_of(a.text(0)?)?, a.timestamp_tz(1)?)),
-    f(2069, "timezone", &[Text, Timestamp], TimestampTz, |_, a| to_utc(&zone_of(a.text(0)?)?, a.timestamp(1)?)),
+    f(1159, "timezone", &[Text, TimestampTz], Timestamp, |_, a| to_local(&*zone_of(a.text(0)?)?, a.timestamp_tz(1)?)),
+    f(2069, "timezone", &[Text, Timestamp], TimestampTz, |_, a| to_utc(&*zone_of(a.text(0)?)?, a.timestamp(1)?)),
     f(1026, "timezone", &[PgType::Interval, TimestampTz], Timestamp, |_, a| to_local(&zone_of_interval(a.interval(0)?)?, a.timestamp_tz(1)?)),
     f(2070, "timezone", &[PgType::Interval, Timestamp], TimestampTz, |_, a| to_utc(&zone_of_interval(a.interval(0)?)?, a.timestamp(1)?)),
-    f(2037, "timezone", &[Text, TimeTz], TimeTz, |c, a| Ok(time(c, &zone_of(a.text(0)?)?, a.time_tz(1)?))).stable(),
+    f(2037, "timezone", &[Text, TimeTz], TimeTz, |c, a| Ok(time(c, &*zone_of(a.text(0)?)?, a.time_tz(1)?))).stable(),
     f(2038, "timezone", &[PgType::Interval, TimeTz], TimeTz, |c, a| Ok(time(c, &zone_of_interval(a.interval(0)?)?, a.time_tz(1)?))),
 ];

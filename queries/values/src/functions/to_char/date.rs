@@ -14,7 +14,7 @@ use crate::PgType::{self, Text, Timestamp, TimestampTz};
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::is_finite;
 use crate::datetime::calendar::{self, EPOCH_JULIAN};
-use crate::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
+use crate::datetime::{DAY, HOUR, MINUTE, Resolution, SECOND, zone};
 use crate::error::{Result, SqlError, SqlState};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -452,6 +452,28 @@ fn write(parts: &MomentParts<'_>, template: &str) -> Result<String> {
         }
     }
     Ok(out)
+}
+
+/// Returns the part of a timestamp that a template shows, or `None` if it shows seconds or the zone's abbreviation.
+pub(in crate::functions) fn resolution(template: &str) -> Option<Resolution> {
+    let mut resolution = Resolution { unit: DAY, has_date: false };
+    for part in split(template).ok()?.iter() {
+        let Part::Field(format) = part else { continue };
+        match format.field {
+            Field::Second
+            | Field::SecondOfDay
+            | Field::Millisecond
+            | Field::Microsecond
+            | Field::Fraction(_)
+            | Field::Zone => return None,
+            Field::Minute => resolution.unit = MINUTE,
+            Field::Hour12 | Field::Hour24 | Field::Meridiem { .. } => {
+                resolution.unit = resolution.unit.min(HOUR);
+            }
+            _ => resolution.has_date = true,
+        }
+    }
+    Some(resolution)
 }
 
 /// Formats a local timestamp with a template.

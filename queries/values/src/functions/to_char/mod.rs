@@ -11,6 +11,7 @@ mod number_template;
 mod to_timestamp;
 
 pub(super) use date::TABLE as DATES;
+pub(super) use date::resolution;
 pub(crate) use date::timestamp;
 pub(super) use number::TABLE as NUMBERS;
 pub(super) use to_timestamp::TABLE as MOMENTS;
