@@ -1,3 +1,4 @@
+mod aggregates;
 mod airplane_rotations;
 mod altered_views;
 mod answer_key;

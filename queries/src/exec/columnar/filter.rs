@@ -14,12 +14,15 @@ use crate::exec::expression::{Compiled, CompiledComparison};
 use crate::plan::{Expr, references, walk};
 use crate::types::Datum;
 
+use super::computed::Determinants;
 use super::flow::{Chunk, Source, Stage};
 
 /// A conjunction of predicates, in evaluation order.
 #[derive(Debug)]
 pub(crate) struct Filter {
     conditions: Vec<Condition>,
+    /// For each condition that is evaluated row by row, its determinants.
+    determinants: Vec<Option<Determinants>>,
     width: usize,
 }
 
@@ -53,16 +56,21 @@ impl Filter {
         condition: Option<&Expr>,
         width: usize,
     ) -> Result<Option<Self>> {
-        let mut conditions = Vec::new();
-        let Some(condition) = condition else { return Ok(Some(Self { conditions, width })) };
+        let mut filter = Self { conditions: Vec::new(), determinants: Vec::new(), width };
+        let Some(condition) = condition else { return Ok(Some(filter)) };
         if !is_row_local(condition) {
             return Ok(None);
         }
         for condition in walk::conjuncts(condition.clone()) {
             let columns = references::columns(&condition).into_iter().collect();
-            conditions.push(Condition::new(builder.expression(&condition)?, columns));
+            let compiled = Condition::new(builder.expression(&condition)?, columns);
+            filter.determinants.push(match compiled {
+                Condition::Rows { .. } => Some(Determinants::of(builder, &condition)?),
+                _ => None,
+            });
+            filter.conditions.push(compiled);
         }
-        Ok(Some(Self { conditions, width }))
+        Ok(Some(filter))
     }
 
     /// Returns the numbers of the rows in `0..count` that pass the filter, in ascending order.
@@ -85,11 +93,15 @@ impl Filter {
         rows: &mut Vec<u32>,
         env: &Env<'_>,
     ) -> Result<()> {
-        for condition in &self.conditions {
+        for (condition, determinants) in self.conditions.iter().zip(&self.determinants) {
             if rows.is_empty() {
                 break;
             }
-            condition.retain(columns, self.width, rows, env)?;
+            let retain = |rows: &mut Vec<u32>| condition.retain(columns, self.width, rows, env);
+            match determinants {
+                Some(determinants) => determinants.retain(columns, rows, retain)?,
+                None => retain(rows)?,
+            }
         }
         Ok(())
     }

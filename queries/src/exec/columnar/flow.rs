@@ -103,11 +103,7 @@ impl Flow {
             }
             PlanNode::Window { input, calls } => window::stage(builder, input, calls),
             PlanNode::Aggregate { input, group, grouping_sets, aggregates } => {
-                let [set] = &**grouping_sets else { return Ok(None) };
-                if set.len() != group.len() {
-                    return Ok(None);
-                }
-                aggregate::stage(builder, input, group, aggregates)
+                aggregate::stage(builder, input, group, grouping_sets, aggregates)
             }
             PlanNode::Distinct { input, on: None } => {
                 // DISTINCT is equivalent to grouping by all columns.
@@ -116,7 +112,7 @@ impl Flow {
                 if group.is_empty() {
                     return Ok(None);
                 }
-                aggregate::stage(builder, input, &group, &[])
+                aggregate::stage(builder, input, &group, &[(0..group.len()).collect()], &[])
             }
             _ => Ok(None),
         }
@@ -125,14 +121,13 @@ impl Flow {
     /// Like [`Flow::of`], for the input of another stage. Adds the counters for `EXPLAIN ANALYZE` if they are
     /// requested.
     pub(super) fn input(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
-        let flow = Self::of(builder, plan)?;
-        let counters = builder.counters(plan);
-        Ok(flow.map(|flow| match counters {
-            Some(counters) => {
-                Self { stage: Box::new(Counting { input: flow.stage, counters }), ..flow }
-            }
-            None => flow,
-        }))
+        Ok(Self::of(builder, plan)?.map(|flow| flow.counted(builder, plan)))
+    }
+
+    /// Reports the flow's rows as those of `plan`, if `EXPLAIN ANALYZE` is requested.
+    pub(super) fn counted(self, builder: &mut Builder<'_>, plan: &Plan) -> Self {
+        let Some(counters) = builder.counters(plan) else { return self };
+        Self { stage: Box::new(Counting { input: self.stage, counters }), ..self }
     }
 
     /// Adds a filter stage. Returns `None` if the predicate depends on more than the current row.

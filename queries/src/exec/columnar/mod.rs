@@ -8,8 +8,8 @@
 //! - [`filter`]: predicates, which shrink a chunk's selection vector.
 //! - [`join`]: hash joins with a small right side.
 //! - [`window`]: window functions that depend on neighbouring rows.
-//! - [`computed`]: expressions evaluated into additional columns.
-//! - [`aggregate`]: grouping with simple aggregates.
+//! - [`computed`]: expressions evaluated over a chunk.
+//! - [`aggregate`]: grouping and aggregates.
 //!
 //! [`rows`] converts the output to rows. [`top`] selects the first rows of a sort before that conversion.
 //!
@@ -26,7 +26,6 @@ mod keys;
 mod partitions;
 mod rows;
 mod scan;
-mod states;
 mod top;
 mod window;
 

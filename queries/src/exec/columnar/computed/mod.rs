@@ -1,156 +1,134 @@
-//! The columnar stage that evaluates expressions row by row and appends the results as new columns.
+//! Evaluates expressions over the columns of a chunk.
+//!
+//! A schedule repeats its values: a chunk of 8,192 legs has a few hundred airports, days and block times. The rows are
+//! therefore divided into classes that must have the same result ([`determinants`]), and the row-based evaluator runs
+//! on the first row of each class. Results and errors are those of evaluating every row.
 
-use std::collections::VecDeque;
+mod determinants;
+
 use std::sync::Arc;
 
-use crate::column::{Column, Piece};
+use crate::column::{Column, ColumnKind, Values, index};
 use crate::error::{Result, SqlError};
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::plan::{Expr, references};
 use crate::types::Datum;
+use crate::types::size::heap_bytes;
 
 use super::filter::is_row_local;
-use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, placeholder_column, wanted};
+use super::flow::FlowColumn;
 use super::scan;
-use crate::column::index;
 
-/// Expressions to compute over a flow's columns, collected while the parent plan node is compiled.
-#[derive(Debug, Default)]
-pub(super) struct Expressions {
-    expressions: Vec<Expr>,
-    columns: Vec<FlowColumn>,
+pub(super) use determinants::Determinants;
+
+/// The maximum total size in bytes of the values that one expression computes for one chunk.
+const COMPUTED_BYTES_MAX: usize = 8 << 20;
+
+/// An expression that is compiled for evaluation over chunks.
+#[derive(Debug)]
+pub(super) struct ColumnExpression {
+    expression: Compiled,
+    /// The input columns that the expression references, in ascending order.
+    inputs: Vec<usize>,
+    determinants: Determinants,
+    result: FlowColumn,
 }
 
-impl Expressions {
-    /// Returns the position and type of the column that will hold `expression`, adding a computed column unless it is a
-    /// plain column reference. Returns `None` if a computed column is needed, but its type has no fixed width or the
-    /// expression depends on more than the current row.
-    pub(super) fn column(
-        &mut self,
+impl ColumnExpression {
+    /// Compiles an expression over `columns`. Returns `None` if it depends on more than the current row.
+    pub(super) fn compile(
+        builder: &mut Builder<'_>,
         expression: &Expr,
         columns: &[FlowColumn],
-    ) -> Option<(usize, FlowColumn)> {
-        if let Expr::Column(column, _) = expression {
-            return Some((*column, *columns.get(*column)?));
-        }
+    ) -> Result<Option<Self>> {
         if !is_row_local(expression) {
-            return None;
+            return Ok(None);
         }
-        let column = FlowColumn { kind: scan::fixed(expression.ty())?, nullable: true };
-        self.expressions.push(expression.clone());
-        self.columns.push(column);
-        Some((columns.len() + self.columns.len() - 1, column))
+        let compiled = builder.expression(expression)?;
+        let result = match compiled.column() {
+            Some(column) => columns[column],
+            None => FlowColumn {
+                kind: scan::fixed(expression.ty()).unwrap_or(ColumnKind::Any),
+                nullable: true,
+            },
+        };
+        let inputs: Vec<usize> = references::columns(expression).into_iter().collect();
+        let determinants = Determinants::of(builder, expression)?;
+        Ok(Some(Self { expression: compiled, inputs, determinants, result }))
     }
-}
 
-/// A column to be computed.
-struct Computation {
-    expression: Compiled,
-    of: Vec<usize>,
-    column: FlowColumn,
-}
+    /// Returns the type of the result.
+    pub(super) fn result(&self) -> FlowColumn {
+        self.result
+    }
 
-struct Computed {
-    input: Box<dyn Stage>,
-    width: usize,
-    computations: Arc<[Computation]>,
-    wanted: Vec<bool>,
-}
+    /// Returns the input columns that the expression references.
+    pub(super) fn inputs(&self) -> impl Iterator<Item = usize> + '_ {
+        self.inputs.iter().copied()
+    }
 
-struct ComputedSource {
-    input: Arc<dyn Source>,
-    width: usize,
-    computations: Arc<[Computation]>,
-    wanted: Vec<bool>,
-}
-
-impl Flow {
-    /// Extends the flow with a computed column for each expression.
-    pub(super) fn computed(
-        self,
-        builder: &mut Builder<'_>,
-        expressions: Expressions,
-    ) -> Result<Self> {
-        if expressions.expressions.is_empty() {
-            return Ok(self);
+    /// Returns a column with one value for each of `rows`, or `None` if the values exceed [`COMPUTED_BYTES_MAX`].
+    pub(super) fn evaluate(
+        &self,
+        columns: &[Arc<Column>],
+        rows: &[u32],
+        env: &Env<'_>,
+    ) -> Result<Option<Arc<Column>>> {
+        if let Some(column) = self.expression.column() {
+            let column = &columns[column];
+            let is_whole = rows.len() == column.len() && rows.is_sorted();
+            return Ok(Some(if is_whole {
+                Arc::clone(column)
+            } else {
+                column.select(rows).into()
+            }));
         }
-        let Self { mut columns, stage } = self;
-        let width = columns.len();
-        let mut computations = Vec::with_capacity(expressions.columns.len());
-        for (expression, column) in expressions.expressions.iter().zip(&expressions.columns) {
-            let of = references::columns(expression).into_iter().collect();
-            let expression = builder.expression(expression)?;
-            computations.push(Computation { expression, of, column: *column });
-        }
-        columns.extend(expressions.columns);
-        let wanted = vec![true; columns.len()];
-        let computations = computations.into();
-        let stage = Box::new(Computed { input: stage, width, computations, wanted });
-        Ok(Self { columns, stage })
-    }
-}
-
-impl Stage for Computed {
-    fn narrow(&mut self, columns: &[bool]) {
-        self.wanted = columns.to_vec();
-        let (own, computed) = columns.split_at(self.width);
-        let computed = self.computations.iter().zip(computed).filter(|(_, wanted)| **wanted);
-        let of = computed.flat_map(|(computation, _)| computation.of.iter().copied());
-        let own = (0..self.width).filter(|column| own[*column]);
-        self.input.narrow(&wanted(own.chain(of), self.width));
+        let column = match self.determinants.classify(columns, rows) {
+            None => self.evaluate_each(columns, rows, env)?,
+            Some(classes) => self
+                .evaluate_each(columns, &classes.first_rows, env)?
+                .map(|results| results.select(&classes.numbers)),
+        };
+        Ok(column.map(Arc::new))
     }
 
-    fn open(&mut self, ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
-        let Some(input) = self.input.open(ordered, env)? else { return Ok(None) };
-        let (computations, wanted) = (Arc::clone(&self.computations), self.wanted.clone());
-        Ok(Some(Arc::new(ComputedSource { input, width: self.width, computations, wanted })))
-    }
-}
-
-impl Computation {
-    /// Computes the column for the selected rows of a chunk. The values at other positions are unspecified.
-    fn column(&self, chunk: &Chunk, values: &mut [Datum], env: &Env<'_>) -> Result<Arc<Column>> {
-        let length = chunk.rows.last().map_or(0, |last| index(*last) + 1);
-        let mut column = Column::with_capacity(self.column.kind, length);
-        for row in &chunk.rows {
-            let row = index(*row);
-            while column.len() < row {
-                column.push(&Datum::Null);
+    fn evaluate_each(
+        &self,
+        columns: &[Arc<Column>],
+        rows: &[u32],
+        env: &Env<'_>,
+    ) -> Result<Option<Column>> {
+        let mut row = vec![Datum::Null; self.inputs.last().map_or(0, |last| last + 1)];
+        let (mut results, mut bytes) = (Vec::with_capacity(rows.len()), 0);
+        for number in rows {
+            for input in &self.inputs {
+                row[*input] = columns[*input].datum(index(*number));
             }
-            for of in &self.of {
-                values[*of] = chunk.columns[*of].datum(row);
+            let result = self.expression.eval(&row, env)?.into_owned();
+            bytes += heap_bytes(&result);
+            if bytes > COMPUTED_BYTES_MAX {
+                return Ok(None);
             }
-            if !column.push(&*self.expression.eval(values, env)?) {
-                return Err(SqlError::internal("a value does not fit its column"));
-            }
+            results.push(result);
         }
-        Ok(Arc::new(column))
+        column_of(self.result.kind, results).map(Some)
     }
 }
 
-impl Source for ComputedSource {
-    fn pieces(&self) -> VecDeque<Piece> {
-        self.input.pieces()
+/// Builds a column from its values.
+pub(super) fn column_of(kind: ColumnKind, values: Vec<Datum>) -> Result<Column> {
+    if kind == ColumnKind::Any {
+        let nulls = values.iter().any(Datum::is_null);
+        let nulls = nulls.then(|| values.iter().map(Datum::is_null).collect());
+        let places = (0..).take(values.len()).collect();
+        return Ok(Column { kind, values: Values::Placed(places, Arc::new(values)), nulls });
     }
-
-    fn read(&self, piece: Piece, env: &Env<'_>) -> Result<(Chunk, Option<Piece>)> {
-        let (mut chunk, left) = self.input.read(piece, env)?;
-        let mut values = vec![Datum::Null; self.width];
-        chunk.columns.truncate(self.width);
-        let mut computed = Vec::with_capacity(self.computations.len());
-        for (computation, wanted) in self.computations.iter().zip(&self.wanted[self.width..]) {
-            computed.push(match wanted {
-                true => computation.column(&chunk, &mut values, env)?,
-                false => placeholder_column(computation.column.kind),
-            });
-        }
-        chunk.columns.append(&mut computed);
-        Ok((chunk, left))
-    }
-
-    fn rows(&self) -> u64 {
-        self.input.rows()
+    let mut column = Column::with_capacity(kind, values.len());
+    if values.iter().all(|value| column.push(value)) {
+        Ok(column)
+    } else {
+        Err(SqlError::internal("a value does not fit its column"))
     }
 }

@@ -7,6 +7,8 @@ mod state;
 
 use std::collections::BTreeSet;
 
+use smallvec::SmallVec;
+
 use crate::error::Result;
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
@@ -108,8 +110,8 @@ impl GroupingSet {
         if self.total && self.keys.len() > 0 {
             return Ok(Some(0));
         }
-        let own;
-        let key = if self.absent.is_empty() {
+        let own: SmallVec<[Datum; 4]>;
+        let key: &[Datum] = if self.absent.is_empty() {
             key
         } else {
             own = self.own_key(key);
@@ -133,8 +135,8 @@ impl GroupingSet {
         Ok(Some(number))
     }
 
-    fn own_key(&self, key: &[Datum]) -> Vec<Datum> {
-        let mut key = key.to_vec();
+    fn own_key(&self, key: &[Datum]) -> SmallVec<[Datum; 4]> {
+        let mut key: SmallVec<_> = key.iter().cloned().collect();
         for absent in &self.absent {
             key[*absent] = Datum::Null;
         }

@@ -10,6 +10,7 @@ use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::{Direction, compare_rows, equal};
 use crate::exec::memory::Reservation;
 use crate::plan::{AggregateCall, Expr};
+use crate::types::compare::abbreviation;
 use crate::types::functions::floats::from_int8;
 use crate::types::functions::{Accumulator, AggregateFunction, WindowKind};
 use crate::types::size::bytes_of;
@@ -71,12 +72,22 @@ impl CompiledAggregate {
         })
     }
 
+    /// Returns a new accumulator for the call's function.
+    pub(crate) fn accumulator(&self) -> Box<dyn Accumulator> {
+        (self.function.state)(&self.types)
+    }
+
+    /// Returns whether a group's rows must be buffered and sorted before they are accumulated.
+    pub(crate) fn is_buffered(&self) -> bool {
+        !self.directions.is_empty()
+    }
+
     /// Returns the initial state for a new group.
     pub(crate) fn state(&self) -> GroupState {
         if self.counts {
             GroupState::Count(0)
-        } else if self.directions.is_empty() {
-            GroupState::Accumulating { accumulator: (self.function.state)(&self.types), bytes: 0 }
+        } else if !self.is_buffered() {
+            GroupState::Accumulating { accumulator: self.accumulator(), bytes: 0 }
         } else {
             GroupState::Buffered(Vec::new())
         }
@@ -156,12 +167,11 @@ impl CompiledAggregate {
     }
 
     /// Sorts the buffered rows, removes duplicates for `DISTINCT`, and accumulates them. An ordered-set aggregate
-    /// receives its direct arguments followed by its sort keys.
-    fn buffered_value(&self, values: &[Datum], env: &Env<'_>) -> Result<Datum> {
+    /// receives its direct arguments followed by its sort keys. `values` has each row's sort keys and arguments.
+    pub(crate) fn buffered_value(&self, values: &[Datum], env: &Env<'_>) -> Result<Datum> {
         let keys = self.order.len();
-        let mut rows: Vec<&[Datum]> = values.chunks(keys + self.arguments.len()).collect();
         env.check()?;
-        rows.sort_by(|left, right| compare_rows(&self.directions, left, right));
+        let mut rows = sorted_rows(values, keys + self.arguments.len(), &self.directions);
         if self.distinct {
             rows.dedup_by(|left, right| {
                 left[keys..].iter().zip(&right[keys..]).all(|(left, right)| equal(left, right))
@@ -170,7 +180,7 @@ impl CompiledAggregate {
         if let Some(kind) = self.function.hypothetical {
             return Ok(self.hypothetical_value(kind, &rows));
         }
-        let mut accumulator = (self.function.state)(&self.types);
+        let mut accumulator = self.accumulator();
         let mut arguments = Vec::new();
         for row in rows {
             if self.function.ordered_set {
@@ -212,4 +222,33 @@ impl CompiledAggregate {
             _ => count(before + 1),
         }
     }
+}
+
+/// Splits `values` into rows of `width` values, and sorts them stably by their leading values.
+fn sorted_rows<'a>(
+    values: &'a [Datum],
+    width: usize,
+    directions: &[Direction],
+) -> Vec<&'a [Datum]> {
+    let compare = |left: &&[Datum], right: &&[Datum]| compare_rows(directions, left, right);
+    let first = directions[0];
+    let abbreviated = |(number, row): (usize, &[Datum])| match &row[0] {
+        Datum::Null => Some((if first.nulls_first() { 0 } else { u64::MAX }, number)),
+        value => abbreviation(value).map(|it| (if first.descending() { !it } else { it }, number)),
+    };
+    let entries: Option<Vec<_>> = values.chunks(width).enumerate().map(abbreviated).collect();
+    let Some(mut entries) = entries else {
+        let mut rows: Vec<&[Datum]> = values.chunks(width).collect();
+        rows.sort_by(compare);
+        return rows;
+    };
+    // Sorting integers is much faster than comparing values. Only rows with equal abbreviations need the latter.
+    entries.sort_by_key(|entry| entry.0);
+    let mut rows: Vec<&[Datum]> = Vec::with_capacity(entries.len());
+    for run in entries.chunk_by(|left, right| left.0 == right.0) {
+        let start = rows.len();
+        rows.extend(run.iter().map(|(_, number)| &values[number * width..][..width]));
+        rows[start..].sort_by(compare);
+    }
+    rows
 }
