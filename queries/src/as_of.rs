@@ -14,6 +14,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::exec::{ExecContext, Reservation, evaluate};
 use crate::optimize::relations_read;
 use crate::plan::Plan;
+use crate::projection::packed::View;
 use crate::relation::{Access, Relation, RelationSchema, RowScan};
 use crate::statistics::TableStatistics;
 use crate::types::Datum;
@@ -122,6 +123,10 @@ impl Relation for AsOf {
         columns: &[usize],
     ) -> Result<Option<Arc<dyn ColumnSource>>> {
         self.relation.columns(&self.past_context(context)?, columns)
+    }
+
+    fn packed(&self, context: &ExecContext, effort: usize) -> Result<Option<Arc<View>>> {
+        self.relation.packed(&self.past_context(context)?, effort)
     }
 
     fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {

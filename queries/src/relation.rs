@@ -8,6 +8,7 @@ use crate::column::ColumnSource;
 use crate::error::{Result, SqlError};
 use crate::exec::{ExecContext, Reservation};
 use crate::instant::Instant;
+use crate::projection::packed::View;
 use crate::statistics::TableStatistics;
 use crate::types::{Datum, PgType};
 
@@ -273,6 +274,16 @@ pub trait Relation: Debug + Send + Sync {
     ) -> Result<Option<Arc<dyn ColumnSource>>> {
         Ok(None)
     }
+
+    /// Returns all rows in packed form. Returns `None` if the relation is not packed, or if bringing the packed copy up
+    /// to date would take more than `effort` row reads.
+    fn packed(&self, _context: &ExecContext, _effort: usize) -> Result<Option<Arc<View>>> {
+        Ok(None)
+    }
+
+    /// Reports that a scan has read `rows` stored rows because [`Relation::packed`] returned `None`. The relation may
+    /// then update its packed copy in the background.
+    fn note_unpacked_read(&self, _context: &ExecContext, _rows: usize) {}
 
     /// Whether an index access reads more than `entries` index entries. Returns false if that is unknown.
     fn finds_more(&self, _context: &ExecContext, _access: &Access, _entries: u64) -> Result<bool> {

@@ -39,9 +39,7 @@ fn plain_operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator>
 fn row_operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
     let width = plan.columns.len();
     match &plan.node {
-        PlanNode::Scan { relation, columns, access, filter, .. } => {
-            scan::build(builder, relation, columns, access, filter.as_ref())
-        }
+        PlanNode::Scan { .. } => scan::build(builder, plan),
         PlanNode::Values(rows) => values::build(builder, rows, width),
         PlanNode::Project { input, expressions } => project::build(builder, input, expressions),
         PlanNode::ProjectSet { input, items } => project_set::build(builder, input, items),

@@ -13,6 +13,7 @@ use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, eval_all};
 use crate::exec::large_values::LargeValues;
 use crate::exec::operators::limit::count;
 use crate::exec::operators::scan::{CompiledAccess, Source};
+use crate::exec::search::{DirectRead, DirectSearch};
 use crate::exec::{BATCH_BYTES_MAX, Batch, ExecContext};
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess, Subquery, references, size, walk};
 use crate::types::Datum;
@@ -42,7 +43,7 @@ pub struct DirectPlan {
 /// The row source of a direct plan.
 #[derive(Debug)]
 enum DirectRows {
-    Read { source: Source, filter: Option<Compiled> },
+    Read { source: Source, filter: Option<Compiled>, search: Option<Box<DirectSearch>> },
     Literal(Vec<Vec<Compiled>>),
 }
 
@@ -80,10 +81,16 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
                     compiled(expr, &mut host)
                 })
                 .ok()?;
+                let compile = &mut |expr: &Expr| compiled(expr, &mut DirectHost);
+                let search = match access {
+                    ScanAccess::Count => None,
+                    _ if source.is_key() => None,
+                    _ => DirectSearch::compile(&source, filter.as_ref(), compile).ok()?,
+                };
                 let filter =
                     filter.as_ref().map(|expr| compiled(expr, &mut host)).transpose().ok()?;
                 projections.reverse();
-                let rows = DirectRows::Read { source, filter };
+                let rows = DirectRows::Read { source, filter, search };
                 return Some(DirectPlan { rows, projections, limit, offset, width });
             }
             // Volatile functions are excluded because they can block, for example by sleeping or waiting for a lock.
@@ -200,16 +207,46 @@ impl DirectPlan {
                 }
                 Ok(true)
             }
-            DirectRows::Read { source, filter } if source.is_one_row(env) => {
+            DirectRows::Read { source, filter, .. } if source.is_one_row(env) => {
                 if offset == 0 {
                     self.read_one(source, filter.as_ref(), batch, env)?;
                 }
                 Ok(true)
             }
-            DirectRows::Read { source, filter } => {
-                self.read(source, filter.as_ref(), (limit, offset), batch, env)
+            DirectRows::Read { source, filter, search } => {
+                let (search, wanted) =
+                    (search.as_deref(), limit.map(|it| it.saturating_add(offset)));
+                match search.map(|it| it.run(source, wanted, DIRECT_ROWS_MAX, env)).transpose()? {
+                    Some(DirectRead::Rows(rows)) => self.emit_rows(rows, offset, batch, env),
+                    Some(DirectRead::TooLong) => Ok(false),
+                    Some(DirectRead::Unavailable) | None => {
+                        self.read((source, search), filter.as_ref(), (limit, offset), batch, env)
+                    }
+                }
             }
         }
+    }
+
+    /// Projects the rows after the first `skip` into the empty `batch`. Returns `false` if they are too large.
+    fn emit_rows(
+        &self,
+        rows: Batch,
+        skip: usize,
+        batch: &mut Batch,
+        env: &Env<'_>,
+    ) -> Result<bool> {
+        if skip == 0 && self.projections.is_empty() && rows.width == self.width {
+            *batch = rows;
+            return Ok(true);
+        }
+        let mut room = BATCH_BYTES_MAX;
+        for row in rows.iter().skip(skip) {
+            self.emit_row(row, batch, env)?;
+            if !self.charge_last_row(batch, &mut room) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     fn bounds(&self, env: &Env<'_>) -> Result<(Option<usize>, usize)> {
@@ -257,7 +294,7 @@ impl DirectPlan {
 
     fn read(
         &self,
-        source: &Source,
+        (source, search): (&Source, Option<&DirectSearch>),
         filter: Option<&Compiled>,
         (limit, mut skip): (Option<usize>, usize),
         batch: &mut Batch,
@@ -275,6 +312,9 @@ impl DirectPlan {
                     .min(DIRECT_ROWS_MAX);
                 let more = scan.next(wanted, &mut values)?;
                 rows_read += values.len() / width;
+                if let Some(search) = search {
+                    search.note_miss(&access, values.len() / width, env);
+                }
                 for row in values.chunks_exact(width) {
                     if let Some(filter) = filter
                         && filter.test(row, env)? != Some(true)

@@ -43,6 +43,7 @@ mod operators;
 mod position;
 mod reads;
 mod row_table;
+mod search;
 mod spill;
 mod tracked;
 

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, LegId};
+use rustc_hash::FxHashSet;
 
 use super::condition::Condition;
 
@@ -124,6 +125,9 @@ pub struct ReadSet {
     aggregates: BTreeMap<AggregateId, PartsRead>,
     /// The total number of entries in the `legs` maps of `aggregates`.
     rows: usize,
+    /// Reads of legs that are not yet in `aggregates`. Most transactions that read many legs write nothing, and so never
+    /// need them there. At most [`READ_ROWS_MAX`].
+    unsorted_legs: Vec<(AggregateId, Version, LegId)>,
     absent_legs: BTreeSet<LegId>,
     whole: [bool; KINDS],
     /// Whether `legs` was read other than by leg id or rotation id.
@@ -154,6 +158,32 @@ impl Reads {
         for (id, version, part) in read {
             set.note(id, version, part);
         }
+    }
+
+    /// Like [`Reads::note`] with [`Part::Leg`], but faster for many legs.
+    pub(crate) fn note_legs(&self, mut legs: Vec<(AggregateId, Version, LegId)>) {
+        let mut set = self.set.lock();
+        if set.unsorted_legs.len() + legs.len() > READ_ROWS_MAX {
+            set.sort_legs();
+        }
+        if set.unsorted_legs.is_empty() {
+            set.unsorted_legs = legs;
+        } else {
+            set.unsorted_legs.append(&mut legs);
+        }
+    }
+
+    /// Records that one scan has read more than [`READ_ROWS_MAX`] rows, so that the whole aggregates of all rows read so
+    /// far count as read.
+    pub(crate) fn note_too_many_rows(&self) {
+        let mut set = self.set.lock();
+        let mut seen = FxHashSet::default();
+        for (id, version, _) in std::mem::take(&mut set.unsorted_legs) {
+            if seen.insert((id, version.0)) {
+                set.note(id, version, Part::Whole);
+            }
+        }
+        set.read_aggregates_of_rows();
     }
 
     /// Records that a lookup found no leg with this id. Beyond [`READ_AGGREGATES_MAX`] such lookups, all rotations and
@@ -206,14 +236,18 @@ impl Reads {
     /// Lowers the recorded read versions of an aggregate to at most `version`. Later versions came from the
     /// transaction's own uncommitted events, so such a read counts as a read of `version`.
     pub fn clamp(&self, id: &AggregateId, version: Version) {
-        if let Some(read) = self.set.lock().aggregates.get_mut(id) {
+        let mut set = self.set.lock();
+        set.sort_legs();
+        if let Some(read) = set.aggregates.get_mut(id) {
             read.clamp(version);
         }
     }
 
     /// Returns a copy of the current read set.
     pub fn get(&self) -> ReadSet {
-        self.set.lock().clone()
+        let mut set = self.set.lock();
+        set.sort_legs();
+        set.clone()
     }
 }
 
@@ -273,6 +307,12 @@ impl ReadSet {
             || self.beyond_versions
             || !self.absent_legs.is_empty()
             || self.whole.contains(&true)
+    }
+
+    fn sort_legs(&mut self) {
+        for (id, version, leg) in std::mem::take(&mut self.unsorted_legs) {
+            self.note(id, version, Part::Leg(leg));
+        }
     }
 
     fn note(&mut self, id: AggregateId, version: Version, part: Part) {

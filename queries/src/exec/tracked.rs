@@ -312,14 +312,16 @@ fn airplane(registration: &Datum) -> Option<AggregateId> {
     text(registration)?.parse().ok().map(AggregateId::Airplane)
 }
 
-fn rotation(id: &Datum) -> Option<AggregateId> {
+/// Returns the rotation with this id, unless it is null.
+pub(super) fn rotation(id: &Datum) -> Option<AggregateId> {
     match id {
         Datum::Uuid(id) => Some(AggregateId::Rotation(RotationId(*id))),
         _ => None,
     }
 }
 
-fn flight(carrier: &Datum, number: &Datum, suffix: &Datum) -> Option<AggregateId> {
+/// Returns the flight with this designator.
+pub(super) fn flight(carrier: &Datum, number: &Datum, suffix: &Datum) -> Option<AggregateId> {
     let Datum::Int4(number) = number else { return None };
     Some(AggregateId::Flight(FlightId {
         carrier: text(carrier)?.parse().ok()?,

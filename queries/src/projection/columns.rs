@@ -11,6 +11,9 @@
 //! unchanged rows. It rereads the few changed rows and updates the chunk.
 //!
 //! An older snapshot reads the store instead. Unused chunks are evicted when the memory is needed.
+//!
+//! Chunks are only for a table whose [packed copy](super::packed_cache) does not fit. The two share the memory limit,
+//! and never exist together.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -20,6 +23,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::column::{Column, Piece, Values};
+use crate::error::Result;
+
+use super::packed::View;
+use super::packed_cache::{Loader, Origin, PackedCache};
 
 /// Limits on the cache's memory and maintenance work.
 #[derive(Clone, Copy, Debug)]
@@ -34,12 +41,14 @@ pub(crate) struct Limits {
     /// The maximum number of recently changed keys to remember. A new chunk needs them to account for writes made
     /// between its snapshot and its insertion into the cache.
     pub(crate) recent: usize,
+    /// The maximum number of changed keys that the packed copy can catch up with.
+    pub(crate) log: usize,
 }
 
 impl Default for Limits {
     fn default() -> Self {
         // Scans that validate the schedule cache about 60 bytes per leg.
-        Self { bytes: 256 << 20, chunk_rows: 1 << 13, changed: 512, recent: 1 << 15 }
+        Self { bytes: 256 << 20, chunk_rows: 1 << 13, changed: 512, recent: 1 << 15, log: 1 << 18 }
     }
 }
 
@@ -58,6 +67,7 @@ pub(crate) struct Columns {
     ended: AtomicU64,
     writing: Mutex<()>,
     state: Mutex<KeptChunks>,
+    packed: PackedCache,
 }
 
 #[derive(Debug, Default)]
@@ -148,7 +158,33 @@ impl Columns {
             ended: AtomicU64::new(0),
             writing: Mutex::new(()),
             state: Mutex::default(),
+            packed: PackedCache::new(limits.bytes, limits.log),
         }
+    }
+
+    /// Returns the cache of the packed copy.
+    pub(crate) fn packed(&self) -> &PackedCache {
+        &self.packed
+    }
+
+    /// Like [`PackedCache::view`]. Evicts all chunks once the packed copy is cached.
+    pub(crate) fn packed_view(
+        &self,
+        loader: &dyn Loader,
+        effort: usize,
+    ) -> Result<Option<(Arc<View>, Origin)>> {
+        let found = self.packed.view(loader, effort)?;
+        if matches!(found, Some((_, Origin::Updated))) && self.asked.load(Ordering::Acquire) {
+            let mut state = self.state.lock();
+            self.asked.store(false, Ordering::Release);
+            *state = KeptChunks {
+                begun: state.begun,
+                recent_after: state.begun,
+                scans: state.scans,
+                ..KeptChunks::default()
+            };
+        }
+        Ok(found)
     }
 
     /// Returns the maximum number of rows per chunk.
@@ -157,11 +193,12 @@ impl Columns {
     }
 
     /// Starts a write that changes the rows with these keys. Blocks while another write is in progress.
-    pub(crate) fn begin(&self, keys: impl Iterator<Item = u128>) -> Writing<'_> {
+    pub(crate) fn begin(&self, keys: impl Iterator<Item = u128> + Clone) -> Writing<'_> {
         let turn = self.writing.lock();
         let mut state = self.state.lock();
         state.begun += 1;
         let number = state.begun;
+        self.packed.record(number, keys.clone());
         if self.asked.load(Ordering::Acquire) {
             keys.for_each(|key| state.change(number, key, &self.limits));
         } else {
@@ -174,6 +211,11 @@ impl Columns {
     /// Returns the number of the last finished write. Call this before taking a snapshot.
     pub(crate) fn ended(&self) -> u64 {
         self.ended.load(Ordering::Acquire)
+    }
+
+    /// Returns the number of the last started write. Call this after taking a snapshot.
+    pub(crate) fn begun(&self) -> u64 {
+        self.state.lock().begun
     }
 
     /// Starts a scan and returns its number.
@@ -239,7 +281,9 @@ impl Columns {
     /// chunk cached in the meantime, are too old or do not fit.
     pub(crate) fn keep(&self, piece: Piece, rows: ChunkRows, shows: u64, scan: u64) {
         let mut state = self.state.lock();
-        if state.recent_after > shows || !state.is_free(piece, shows) {
+        // Writes no longer record their keys if the packed copy has replaced the chunks during the scan.
+        let is_replaced = !self.asked.load(Ordering::Acquire) || self.packed.is_loaded();
+        if is_replaced || state.recent_after > shows || !state.is_free(piece, shows) {
             return;
         }
         if let Some(old) = state.chunks.remove(&piece.from) {
@@ -260,7 +304,8 @@ impl Columns {
 
     /// Returns the size of the cache in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.state.lock().bytes
+        let chunks = self.state.lock().bytes;
+        chunks + self.packed.bytes()
     }
 }
 
@@ -380,7 +425,7 @@ impl Piece {
 }
 
 /// Splits the key space from `from` onward into `parts` ranges of equal width.
-fn cut(from: u128, parts: usize) -> VecDeque<Piece> {
+pub(crate) fn cut(from: u128, parts: usize) -> VecDeque<Piece> {
     let parts = u128::try_from(parts).unwrap_or(1).max(1);
     let step = (u128::MAX - from) / parts;
     let mut pieces = VecDeque::new();

@@ -15,12 +15,14 @@ use rotabase_engine::db::{Db, DbOptions, Family, FamilyOptions, KeyRange, StoreE
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 
+use super::background::{Background, StopOnDrop};
 use super::batch::Batch;
 use super::columns::{Columns, Limits, Writing};
 use super::key::{Key, table};
 use super::row::{Fields, corrupted};
 use super::row_cache::{self, RowCache};
 use super::rows::{Direction, Finder, PrefixWalker, Range, ReadRows, Result, Visitor, Walker};
+use super::snapshot_caches::SnapshotCaches;
 use super::sorted_changes::{Change, SortedChanges};
 use super::write_buffer::{View, WriteBuffer};
 use super::zone_table::{ZoneTable, Zones, read_zones};
@@ -49,6 +51,7 @@ mod meta {
 /// A cloneable handle to an open projection store.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
+    _background: Arc<StopOnDrop>,
     inner: Arc<StoreInner>,
     family: Family,
 }
@@ -62,6 +65,7 @@ struct StoreInner {
     legs: Columns,
     cached_rows: RowCache,
     time_zones: ZoneTable,
+    background: Arc<Background>,
     // The number of rows that the fold has read and written since the last flush.
     unflushed: AtomicU64,
 }
@@ -100,9 +104,11 @@ impl Store {
             legs: Columns::new(Limits::default()),
             cached_rows: RowCache::default(),
             time_zones: ZoneTable::default(),
+            background: Arc::default(),
             unflushed: AtomicU64::new(0),
         };
-        let store = Self { inner: Arc::new(inner), family };
+        let stop = Arc::new(StopOnDrop(Arc::clone(&inner.background)));
+        let store = Self { _background: stop, inner: Arc::new(inner), family };
         match store.meta(meta::VERSION)? {
             None => {
                 let version = u64::from(PROJECTION_VERSION).to_be_bytes();
@@ -199,6 +205,8 @@ impl Store {
             shows: self.inner.legs.ended(),
             view: self.buffer().view(),
             inner: Arc::clone(&self.inner),
+            // Evaluated last, so that it covers every write that the snapshot contains.
+            caches: Arc::new(SnapshotCaches::new(self.inner.legs.begun())),
         }
     }
 
@@ -329,6 +337,7 @@ impl ReadRows for Store {
 /// A consistent snapshot of a store.
 #[derive(Clone, Debug)]
 pub(crate) struct StoreSnapshot {
+    caches: Arc<SnapshotCaches>,
     /// The last write that the snapshot is guaranteed to contain.
     shows: u64,
     view: View,
@@ -340,6 +349,16 @@ impl StoreSnapshot {
     /// Returns the column cache of `legs`.
     pub(crate) fn leg_columns(&self) -> &Columns {
         &self.inner.legs
+    }
+
+    /// Returns the caches of this snapshot.
+    pub(crate) fn caches(&self) -> &SnapshotCaches {
+        &self.caches
+    }
+
+    /// Returns the store's background thread.
+    pub(crate) fn background(&self) -> &Background {
+        &self.inner.background
     }
 
     /// Returns the number of the last write that the snapshot is guaranteed to contain.

@@ -106,6 +106,11 @@ impl Filter {
         Ok(())
     }
 
+    /// Returns whether there is no predicate.
+    pub(super) fn is_empty(&self) -> bool {
+        self.conditions.is_empty()
+    }
+
     /// Returns whether a constant predicate rejects every row.
     pub(super) fn keeps_nothing(&self) -> bool {
         self.conditions.iter().any(|condition| match condition {

@@ -11,12 +11,13 @@ use crate::column::Piece;
 use crate::error::{Result, SqlError};
 use crate::exec::builder::Builder;
 use crate::exec::environment::{Env, Statement};
+use crate::exec::operators::scan::ordered;
 use crate::exec::operators::{BoxOperator, Operator};
 use crate::exec::{BATCH_ROWS, Batch};
 use crate::plan::{Plan, PlanNode};
 
 use super::flow::{Flow, Source, readers_for};
-use super::top;
+use super::{scan, top};
 use crate::column::index;
 
 /// The maximum number of pieces that one flow reads ahead. Together with the piece size, it bounds memory usage.
@@ -68,19 +69,28 @@ pub(crate) fn columnar_operator(
 ) -> Result<BoxOperator> {
     use PlanNode::{Aggregate, Distinct, Filter, Join, Scan, Sort, Window};
     let few_by_rows = match &plan.node {
-        Sort { input, keys } => return top::build(builder, input, keys, by_rows),
+        Sort { input, keys } => {
+            let sort = top::build(builder, input, keys, by_rows)?;
+            return ordered::sorted(builder, input, keys, sort);
+        }
         Scan { filter, .. } => filter.is_none(),
         Filter { .. } | Join { .. } | Window { .. } | Aggregate { .. } | Distinct { .. } => false,
         _ => return Ok(by_rows),
     };
-    let Some(flow) = Flow::of(builder, plan)? else { return Ok(by_rows) };
-    let rows = FlowRows::new(flow, builder.statement());
-    Ok(Box::new(ColumnarOperator {
-        rows,
-        otherwise: by_rows,
-        few_by_rows,
-        state: ExecutionMode::Start,
-    }))
+    let flow = match plan.node {
+        Scan { .. } => scan::root(builder, plan)?,
+        _ => Flow::of(builder, plan)?,
+    };
+    let operator: BoxOperator = match flow {
+        Some(flow) => Box::new(ColumnarOperator {
+            rows: FlowRows::new(flow, builder.statement()),
+            otherwise: by_rows,
+            few_by_rows,
+            state: ExecutionMode::Start,
+        }),
+        None => by_rows,
+    };
+    ordered::extremes(builder, plan, operator)
 }
 
 impl Operator for ColumnarOperator {
@@ -108,6 +118,10 @@ impl Operator for ColumnarOperator {
 
     fn bound(&mut self, rows: usize) {
         self.otherwise.bound(rows);
+    }
+
+    fn ignore_order(&mut self) {
+        self.otherwise.ignore_order();
     }
 }
 

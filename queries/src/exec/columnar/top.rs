@@ -57,7 +57,9 @@ pub(crate) fn build(
     order: &[SortKey],
     otherwise: BoxOperator,
 ) -> Result<BoxOperator> {
-    let Some(scan) = ColumnarScan::of(input) else { return Ok(otherwise) };
+    let Some(scan) = ColumnarScan::of(input).filter(ColumnarScan::may_be_whole) else {
+        return Ok(otherwise);
+    };
     let mut needed = BTreeSet::new();
     for expression in order.iter().map(|key| &key.expression).chain(scan.filter) {
         references::collect_columns(expression, &mut needed);

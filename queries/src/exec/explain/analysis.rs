@@ -1,8 +1,10 @@
 //! Runtime statistics of operators for `EXPLAIN ANALYZE`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
 
 use crate::plan::Plan;
 
@@ -20,6 +22,16 @@ pub(crate) struct Counters {
     microseconds: AtomicU64,
     /// The total time spent in the first call of each loop.
     first_microseconds: AtomicU64,
+    search: Mutex<Option<SearchCounters>>,
+}
+
+/// The work of a scan that searched a packed table.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SearchCounters {
+    /// The column names of each index used.
+    pub(crate) indexes: BTreeSet<Vec<&'static str>>,
+    /// The number of rows examined in all loops.
+    pub(crate) examined: u64,
 }
 
 impl Analysis {
@@ -44,6 +56,23 @@ impl Counters {
         if first {
             self.first_microseconds.fetch_add(microseconds, Ordering::Relaxed);
         }
+    }
+
+    /// Records that a scan has examined rows of a packed table, through indexes with the given column names.
+    pub(crate) fn record_search(
+        &self,
+        indexes: impl Iterator<Item = Vec<&'static str>>,
+        examined: usize,
+    ) {
+        let mut search = self.search.lock();
+        let search = search.get_or_insert_default();
+        search.indexes.extend(indexes);
+        search.examined += u64::try_from(examined).unwrap_or(0);
+    }
+
+    /// Returns the work of a scan, if it searched a packed table.
+    pub(crate) fn search(&self) -> Option<SearchCounters> {
+        self.search.lock().clone()
     }
 
     /// Returns how many times the operator was started.

@@ -183,6 +183,7 @@ impl Describer<'_> {
         {
             shape.properties.insert(0, ("As Of", PropertyValue::Text(instant)));
         }
+        shape.properties.extend(self.search(plan));
         if shape.node_type == "Hash Join"
             && let Some(hashed) = children.pop()
         {
@@ -265,6 +266,24 @@ impl Describer<'_> {
     fn actual(&self, plan: &Plan) -> Option<Actual> {
         let analysis = self.analysis?;
         Some(Actual::new(analysis.find(plan), self.options))
+    }
+
+    /// Describes how an executed scan has searched the packed copy of its table, if it has.
+    fn search(&self, plan: &Plan) -> Vec<Property> {
+        let counters = self.analysis.and_then(|analysis| analysis.find(plan));
+        let Some((counters, search)) = counters.and_then(|it| Some((it, it.search()?))) else {
+            return Vec::new();
+        };
+        let mut indexes: Vec<String> =
+            search.indexes.iter().map(|columns| format!("({})", columns.join(", "))).collect();
+        if indexes.is_empty() {
+            indexes.push("none".to_owned());
+        }
+        let examined = search.examined.div_ceil(counters.loops().max(1));
+        vec![
+            ("Cache Index", PropertyValue::List(indexes)),
+            ("Cached Rows Examined", PropertyValue::Text(examined.to_string())),
+        ]
     }
 
     /// Returns the formatted point in time of a time-travel scan, or `None` if the scan reads the current state.

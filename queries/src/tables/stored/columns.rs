@@ -272,7 +272,7 @@ fn merged(rows: &ChunkRows, changed: &[u128], found: &ChunkRows) -> ChunkRows {
 }
 
 /// Returns the storage key range of a piece.
-fn range<T: Table>(piece: Piece) -> Range {
+pub(super) fn range<T: Table>(piece: Piece) -> Range {
     let to = match piece.to {
         Some(to) => Some(key::<T>(to)),
         None => Key::table(TableColumns::<T>::table()).successor(),
@@ -280,12 +280,13 @@ fn range<T: Table>(piece: Piece) -> Range {
     Range { from: key::<T>(piece.from), to }
 }
 
-fn key<T: Table>(number: u128) -> Key {
+/// Returns the storage key of a row.
+pub(super) fn key<T: Table>(number: u128) -> Key {
     Key::table(TableColumns::<T>::table()).bytes(&number.to_be_bytes())
 }
 
 /// Returns the 128-bit id that follows a key's prefix byte.
-fn number(key: &[u8]) -> rows::Result<u128> {
+pub(super) fn number(key: &[u8]) -> rows::Result<u128> {
     let number = key.get(1..).and_then(|number| number.try_into().ok());
     number.map(u128::from_be_bytes).ok_or_else(|| corrupted("key is not 16 bytes long"))
 }

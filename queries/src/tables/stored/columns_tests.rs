@@ -11,6 +11,7 @@ use rotabase_engine::position::Positions;
 use crate::column::{ColumnKind, ColumnSource, Piece};
 use crate::relation::RelationSchema;
 use crate::types::Datum;
+use crate::types::context::Cancel;
 
 use super::columns::TableColumns;
 use super::range::KeyPart;
@@ -18,6 +19,7 @@ use super::{Layout, Table, Versions};
 use crate::projection::columns::Limits;
 use crate::projection::count::Count;
 use crate::projection::key::{Key, table};
+use crate::projection::packed::Sweep;
 use crate::projection::row::Fields;
 use crate::projection::rows;
 use crate::projection::snapshot::Snapshot;
@@ -170,7 +172,7 @@ proptest! {
         bytes in prop_oneof![Just(1 << 20), 600usize..3000],
     ) {
         let directory = tempfile::tempdir().unwrap();
-        let limits = Limits { bytes, chunk_rows, changed, recent };
+        let limits = Limits { bytes, chunk_rows, changed, recent, ..Limits::default() };
         let store = Store::open(directory.path(), 1, &DbOptions::default())
             .unwrap()
             .keeping_columns(limits);
@@ -212,6 +214,95 @@ proptest! {
             check(&snapshot(&store), &model, true, |_| ());
         }
     }
+}
+
+/// Returns the rows of a snapshot's packed view, if it has one within `effort`.
+fn packed(snapshot: &Snapshot, rows: usize, effort: usize) -> Option<Model> {
+    let rows = u64::try_from(rows).unwrap();
+    let view =
+        super::packed::view::<Numbers>(snapshot, rows, effort, &Cancel::default()).unwrap()?;
+    let sweep = Sweep::new(&view, &[], true);
+    let row = |row: u32| {
+        let (_, segment, row) = view.locate(row);
+        match (segment.column(0).datum(row), segment.column(1).datum(row)) {
+            (Datum::Uuid(id), Datum::Int4(value)) => (id.as_u128(), value),
+            other => panic!("{other:?}"),
+        }
+    };
+    let all = sweep.pieces().into_iter().flat_map(|piece| sweep.read(piece).0);
+    let all: Vec<(u128, i32)> = all.map(row).collect();
+    assert!(all.is_sorted_by(|left, right| left.0 < right.0), "{all:?}");
+    Some(all.into_iter().collect())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+
+    #[test]
+    fn packed_views_match_old_and_new_snapshots(
+        steps in prop::collection::vec(step(), 1..60),
+        log in prop_oneof![Just(1 << 18), 1usize..60],
+    ) {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::open(directory.path(), 1, &DbOptions::default())
+            .unwrap()
+            .keeping_columns(Limits { log, ..Limits::default() });
+        let mut model = Model::new();
+        let mut snapshots = vec![(snapshot(&store), model.clone())];
+        for step in steps {
+            let (snapshot, expected) = match step {
+                TableOperation::Write(changes) | TableOperation::ReadWhile { write: changes, .. } => {
+                    write(&store, &changes, &mut model);
+                    snapshots.push((snapshot(&store), model.clone()));
+                    continue;
+                }
+                TableOperation::Snapshot => (snapshot(&store), model.clone()),
+                TableOperation::Read { snapshot, .. } => snapshot.get(&snapshots).clone(),
+                TableOperation::ReadWith { snapshot, own } => {
+                    let (snapshot, mut model) = snapshot.get(&snapshots).clone();
+                    let rows = own.iter().map(|(number, value)| {
+                        (key(*number), value.map(|value| Key::default().int4(value)))
+                    });
+                    apply(&own, &mut model);
+                    (snapshot.with_rows(rows), model)
+                }
+            };
+            match packed(&snapshot, expected.len(), usize::MAX) {
+                Some(rows) => prop_assert_eq!(rows, expected),
+                None => prop_assert!(log < 60, "only a snapshot older than the log has no view"),
+            }
+        }
+        prop_assert_eq!(packed(&snapshot(&store), model.len(), usize::MAX), Some(model));
+    }
+}
+
+#[test]
+fn a_packed_view_takes_at_most_the_allowed_effort() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path(), 1, &DbOptions::default()).unwrap();
+    let mut model = Model::new();
+    let rows: Vec<(u8, Option<i32>)> = (0..=255).map(|it| (it, Some(i32::from(it)))).collect();
+    write(&store, &rows, &mut model);
+    assert_eq!(packed(&snapshot(&store), 256, 255), None);
+    assert_eq!(packed(&snapshot(&store), 256, 256).as_ref(), Some(&model));
+    write(&store, &[(7, Some(-7)), (9, None)], &mut model);
+    assert_eq!(packed(&snapshot(&store), 255, 1), None);
+    assert_eq!(packed(&snapshot(&store), 255, 2).as_ref(), Some(&model));
+    assert_eq!(packed(&snapshot(&store), 255, 0).as_ref(), Some(&model));
+}
+
+#[test]
+fn an_oversized_table_is_packed_only_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path(), 1, &DbOptions::default())
+        .unwrap()
+        .keeping_columns(Limits { bytes: 256 * 32, ..Limits::default() });
+    let mut model = Model::new();
+    let rows: Vec<(u8, Option<i32>)> = (0..=255).map(|it| (it, Some(i32::from(it)))).collect();
+    write(&store, &rows, &mut model);
+    assert_eq!(packed(&snapshot(&store), 256, usize::MAX).as_ref(), Some(&model));
+    assert_eq!(snapshot(&store).stored().unwrap().leg_columns().bytes(), 0);
+    assert_eq!(packed(&snapshot(&store), 256, usize::MAX), None);
 }
 
 #[test]

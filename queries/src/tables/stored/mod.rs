@@ -3,9 +3,11 @@
 //! A [`Table`] describes the keys and columns of one relation. [`TableRelation`] provides scans, key lookups and
 //! columnar access for it, and decodes only the requested columns.
 
+mod cached_rows;
 mod columns;
 #[cfg(test)]
 mod columns_tests;
+mod packed;
 mod parts;
 pub(super) mod range;
 
@@ -30,10 +32,12 @@ use crate::types::{Datum, Interval};
 use crate::projection::assignment::{assignments_of, at_instant};
 use crate::projection::count::{Count, Estimates};
 use crate::projection::key::Key;
+use crate::projection::packed::View;
 use crate::projection::row::corrupted;
 use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::projection::snapshot::Snapshot;
 use crate::projection::violation::days_and_rest;
+use cached_rows::CachedRows;
 use columns::TableColumns;
 use parts::Parts;
 use range::{KeyPart, key, range};
@@ -185,6 +189,14 @@ pub(crate) trait Projected: Debug + Send + Sync {
         None
     }
 
+    /// See [`Relation::packed`].
+    fn packed(&self, _: &ExecContext, _effort: usize) -> Result<Option<Arc<View>>> {
+        Ok(None)
+    }
+
+    /// See [`Relation::note_unpacked_read`].
+    fn note_unpacked_read(&self, _: &ExecContext, _rows: usize) {}
+
     /// See [`Relation::finds_more`].
     fn finds_more(&self, _: &Snapshot, _access: &Access, _entries: u64) -> Result<bool> {
         Ok(false)
@@ -247,6 +259,14 @@ impl<P: Projected> Relation for P {
         columns: &[usize],
     ) -> Result<Option<Arc<dyn ColumnSource>>> {
         Ok(Projected::columns(self, &context.snapshot, columns))
+    }
+
+    fn packed(&self, context: &ExecContext, effort: usize) -> Result<Option<Arc<View>>> {
+        Projected::packed(self, context, effort)
+    }
+
+    fn note_unpacked_read(&self, context: &ExecContext, rows: usize) {
+        Projected::note_unpacked_read(self, context, rows);
     }
 
     fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
@@ -371,6 +391,21 @@ impl<T: Table> Projected for TableRelation<T> {
         Some(Arc::new(source))
     }
 
+    fn packed(&self, context: &ExecContext, effort: usize) -> Result<Option<Arc<View>>> {
+        if T::COLUMNS.is_empty() {
+            return Ok(None);
+        }
+        let rows = self.estimates.get(T::COUNT);
+        packed::view::<T>(&context.snapshot, rows, effort, &context.eval.cancel)
+    }
+
+    fn note_unpacked_read(&self, context: &ExecContext, read: usize) {
+        if !T::COLUMNS.is_empty() {
+            let rows = self.estimates.get(T::COUNT);
+            packed::note_miss::<T>(&context.snapshot, rows, read, &context.eval.cancel);
+        }
+    }
+
     fn finds_more(&self, snapshot: &Snapshot, access: &Access, entries: u64) -> Result<bool> {
         let Access::Index { index, prefix, lower, upper, .. } = access else {
             return Ok(snapshot.count(T::COUNT)? > entries);
@@ -389,7 +424,8 @@ impl<T: Table> Projected for TableRelation<T> {
     }
 
     fn keeps_columns(&self, columns: &[usize]) -> bool {
-        self.estimates.get(T::COUNT) >= COLUMNS_ROWS_MIN
+        !T::COLUMNS.is_empty()
+            && self.estimates.get(T::COUNT) >= COLUMNS_ROWS_MIN
             && columns.iter().all(|column| *column < T::COLUMNS.len())
     }
 
@@ -523,7 +559,7 @@ impl<T: Table> TableScan<T> {
         let mut last = None;
         let Self { snapshot, keys, direction, versions, .. } = self;
         keys.clear();
-        snapshot.visit(range, *direction, &mut |key, value| {
+        CachedRows(snapshot).visit(range, *direction, &mut |key, value| {
             let first = keys.len();
             rows_of(versions, key, value, keys)?;
             if *direction == Direction::Backward {
@@ -575,7 +611,7 @@ fn read_rows<T: Table>(
 ) -> rows::Result<Option<Key>> {
     let mut left = rows_max.max(1);
     let mut last = None;
-    snapshot.visit(range, direction, &mut |key, value| {
+    CachedRows(snapshot).visit(range, direction, &mut |key, value| {
         for column in columns {
             out.push(T::value(*column, key, value, versions)?);
         }
@@ -624,7 +660,8 @@ impl Versions {
         if let Some((_, rotation)) = self.flown.filter(|known| known.0 == registration) {
             return Ok(rotation);
         }
-        let rotation = at_instant(&assignments_of(&self.snapshot, registration)?, self.instant);
+        let assignments = assignments_of(&CachedRows(&self.snapshot), registration)?;
+        let rotation = at_instant(&assignments, self.instant);
         self.flown = Some((registration, rotation));
         Ok(rotation)
     }

@@ -1,4 +1,6 @@
-//! The columnar scan stage, which reads a whole table from its cached columns.
+//! The columnar scan stage, which searches the packed table, or else reads the whole table from cached chunks.
+
+mod packed;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,6 +14,7 @@ use crate::plan::{Expr, Plan, PlanNode, ScanAccess};
 use crate::relation::Relation;
 use crate::types::PgType;
 
+use self::packed::{Opened, PackedScan};
 use super::filter::Filter;
 use super::flow::{Chunk, Flow, FlowColumn, Source, Stage};
 
@@ -46,7 +49,7 @@ impl<'p> ColumnarScan<'p> {
         let PlanNode::Scan { relation, columns, access, filter, .. } = &plan.node else {
             return None;
         };
-        if !access.may_be_whole() {
+        if matches!(access, ScanAccess::Count) {
             return None;
         }
         CachedColumns::of(relation, columns)?;
@@ -59,19 +62,23 @@ impl<'p> ColumnarScan<'p> {
         Some(Self { relation, of: columns, access, filter: filter.as_ref(), columns: kept })
     }
 
-    /// Compiles the scan into a flow. Returns `None` if its filter depends on more than the current row.
-    pub(super) fn flow(self, builder: &mut Builder<'_>) -> Result<Option<Flow>> {
-        let Some(mut whole) = CachedColumns::of(self.relation, self.of) else { return Ok(None) };
+    /// Returns whether the scan may read the whole table from cached chunks.
+    pub(super) fn may_be_whole(&self) -> bool {
+        self.access.may_be_whole()
+    }
+
+    /// Compiles the scan for cached chunks. Returns `None` if it has a selective index, or if its filter depends on more
+    /// than the current row.
+    fn chunks(&self, builder: &mut Builder<'_>) -> Result<Option<(CachedColumns, Arc<Filter>)>> {
+        let whole = CachedColumns::of(self.relation, self.of).filter(|_| self.may_be_whole());
+        let Some(mut whole) = whole else { return Ok(None) };
         if !matches!(self.access, ScanAccess::Full) {
             let compile = &mut |expr: &Expr| builder.expression(expr);
             whole.index =
                 Some(scan::Source::compile(self.relation, self.of, self.access, compile)?);
         }
-        let Some(filter) = Filter::compile(builder, self.filter, self.columns.len())? else {
-            return Ok(None);
-        };
-        let stage = Box::new(Scan { whole, filter: Arc::new(filter) });
-        Ok(Some(Flow { columns: self.columns, stage }))
+        let filter = Filter::compile(builder, self.filter, self.columns.len())?;
+        Ok(filter.map(|filter| (whole, Arc::new(filter))))
     }
 }
 
@@ -117,17 +124,31 @@ impl CachedColumns {
     }
 }
 
-/// Compiles a scan node into a flow, if it can use cached columns.
+/// Compiles a scan node into a flow for another stage, if it can use cached columns.
 pub(super) fn stage(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
-    match ColumnarScan::of(plan) {
-        Some(scan) => scan.flow(builder),
-        None => Ok(None),
+    flow(builder, plan, false)
+}
+
+/// Like [`stage`], for a scan whose parent reads rows. Its flow only adds parallelism, so only full scans get one.
+pub(super) fn root(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
+    let is_whole = matches!(&plan.node, PlanNode::Scan { access, .. } if access.may_be_whole());
+    if is_whole && builder.allows_columnar(plan) { flow(builder, plan, true) } else { Ok(None) }
+}
+
+fn flow(builder: &mut Builder<'_>, plan: &Plan, is_root: bool) -> Result<Option<Flow>> {
+    let Some(scan) = ColumnarScan::of(plan) else { return Ok(None) };
+    let chunks = scan.chunks(builder)?;
+    let packed = PackedScan::compile(builder, plan, &scan.columns, is_root)?;
+    if chunks.is_none() && (is_root || packed.is_none()) {
+        return Ok(None);
     }
+    Ok(Some(Flow { columns: scan.columns, stage: Box::new(Scan { packed, chunks }) }))
 }
 
 struct Scan {
-    whole: CachedColumns,
-    filter: Arc<Filter>,
+    packed: Option<PackedScan>,
+    /// The fallback if the packed table is unavailable.
+    chunks: Option<(CachedColumns, Arc<Filter>)>,
 }
 
 /// A source that reads a table's columns and applies a filter.
@@ -144,12 +165,21 @@ impl ScanSource {
 }
 
 impl Stage for Scan {
-    /// Does nothing, because the optimiser has already pruned the scan's columns.
-    fn narrow(&mut self, _: &[bool]) {}
+    fn narrow(&mut self, wanted: &[bool]) {
+        if let Some(packed) = &mut self.packed {
+            packed.narrow(wanted);
+        }
+    }
 
-    fn open(&mut self, _: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
-        let Some(table) = self.whole.open(env)? else { return Ok(None) };
-        Ok(Some(Arc::new(ScanSource::new(table, &self.filter))))
+    fn open(&mut self, ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
+        match self.packed.as_mut().map(|packed| packed.open(ordered, env)).transpose()? {
+            Some(Opened::Source(source)) => return Ok(Some(source)),
+            Some(Opened::FewRows) => return Ok(None),
+            Some(Opened::Unavailable) | None => {}
+        }
+        let Some((whole, filter)) = &self.chunks else { return Ok(None) };
+        let Some(table) = whole.open(env)? else { return Ok(None) };
+        Ok(Some(Arc::new(ScanSource::new(table, filter))))
     }
 }
 

@@ -1,19 +1,23 @@
 //! The scan operator: full scans, index ranges, key lists and row counts. It also records its reads in the
-//! transaction's read set.
+//! transaction's read set. If possible, it [searches](crate::exec::search) the packed table instead of reading stored
+//! rows.
+
+pub(crate) mod ordered;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::error::Result;
+use crate::error::{Result, SqlError};
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::exec::key::compare;
 use crate::exec::operators::filter::retain;
 use crate::exec::operators::{BoxOperator, Operator};
+use crate::exec::search::{Demand, Search, SearchRows};
 use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch, Condition, Reads};
-use crate::plan::{Expr, ScanAccess};
+use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references, walk};
 use crate::relation::{Access, Bound, Relation, RowScan};
 use crate::types::Datum;
 
@@ -22,13 +26,35 @@ const FILTERED_ROWS_MIN: usize = 64;
 
 struct Scan {
     source: Source,
-    /// The read predicate of this scan, in a SERIALIZABLE transaction.
-    condition: Option<Arc<Condition>>,
+    predicate: Option<ReadPredicate>,
     filter: Option<Compiled>,
+    /// `None` if the relation is never packed.
+    searching: Option<Box<Searching>>,
     state: Progress,
     /// The number of rows that the next read requests. It doubles whenever the filter rejects a whole batch, up to
     /// [`BATCH_ROWS`].
     chunk: usize,
+    /// The maximum number of rows that the parent will read.
+    bound: Option<usize>,
+    /// Whether rows must be in the order of the access path.
+    is_ordered: bool,
+}
+
+/// The search of a scan.
+struct Searching {
+    search: Search,
+    /// The conjuncts that the search does not evaluate, unless the scan's whole filter is evaluated instead.
+    residual: Option<Compiled>,
+    /// The positions of the columns that this remaining filter reads, or `None` if there is no such filter.
+    used: Option<Vec<usize>>,
+    rows: SearchRows,
+}
+
+/// The read predicate of a scan in a SERIALIZABLE transaction.
+pub(crate) struct ReadPredicate {
+    columns: Vec<usize>,
+    filter: Option<Expr>,
+    condition: Option<Arc<Condition>>,
 }
 
 /// The relation, columns and access path of a scan. The direct path uses it too.
@@ -68,37 +94,44 @@ pub(crate) enum CompiledAccess {
 
 enum Progress {
     Start,
-    Reading { scan: Box<dyn RowScan>, rest: VecDeque<Access> },
+    Reading { scan: Box<dyn RowScan>, access: Access, rest: VecDeque<Access> },
+    Searching,
     End,
 }
 
-/// Builds a scan.
-pub(crate) fn build(
-    builder: &mut Builder<'_>,
-    relation: &Arc<dyn Relation>,
-    columns: &[usize],
-    access: &ScanAccess,
-    filter: Option<&Expr>,
-) -> Result<BoxOperator> {
-    let source = Source::compile(relation, columns, access, &mut |expr| builder.expression(expr))?;
-    let condition = condition(builder, relation, columns, filter);
-    let filter = builder.optional(filter)?;
-    let state = Progress::Start;
-    Ok(Box::new(Scan { source, condition, filter, state, chunk: 0 }))
+/// Builds the operator of a [`PlanNode::Scan`].
+pub(crate) fn build(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
+    Ok(Box::new(Scan::new(builder, plan)?))
 }
 
-/// Creates and records the scan's read predicate, if the transaction tracks predicates.
-fn condition(
-    builder: &Builder<'_>,
-    relation: &Arc<dyn Relation>,
-    columns: &[usize],
-    filter: Option<&Expr>,
-) -> Option<Arc<Condition>> {
-    let context = &builder.statement().context;
-    let reads = context.reads.as_deref().filter(|reads| reads.keeps_conditions())?;
-    let condition = Arc::new(Condition::new(context, relation, columns, filter)?);
-    reads.note_condition(&condition);
-    Some(condition)
+impl ReadPredicate {
+    /// Prepares the read predicate of a scan, if the transaction tracks predicates.
+    pub(crate) fn new(
+        builder: &Builder<'_>,
+        columns: &[usize],
+        filter: Option<&Expr>,
+    ) -> Option<Self> {
+        let reads = builder.statement().context.reads.as_deref()?;
+        let new = || Self { columns: columns.to_vec(), filter: filter.cloned(), condition: None };
+        reads.keeps_conditions().then(new)
+    }
+
+    /// Adds a range to the predicate, which enters the read set with its first range.
+    pub(crate) fn note(&mut self, source: &Source, access: &Access, env: &Env<'_>) -> Result<()> {
+        let context = &env.statement.context;
+        let Some(reads) = &context.reads else { return Ok(()) };
+        if self.condition.is_none() {
+            let filter = self.filter.as_ref();
+            let condition = Condition::new(context, &source.relation, &self.columns, filter);
+            self.condition = condition.map(Arc::new).inspect(|it| reads.note_condition(it));
+        }
+        let Some(condition) = &self.condition else { return Ok(()) };
+        condition.add(access);
+        if !condition.tracked().note_version(access, &source.columns, &context.snapshot, reads)? {
+            reads.note_beyond_versions();
+        }
+        Ok(())
+    }
 }
 
 impl Source {
@@ -144,6 +177,11 @@ impl Source {
         Ok(Self { relation: Arc::clone(relation), columns, rows_only, tracked, access, is_key })
     }
 
+    /// Returns whether the access specifies a complete unique key.
+    pub(crate) fn is_key(&self) -> bool {
+        self.is_key
+    }
+
     /// Returns whether this is an untracked lookup by unique key, which the direct path performs without opening a
     /// scan.
     pub(crate) fn is_one_row(&self, env: &Env<'_>) -> bool {
@@ -159,6 +197,12 @@ impl Source {
         tracked.note_access(access, &context.snapshot, reads)?;
         let columns: Vec<usize> = self.columns.iter().chain(tracked.columns()).copied().collect();
         self.relation.scan_within(context, access, &columns, &reserve)
+    }
+
+    /// Records a range that is read without [`Source::open`], if the transaction tracks individual rows.
+    pub(crate) fn note_access(&self, access: &Access, env: &Env<'_>) -> Result<()> {
+        let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
+        tracked.note_access(access, &env.statement.context.snapshot, reads)
     }
 
     /// Returns the relation's mapping and the read set, if the transaction tracks individual rows.
@@ -320,24 +364,96 @@ fn bound(bound: Option<&(Compiled, bool)>, env: &Env<'_>) -> Result<Option<Bound
     })
 }
 
+impl Searching {
+    fn new(
+        builder: &mut Builder<'_>,
+        plan: &Plan,
+        source: &Source,
+        filter: Option<&Expr>,
+    ) -> Result<Option<Box<Self>>> {
+        let columns = &source.columns[..source.width()];
+        let compile = &mut |expr: &Expr| builder.expression(expr);
+        let Some((mut search, rest)) = Search::compile(&source.relation, columns, filter, compile)?
+        else {
+            return Ok(None);
+        };
+        search.counters = builder.counters(plan);
+        // Compiling subqueries again would double the work at each level of nesting.
+        let reuses_filter =
+            !search.has_terms() || rest.iter().any(|it| references::has_subquery(it));
+        let own = walk::conjunction(rest.into_iter().filter(|_| !reuses_filter).cloned().collect());
+        let residual = if reuses_filter { filter } else { own.as_ref() };
+        let used = residual.map(|it| references::columns(it).into_iter().collect());
+        let residual = builder.optional(own.as_ref())?;
+        Ok(Some(Box::new(Self { search, residual, used, rows: SearchRows::default() })))
+    }
+}
+
 impl Scan {
-    /// Opens a scan of one range. In a SERIALIZABLE transaction, also adds the range to the read predicate.
-    fn open(&self, access: &Access, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
-        self.note_condition(access, env)?;
-        self.source.open(access, env)
+    fn new(builder: &mut Builder<'_>, plan: &Plan) -> Result<Self> {
+        let PlanNode::Scan { relation, columns, access, filter, .. } = &plan.node else {
+            return Err(SqlError::internal("the plan node is not a scan"));
+        };
+        let filter = filter.as_ref();
+        let source =
+            Source::compile(relation, columns, access, &mut |expr| builder.expression(expr))?;
+        let searching = match access {
+            ScanAccess::Count => None,
+            _ => Searching::new(builder, plan, &source, filter)?,
+        };
+        let predicate = ReadPredicate::new(builder, columns, filter);
+        let filter = builder.optional(filter)?;
+        let (state, bound) = (Progress::Start, None);
+        Ok(Self { source, predicate, filter, searching, state, chunk: 0, bound, is_ordered: true })
     }
 
-    fn note_condition(&self, access: &Access, env: &Env<'_>) -> Result<()> {
-        let context = &env.statement.context;
-        let (Some(condition), Some(reads)) = (&self.condition, &context.reads) else {
-            return Ok(());
-        };
-        condition.add(access);
-        let (tracked, columns) = (condition.tracked(), &self.source.columns);
-        if !tracked.note_version(access, columns, &context.snapshot, reads)? {
-            reads.note_beyond_versions();
+    /// Opens a scan of one range. In a SERIALIZABLE transaction, also adds the range to the read predicate.
+    fn open(&mut self, access: Access, rest: VecDeque<Access>, env: &Env<'_>) -> Result<Progress> {
+        self.note_predicate(&access, env)?;
+        Ok(Progress::Reading { scan: self.source.open(&access, env)?, access, rest })
+    }
+
+    fn note_predicate(&mut self, access: &Access, env: &Env<'_>) -> Result<()> {
+        self.predicate.as_mut().map_or(Ok(()), |it| it.note(&self.source, access, env))
+    }
+
+    /// Starts a search of the packed table instead of reading `accesses`, and returns whether it could.
+    fn search(&mut self, accesses: &VecDeque<Access>, env: &Env<'_>) -> Result<bool> {
+        let Some(searching) = &mut self.searching else { return Ok(false) };
+        let demand = Demand::of_operator(self.bound, self.is_ordered, env);
+        if !searching.rows.start(&searching.search, accesses, demand, env)? {
+            return Ok(false);
         }
-        Ok(())
+        for access in accesses {
+            self.note_predicate(access, env)?;
+            self.source.note_access(access, env)?;
+        }
+        self.state = Progress::Searching;
+        Ok(true)
+    }
+
+    /// Returns the next batch of the search.
+    fn next_match(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
+        let Some(searching) = self.searching.as_deref_mut() else { return Ok(None) };
+        let Searching { search, residual, used, rows } = searching;
+        let columns = &self.source.columns[..self.source.width()];
+        let residual = residual.as_ref().or(self.filter.as_ref()).zip(used.as_deref());
+        self.chunk = if residual.is_some() { self.chunk.max(env.rows) } else { env.rows };
+        while rows.advance(search, self.chunk, env)? > 0 {
+            let Some((filter, used)) = residual else { return rows.batch(columns).map(Some) };
+            if rows.retain(filter, columns, used, usize::MAX, env)? > 0 {
+                return rows.batch(columns).map(Some);
+            }
+            self.chunk = (self.chunk * 2).min(BATCH_ROWS);
+            env.check()?;
+        }
+        self.state = Progress::End;
+        Ok(None)
+    }
+
+    /// Returns whether the filter is a constant that rejects every row.
+    fn keeps_nothing(&self) -> bool {
+        matches!(&self.filter, Some(Compiled::Constant(it)) if !matches!(it, Datum::Bool(true)))
     }
 
     /// Reads about `self.chunk` rows, continuing across ranges, without applying the filter. Returns `None` at the end.
@@ -346,20 +462,19 @@ impl Scan {
         let mut values = Vec::with_capacity(width * self.chunk.min(FILTERED_ROWS_MIN));
         loop {
             match &mut self.state {
-                Progress::End => return Ok(None),
-                Progress::Start => {
-                    let mut rest = self.source.accesses(env)?;
-                    self.state = match rest.pop_front() {
-                        Some(first) => Progress::Reading { scan: self.open(&first, env)?, rest },
-                        None => Progress::End,
-                    };
-                }
-                Progress::Reading { scan, rest } => {
-                    if !scan.next(self.chunk, &mut values)? {
+                Progress::Start | Progress::Searching | Progress::End => return Ok(None),
+                Progress::Reading { scan, access, rest } => {
+                    let before = values.len();
+                    let more = scan.next(self.chunk, &mut values)?;
+                    if let Some(it) = &mut self.searching {
+                        let read = (values.len() - before) / width;
+                        it.rows.source.note_miss(&it.search, access, read, env);
+                    }
+                    if !more {
                         self.state = match rest.pop_front() {
                             Some(access) => {
                                 let rest = std::mem::take(rest);
-                                Progress::Reading { scan: self.open(&access, env)?, rest }
+                                self.open(access, rest, env)?
                             }
                             None => Progress::End,
                         };
@@ -378,10 +493,20 @@ impl Scan {
     }
 
     fn next_filtered(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
-        if let Some(Compiled::Constant(constant)) = &self.filter
-            && !matches!(constant, Datum::Bool(true))
-        {
-            return Ok(None);
+        if matches!(self.state, Progress::Start) {
+            if self.keeps_nothing() {
+                return Ok(None);
+            }
+            let mut accesses = self.source.accesses(env)?;
+            if !self.search(&accesses, env)? {
+                self.state = match accesses.pop_front() {
+                    Some(first) => self.open(first, accesses, env)?,
+                    None => Progress::End,
+                };
+            }
+        }
+        if matches!(self.state, Progress::Searching) {
+            return self.next_match(env);
         }
         let least = if self.filter.is_some() { FILTERED_ROWS_MIN } else { 1 };
         self.chunk = self.chunk.max(env.rows.max(least)).min(BATCH_ROWS);
@@ -407,7 +532,7 @@ impl Operator for Scan {
                 return Ok(None);
             }
             self.state = Progress::End;
-            self.note_condition(&Access::Full, &env)?;
+            self.note_predicate(&Access::Full, &env)?;
             let count = self.source.count(&env)?;
             return Ok(Some(Batch { width: 1, rows: 1, values: vec![Datum::Int8(count)] }));
         }
@@ -417,5 +542,14 @@ impl Operator for Scan {
     fn rewind(&mut self) {
         self.state = Progress::Start;
         self.chunk = 0;
+        self.bound = None;
+    }
+
+    fn bound(&mut self, rows: usize) {
+        self.bound = Some(rows);
+    }
+
+    fn ignore_order(&mut self) {
+        self.is_ordered = false;
     }
 }
