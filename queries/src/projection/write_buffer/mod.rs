@@ -29,7 +29,7 @@ use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use rotabase_engine::db::{Db, DbOptions, Family, StoreError};
+use rotabase_engine::db::{Db, DbOptions, Durability, Family, StoreError};
 
 use super::rows::Result;
 use super::sorted_changes::SortedChanges;
@@ -165,6 +165,11 @@ impl WriteBuffer {
             return flush::write_to_memtable(db, *family, changes);
         }
         self.wait_for_capacity()?;
+        if !state.lock().is_flushing() {
+            // After a failed compaction, RocksDB rejects even an empty batch. This reports a corrupt file now instead
+            // of at the next flush.
+            db.write(db.batch(), Durability::NoWal)?;
+        }
         let mut state = state.lock();
         let mut layers = Layers::clone(&state.latest.layers());
         let added: usize = tables.iter().map(SortedChanges::memory_bytes).sum();
