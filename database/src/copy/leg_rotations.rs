@@ -130,8 +130,9 @@ pub(crate) const TABLE: &str = "leg_rotations";
 /// RocksDB block fewer times. One batch is looked up while another is decided.
 const LOOKED_UP_TOGETHER: usize = if cfg!(test) { 64 } else { 1 << 20 };
 
-/// The size of the first batch. It doubles with each batch, so that deciding starts early.
-const LOOKED_UP_FIRST: usize = LOOKED_UP_TOGETHER / 16;
+/// The size of the first batch, which is smaller so that deciding starts earlier. A much smaller one would not pay off,
+/// because its lookup still reads most blocks of the legs and their designators.
+const LOOKED_UP_FIRST: usize = LOOKED_UP_TOGETHER / 2;
 
 /// The number of lookup results to consume before their memory is released.
 const GIVEN_BACK_TOGETHER: usize = LOOKED_UP_TOGETHER / 64;
@@ -181,7 +182,7 @@ impl LegRotations {
         if self.waiting.len() < self.together {
             return Ok(());
         }
-        self.together = LOOKED_UP_TOGETHER.min(2 * self.together);
+        self.together = LOOKED_UP_TOGETHER;
         self.look_up(converter)
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{Leg, LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::TimeZones;
+use rotabase_queries::projection::{Count, TimeZones};
 use rotabase_queries::relation::{Column, Relation};
 use rotabase_queries::sql::{CopyColumns, CopyFormat};
 use rotabase_queries::tables::command::CommandRequests;
@@ -77,6 +77,8 @@ pub(super) struct TableRows {
     moved: Vec<(u64, CommandRequests)>,
     /// The leg ids seen in the input so far.
     leg_ids: FxHashSet<LegId>,
+    /// Whether the snapshot has legs. If not, the input's ids need no lookup.
+    has_stored_legs: bool,
     /// The buffered rows of a COPY into `airplane_rotations`, which are processed together at the end.
     flown: Option<AirplaneRotations>,
 }
@@ -160,6 +162,7 @@ impl TableRows {
             flown: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
             moved: Vec::new(),
             leg_ids: FxHashSet::default(),
+            has_stored_legs: target == Target::Legs && converter.snapshot.count(Count::Legs)? > 0,
         })
     }
 
@@ -249,7 +252,9 @@ impl TableRows {
         if self.leg_ids.len() >= LEGS_MAX {
             return Err(write_error(WriteError::TooLarge));
         }
-        if !self.leg_ids.insert(id) || converter.snapshot.leg(id)?.is_some() {
+        if !self.leg_ids.insert(id)
+            || (self.has_stored_legs && converter.snapshot.leg(id)?.is_some())
+        {
             return Err(crate::sqlstate::refused(&Refusal::LegExists(id)));
         }
         Ok(())
