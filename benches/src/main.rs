@@ -10,6 +10,8 @@
 //! `--only statements` compares everyday statements with PostgreSQL ([`statements`]), and `--charts` draws the ratios
 //! ([`charts`]).
 //!
+//! `--only random` compares the results and times of random SELECT statements ([`random_selects`]).
+//!
 //! `--only cluster,failover` measures clusters and read replicas, without PostgreSQL ([`cluster`]).
 //!
 //! `--scaling` measures the CPU cost of writes by node count and of reads by replica count ([`scaling`]).
@@ -40,6 +42,7 @@ mod pgbench;
 mod planning;
 mod pool;
 mod process;
+mod random_selects;
 mod report;
 mod scaling;
 mod scans;
@@ -52,6 +55,7 @@ mod system_pair;
 mod tenfold;
 mod verdict;
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -61,7 +65,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 22] = [
+const PARTS: [&str; 23] = [
     "footprint",
     "commands",
     "lookup",
@@ -79,6 +83,7 @@ const PARTS: [&str; 22] = [
     "history",
     "replay",
     "statements",
+    "random",
     "tenfold",
     "planning",
     "feed",
@@ -117,6 +122,9 @@ struct Options {
     /// Limits the `statements` benchmark to the statements whose names contain this text. Can be repeated.
     #[arg(long, value_name = "TEXT")]
     statement: Vec<String>,
+    /// The seeds of the `random` benchmark: one seed, or `FIRST..END` without the end.
+    #[arg(long, default_value = "0..500", value_parser = random_selects::parse_seeds)]
+    seeds: Range<u64>,
     /// The Python interpreter with DuckDB for the `scans` comparison.
     #[arg(long, default_value = "python3")]
     duckdb: PathBuf,
@@ -187,6 +195,7 @@ impl Options {
         if self.quick {
             (self.seconds, self.rounds, self.legs, self.schedule) = (1, 1, Some(15_000), 4_000);
             self.replicas.retain(|replicas| *replicas <= 1);
+            self.seeds.end = self.seeds.end.min(self.seeds.start.saturating_add(50));
         }
         self
     }
@@ -248,6 +257,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("statements", &mut report) {
         statements::run(options, &mut report);
+    }
+    if options.begin("random", &mut report) {
+        random_selects::run(options, &mut report);
     }
     if options.begin("tenfold", &mut report) {
         tenfold::run(options, &mut report);

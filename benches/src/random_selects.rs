@@ -1,0 +1,131 @@
+//! Runs random SELECT statements on a large schedule in both systems, and compares their results and times.
+//!
+//! The target is that no statement takes more than three times PostgreSQL's time plus 5 ms. Statements that miss it are
+//! listed with their seeds. A different result fails the benchmark.
+
+use std::ops::Range;
+
+use rotabase_tests::random_select::{SAMPLE_QUERY, SampleLeg, random_large_select};
+
+use crate::Options;
+use crate::connection::{Connection, Response};
+use crate::report::{Report, number};
+use crate::statistics::{geometric_mean, median};
+use crate::system_pair::SystemPair;
+
+/// A statement misses the target if it takes longer than this multiple of PostgreSQL's time, plus [`ALLOWANCE_MS`].
+const FACTOR: f64 = 3.0;
+const ALLOWANCE_MS: f64 = 5.0;
+
+/// The statement timeouts. Rotabase's is long enough that a statement that reaches it has missed the target.
+const POSTGRES_TIMEOUT_MS: u32 = 2_000;
+const ROTABASE_TIMEOUT_MS: u32 = 3 * POSTGRES_TIMEOUT_MS + 500;
+
+/// The SQLSTATE of a statement that reached its timeout.
+const TIMED_OUT: &str = "57014";
+
+/// The outcome of one statement.
+enum Comparison {
+    /// The median times in milliseconds. Rotabase's is its timeout if it reached that.
+    Timed { rotabase: f64, postgres: f64 },
+    /// PostgreSQL reached its timeout, or both systems returned the same SQLSTATE.
+    Skipped,
+    /// The systems returned different responses, as described.
+    Different(String),
+}
+
+/// Parses a range of seeds, `FIRST..END`, or a single seed.
+pub(crate) fn parse_seeds(text: &str) -> Result<Range<u64>, std::num::ParseIntError> {
+    match text.split_once("..") {
+        Some((first, end)) => Ok(first.parse()?..end.parse()?),
+        None => text.parse().map(|seed: u64| seed..seed.saturating_add(1)),
+    }
+}
+
+/// Runs the statements of the seeds in `options`.
+pub(crate) fn run(options: &Options, report: &mut Report) {
+    let Some(pair) = SystemPair::load(options) else {
+        return report.note("random statements", "skipped, because PostgreSQL is not installed");
+    };
+    let sample = sample(&pair.postgres);
+    pair.rotabase.query(&format!("SET statement_timeout = {ROTABASE_TIMEOUT_MS}"));
+    pair.postgres.query(&format!("SET statement_timeout = {POSTGRES_TIMEOUT_MS}"));
+    let (mut ours, mut theirs, mut slow, mut skipped) = (Vec::new(), Vec::new(), 0, 0);
+    for seed in options.seeds.clone() {
+        let sql = random_large_select(seed, &sample);
+        match compare(&pair, &sql, options.rounds) {
+            Comparison::Timed { rotabase, postgres } => {
+                if rotabase > FACTOR * postgres + ALLOWANCE_MS {
+                    slow += 1;
+                    let times = format!("{rotabase:.1} ms against {postgres:.1} ms: {sql}");
+                    report.note(&format!("slow random statement, seed {seed}"), &times);
+                }
+                ours.push(rotabase);
+                theirs.push(postgres);
+            }
+            Comparison::Skipped => skipped += 1,
+            Comparison::Different(problem) => report.fail(format!("seed {seed}: {problem}: {sql}")),
+        }
+    }
+    let counts =
+        format!("{} timed, {skipped} skipped for a timeout or error in PostgreSQL", ours.len());
+    report.note("random statements", &counts);
+    if let (Some(ours), Some(theirs)) = (geometric_mean(&ours), geometric_mean(&theirs)) {
+        report.cost("random statements, geometric mean", "ms", vec![ours], Some(vec![theirs]));
+    }
+    report.cost(
+        "  above 3 times PostgreSQL's time plus 5 ms",
+        "statements",
+        vec![number(slow)],
+        None,
+    );
+}
+
+fn sample(connection: &Connection) -> Vec<SampleLeg> {
+    let leg = |row: &Vec<Option<String>>| {
+        let fields: Vec<&str> = row.iter().map(|it| it.as_deref().unwrap_or_default()).collect();
+        SampleLeg::from_fields(&fields)
+    };
+    connection.query(SAMPLE_QUERY).rows.iter().map(leg).collect()
+}
+
+/// Runs a statement once to compare the responses and warm the caches, and then `rounds` times on each system in turn.
+fn compare(pair: &SystemPair, sql: &str, rounds: usize) -> Comparison {
+    let expected = pair.postgres.timed(&[sql]);
+    if expected.as_ref().is_err_and(|error| error.starts_with(TIMED_OUT)) {
+        return Comparison::Skipped;
+    }
+    let sqlstate = |error: &str| error.split(':').next().map(str::to_owned);
+    match (pair.rotabase.timed(&[sql]), expected) {
+        (Ok((found, _)), Ok((expected, _))) => {
+            if let Some(difference) = difference(&found[0], &expected[0]) {
+                return Comparison::Different(difference);
+            }
+        }
+        (Err(error), Ok((_, postgres))) if error.starts_with(TIMED_OUT) => {
+            return Comparison::Timed { rotabase: ROTABASE_TIMEOUT_MS.into(), postgres };
+        }
+        (Err(found), Err(expected)) if sqlstate(&found) == sqlstate(&expected) => {
+            return Comparison::Skipped;
+        }
+        (Err(error), _) => return Comparison::Different(format!("Rotabase failed with {error}")),
+        (_, Err(error)) => return Comparison::Different(format!("PostgreSQL failed with {error}")),
+    }
+    let time = |connection: &Connection, timeout: u32| match connection.timed(&[sql]) {
+        Ok((_, milliseconds)) => milliseconds,
+        Err(error) if error.starts_with(TIMED_OUT) => timeout.into(),
+        Err(error) => panic!("{error}"),
+    };
+    let round =
+        |_| (time(&pair.rotabase, ROTABASE_TIMEOUT_MS), time(&pair.postgres, POSTGRES_TIMEOUT_MS));
+    let (ours, theirs): (Vec<f64>, Vec<f64>) = (0..rounds.max(1)).map(round).unzip();
+    Comparison::Timed { rotabase: median(&ours), postgres: median(&theirs) }
+}
+
+/// Describes the first difference between two responses. The generated statements order their rows totally.
+fn difference(found: &Response, expected: &Response) -> Option<String> {
+    let rows = found.rows.len().max(expected.rows.len());
+    let row = (0..rows).find(|row| found.rows.get(*row) != expected.rows.get(*row))?;
+    let (found, expected) = (found.rows.get(row), expected.rows.get(row));
+    Some(format!("row {} is {found:?}, but {expected:?} in PostgreSQL", row + 1))
+}
