@@ -210,8 +210,8 @@ fn offsets(context: &EvalContext, arguments: &[Datum], timestamp: i64) -> (i64, 
     let Some(Datum::Text(name)) = arguments.get(1) else {
         return near(&context.settings.time_zone);
     };
-    match zone_of(name) {
-        Ok(NamedZone::Zone(zone)) => near(&zone),
+    match zone_of(name).as_deref() {
+        Ok(NamedZone::Zone(zone)) => near(zone),
         Ok(NamedZone::Fixed(seconds)) => (seconds * SECOND, seconds * SECOND),
         // The original predicate reports an unknown zone.
         Ok(NamedZone::Abbreviation(..)) | Err(_) => ANY_OFFSET,
