@@ -27,10 +27,10 @@ impl Binder<'_> {
             }
         }
         if let Some((level, column)) = found {
-            return Ok(self.refer(level, column.expr, ident));
+            return Ok(self.refer(level, column, ident));
         }
         if let Some((level, relation)) = self.scopes.find_relation(None, &ident.value) {
-            let row = whole_row(&relation)?;
+            let row = whole_row(relation)?;
             return Ok(self.refer(level, row, ident));
         }
         Err(self.no_such_column(None, ident))
@@ -58,7 +58,7 @@ impl Binder<'_> {
             return Err(self.no_such_relation(schema, relation, first));
         };
         if is_star(column) {
-            return Ok(self.refer(level, whole_row(&found)?, first));
+            return Ok(self.refer(level, whole_row(found)?, first));
         }
         let mut matching = found.columns.iter().filter(|it| it.name == column.value);
         match (matching.next(), matching.next()) {
@@ -66,7 +66,7 @@ impl Binder<'_> {
             (Some(_), Some(_)) => Err(self.ambiguous(column, first)),
             (None, _) => {
                 let system = SystemColumn::named(&column.value);
-                if let Some(value) = system.and_then(|it| system_column::value(it, &found)) {
+                if let Some(value) = system.and_then(|it| system_column::value(it, found)) {
                     return Ok(self.refer(level, value, first));
                 }
                 let mut error = self.no_such_column(Some(relation), column);

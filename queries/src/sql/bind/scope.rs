@@ -191,8 +191,8 @@ pub(crate) struct Scopes {
     from: usize,
 }
 
-/// A resolved column and the stack index of its level.
-pub(crate) type Found = (usize, NamedColumn);
+/// The stack index of a resolved column's level, and the column's value over the row of that level.
+pub(crate) type Found = (usize, Expr);
 
 /// The error for a name that matches more than one column or relation.
 #[derive(Clone, Copy, Debug)]
@@ -311,7 +311,7 @@ impl Scopes {
             let mut matching = level.namespace.columns.iter().filter(|it| it.name == name);
             match (matching.next(), matching.next()) {
                 (Some(_), Some(_)) => return Err(Ambiguous),
-                (Some(one), None) => return Ok(Some((place, one.clone()))),
+                (Some(one), None) => return Ok(Some((place, one.expr.clone()))),
                 (None, _) => {}
             }
         }
@@ -323,7 +323,7 @@ impl Scopes {
         &self,
         schema: Option<&str>,
         name: &str,
-    ) -> Option<(usize, NamedRelation)> {
+    ) -> Option<(usize, &NamedRelation)> {
         let is_meant = |relation: &&NamedRelation| match (schema, &relation.table) {
             (None, _) => relation.name == name,
             (Some(schema), Some(table)) => {
@@ -332,7 +332,7 @@ impl Scopes {
             (Some(_), None) => false,
         };
         self.visible().find_map(|(place, level)| {
-            Some((place, level.namespace.relations.iter().find(is_meant)?.clone()))
+            Some((place, level.namespace.relations.iter().find(is_meant)?))
         })
     }
 

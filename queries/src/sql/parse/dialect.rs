@@ -23,6 +23,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, Word};
 
 use super::limits::separates_expressions;
+use super::operand::parse_simple_operand;
 use crate::types::context::Cancel;
 
 /// The name of the wrapper around the first bound of a `BETWEEN SYMMETRIC`.
@@ -140,6 +141,8 @@ impl Dialect for RotabaseDialect {
 
     fn get_next_precedence(&self, parser: &Parser) -> Option<Result<u8, ParserError>> {
         match &parser.peek_token_ref().token {
+            // Most operands end here, so skip the search through all operators.
+            Token::Comma | Token::RParen | Token::EOF => Some(Ok(0)),
             // These have the generic operator precedence. `sqlparser` would rank them with comparisons or with `^`.
             Token::Tilde
             | Token::TildeAsterisk
@@ -215,7 +218,7 @@ impl Dialect for RotabaseDialect {
             {
                 Some(parse_typed_string(parser))
             }
-            _ => None,
+            _ => parse_simple_operand(parser).map(Ok),
         }
     }
 

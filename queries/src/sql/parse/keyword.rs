@@ -1,13 +1,13 @@
 //! Classifies words by their keyword category in PostgreSQL's grammar.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use rustc_hash::FxHashMap;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use crate::catalog::names::{self, Keyword};
 
-static KEYWORDS: LazyLock<BTreeMap<&'static str, Keyword>> =
+static KEYWORDS: LazyLock<FxHashMap<&'static str, Keyword>> =
     LazyLock::new(|| names::keywords().map(|it| (it.word, it)).collect());
 
 /// Whether a word, in lower case, can be a column's or a table's name (`ColId`).

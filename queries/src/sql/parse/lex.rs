@@ -10,6 +10,7 @@ use sqlparser::tokenizer::{
 
 use super::limits::TokenLimits;
 use super::position::Positions;
+use super::scan::Scanner;
 use super::tokenize::each_token;
 use crate::budget::PlanningBudget;
 use crate::error::{Result, SqlError, SqlState};
@@ -44,19 +45,41 @@ pub(crate) fn check_length(text: &str, budget: &PlanningBudget) -> Result<()> {
 /// Splits a text into tokens and checks the limits.
 pub(crate) fn lex(text: &Arc<str>, budget: &PlanningBudget) -> Result<Lexed> {
     let positions = Arc::new(Positions::new(text));
-    let tokens = Vec::with_capacity(text.len().min(EXPECTED_BYTES_MAX) / 4);
-    let mut lexer = Lexer { tokens, limits: TokenLimits::default(), after_newline: false };
+    let tokens = match lex_common(&positions, budget)? {
+        Some(tokens) => tokens,
+        None => lex_any(&positions, budget)?,
+    };
+    Ok(Lexed { tokens, positions })
+}
+
+/// Lexes a text with the fast tokenizer. Returns `None` if the text has an uncommon token.
+fn lex_common(
+    positions: &Positions,
+    budget: &PlanningBudget,
+) -> Result<Option<Vec<TokenWithSpan>>> {
+    let mut lexer = Lexer::new(positions.text());
+    for token in Scanner::new(positions.text()) {
+        let Ok(token) = token else { return Ok(None) };
+        budget.check_interrupt()?;
+        lexer.take(token, positions)?;
+    }
+    Ok(Some(lexer.tokens))
+}
+
+/// Lexes a text with `sqlparser`'s tokenizer.
+fn lex_any(positions: &Positions, budget: &PlanningBudget) -> Result<Vec<TokenWithSpan>> {
+    let mut lexer = Lexer::new(positions.text());
     let mut end = Location::new(1, 1);
-    let failed = each_token(text, |token| {
+    let failed = each_token(positions.text(), |token| {
         end = token.span.end;
-        match budget.check_interrupt().and_then(|()| lexer.take(token, &positions)) {
+        match budget.check_interrupt().and_then(|()| lexer.take(token, positions)) {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => ControlFlow::Break(error),
         }
     });
-    match failed.map_err(|error| unterminated(&error, end, &positions))? {
+    match failed.map_err(|error| unterminated(&error, end, positions))? {
         Some(error) => Err(error),
-        None => Ok(Lexed { tokens: lexer.tokens, positions }),
+        None => Ok(lexer.tokens),
     }
 }
 
@@ -89,6 +112,11 @@ struct Lexer {
 }
 
 impl Lexer {
+    fn new(text: &str) -> Self {
+        let tokens = Vec::with_capacity(text.len().min(EXPECTED_BYTES_MAX) / 4);
+        Self { tokens, limits: TokenLimits::default(), after_newline: false }
+    }
+
     /// Drops spaces and comments, folds names and joins strings that are continued on another line.
     fn take(&mut self, mut token: TokenWithSpan, positions: &Positions) -> Result<()> {
         match &mut token.token {
@@ -130,4 +158,41 @@ fn fold_word(word: &mut Word, span: Span, positions: &Positions) -> Result<()> {
         word.value.truncate(end);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns whether the fast tokenizer reads a text. If so, asserts that `sqlparser`'s tokenizer agrees.
+    fn is_common(text: &str) -> bool {
+        let (positions, budget) = (Positions::new(&Arc::from(text)), PlanningBudget::default());
+        let Some(found) = lex_common(&positions, &budget).transpose() else { return false };
+        assert_eq!(found, lex_any(&positions, &budget), "{text:?}");
+        true
+    }
+
+    #[test]
+    fn the_fast_tokenizer_reads_the_statements_of_drivers() {
+        assert!(is_common(
+            "SELECT \"legs\".\"id\", l.*, count(*) AS n, -1.5 * $1, a[1]->>'k' FROM legs l\r\n\tWHERE x IN \
+             ('it''s'::uuid, 'Z\u{fc}rich\n', 'a'\n'b') AND y >= 2 AND z != 3 % 2;"
+        ));
+    }
+
+    #[test]
+    fn both_tokenizers_agree_on_every_sequence_of_three_fragments() {
+        let spaced = "select Id a_1 a$ _x e E b N u x L \u{e9} 0 12 1. .5 1e5 $1 $ $$ $a ' '' 'a' '\u{e9}' \" \"a\" \"\" . , ( ) \
+                      [ ] ; : :: = < > + - * / % | || ! & ~ @ # ^ ? ` \\ -> <= -- /* */";
+        let fragments: Vec<&str> = spaced.split(' ').chain([" ", "\n", "\r", "\t", "\0"]).collect();
+        let mut common = 0;
+        for first in &fragments {
+            for second in &fragments {
+                for third in &fragments {
+                    common += usize::from(is_common(&[*first, *second, *third].concat()));
+                }
+            }
+        }
+        assert!(common > 30_000, "only {common} texts were compared");
+    }
 }

@@ -1,6 +1,7 @@
 //! Binds literals and parameter references.
 
-use sqlparser::ast::{self, Expr as Ast, Value};
+use sqlparser::ast::{self, Value};
+use sqlparser::tokenizer::Span;
 
 use crate::error::Result;
 use crate::plan::Expr;
@@ -13,7 +14,7 @@ impl Binder<'_> {
     pub(crate) fn bind_value(&mut self, value: &ast::ValueWithSpan) -> Result<Expr> {
         let unknown = |text: &str| Ok(Expr::Literal(Datum::text(text), PgType::Unknown));
         match &value.value {
-            Value::Number(digits, _) => self.bind_number(digits, &Ast::Value(value.clone())),
+            Value::Number(digits, _) => self.bind_number(digits, value.span),
             Value::SingleQuotedString(text)
             | Value::EscapedStringLiteral(text)
             | Value::UnicodeStringLiteral(text)
@@ -41,7 +42,7 @@ impl Binder<'_> {
 
     /// Binds a numeric literal. An integer gets the smallest of the types `integer`, `bigint` and `numeric` that can
     /// hold it. A literal with a decimal point or an exponent is always `numeric`.
-    pub(crate) fn bind_number(&mut self, digits: &str, origin: &Ast) -> Result<Expr> {
+    pub(crate) fn bind_number(&mut self, digits: &str, span: Span) -> Result<Expr> {
         if let Ok(value) = digits.parse::<i32>() {
             return Ok(Expr::Literal(Datum::Int4(value), PgType::Int4));
         }
@@ -50,7 +51,7 @@ impl Binder<'_> {
         }
         let context = ReadContext { settings: self.settings, now: 0 };
         let value = text::read(PgType::Numeric, digits, &context)
-            .map_err(|error| error.at(self.text.at_expr(origin)))?;
+            .map_err(|error| error.at(self.text.at(span.start)))?;
         Ok(Expr::Literal(value, PgType::Numeric))
     }
 }

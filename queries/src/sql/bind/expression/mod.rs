@@ -149,10 +149,11 @@ impl Binder<'_> {
             }
             UnaryOperator::Minus => {
                 if let Ast::Value(ast::ValueWithSpan {
-                    value: ast::Value::Number(digits, _), ..
+                    value: ast::Value::Number(digits, _),
+                    span,
                 }) = operand
                 {
-                    return self.bind_number(&format!("-{digits}"), operand);
+                    return self.bind_number(&format!("-{digits}"), *span);
                 }
                 "-"
             }

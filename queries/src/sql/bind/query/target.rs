@@ -173,7 +173,7 @@ impl Binder<'_> {
         let Some((level, found)) = self.scopes.find_relation(schema, &relation.value) else {
             return Err(self.no_such_relation(schema, relation, &parts[0]));
         };
-        Ok(self.column_targets(level, found.columns, at))
+        Ok(self.column_targets(level, found.columns.clone(), at))
     }
 
     /// Expands `(record).*`.
