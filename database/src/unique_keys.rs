@@ -2,19 +2,31 @@
 //!
 //! A fully decided write locks all its keys at once ([`rotabase_raft::KeyLocks`]), looks them up, and commits while it
 //! holds the locks. A write without such keys skips these steps.
+//!
+//! On a single node, a small write with new leg ids takes the locks first and then commits in one step, in the same log
+//! entry as concurrent statements. It falls back to the general order if an id may be taken or an aggregate is reserved.
+
+use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
-use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, Projections, key_lock_aggregate};
+use rotabase_queries::projection::{
+    IdempotencyKey, LegIdChanges, NewLegIds, Projections, key_lock_aggregate,
+};
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, Write, WriteError};
+use tokio::time::{Instant, timeout_at};
 
+use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::leg_ids::{self, LegIdSource, wait_for_projections};
 
 /// Writes that add more legs than this sort and look up their ids on a blocking thread.
-const INLINE_IDS_MAX: usize = 256;
+pub(crate) const INLINE_IDS_MAX: usize = 256;
+
+/// How long a write keeps its key locks while its outcome is unknown. In effect, it keeps them until the node closes.
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
 
 type Result<T> = std::result::Result<T, WriteError<Schedule>>;
 
@@ -22,6 +34,9 @@ type Result<T> = std::result::Result<T, WriteError<Schedule>>;
 pub(crate) trait KeyIndex: Sync {
     /// Returns the projections, which contain the leg ids.
     fn legs(&self) -> &Projections;
+
+    /// Returns the leg ids that the projections lack.
+    fn unapplied_legs(&self) -> &UnappliedLegIds;
 
     /// Fails with [`rotabase_raft::KeyError::Used`] if a change up to `positions` has used the key.
     fn check_unused(
@@ -49,7 +64,15 @@ pub(crate) async fn check(
     }
     let hash = key.as_ref().map(IdempotencyKey::lock_hash);
     let locks = KeyLocks::new(hash.into_iter().chain(ids.keys()), key_lock_aggregate);
-    let positions = write.lock_keys(locks).await?;
+    let is_local = !is_large && key.is_none() && write.node().is_sole_voter();
+    let positions = if is_local {
+        write.lock_keys_locally(locks).await?
+    } else {
+        write.lock_keys(locks).await?
+    };
+    if is_local && are_free_at((write.node(), index), &ids, &positions)? {
+        return Ok(());
+    }
     if let Some(key) = &key {
         index.check_unused(key, &positions).await?;
     }
@@ -62,6 +85,23 @@ pub(crate) async fn check(
         Some(id) => Err(taken(id)),
         None => Ok(()),
     }
+}
+
+/// Returns `true` if a single node has no committed leg with one of the ids, without waiting for the projections.
+/// `false` proves nothing.
+pub(crate) async fn are_free(
+    (node, index): (&Node<Schedule>, &impl KeyIndex),
+    ids: &NewLegIds,
+) -> Result<bool> {
+    are_free_at((node, index), ids, &node.published_barrier().await?)
+}
+
+fn are_free_at(
+    (node, index): (&Node<Schedule>, &impl KeyIndex),
+    ids: &NewLegIds,
+    positions: &Positions,
+) -> Result<bool> {
+    index.unapplied_legs().are_free((node, index.legs()), ids, positions).map_err(WriteError::Store)
 }
 
 /// Returns positions that cover every write that has locked an idempotency key so far. Waits for the outcome of such
@@ -88,11 +128,23 @@ pub(crate) async fn execute(
             node.execute(requests, metadata, patience).await
         };
     }
-    let until = tokio::time::Instant::now() + patience.started;
+    let until = Instant::now() + patience.started;
+    if node.is_sole_voter()
+        && metadata.idempotency_key.is_none()
+        && changes.additions() <= INLINE_IDS_MAX
+        && let Ok(ids) = changes.clone().into_new_ids()
+    {
+        let statement = (requests.as_slice(), &metadata);
+        match execute_in_one_step((node, index), statement, &ids, (until, patience.ended)).await {
+            Ok(Some(outcome)) => return Ok(outcome),
+            Ok(None) | Err(WriteError::Conflict) => {}
+            Err(error) => return Err(error),
+        }
+    }
     let mut moves = RetryBudget::default();
     loop {
         let mut write = node.begin(metadata.clone()).nowait(nowait);
-        let checked = tokio::time::timeout_at(until, async {
+        let checked = timeout_at(until, async {
             let decided = write.decide(requests.clone(), patience.started).await?;
             let checked = check(&mut write, index, changes.clone()).await;
             checked.map_err(|error| with_request(error, &requests))?;
@@ -116,6 +168,34 @@ pub(crate) async fn execute(
         if is_late || !moves.explain(&error) || !moves.wait(node).await {
             return Err(error);
         }
+    }
+}
+
+/// Locks the ids on a single node and stores the statement, which must start before `until`. Returns `None` if an id may
+/// be taken. A holder of key locks must not wait, so a reserved aggregate fails with [`WriteError::Conflict`].
+async fn execute_in_one_step(
+    (node, index): (&Node<Schedule>, &impl KeyIndex),
+    (requests, metadata): (&[Request<Schedule>], &Metadata),
+    ids: &NewLegIds,
+    (until, outcome_timeout): (Instant, Duration),
+) -> Result<Option<Outcome>> {
+    let locked = timeout_at(until, async {
+        let turn = node.key_turn(KeyLocks::new(ids.keys(), key_lock_aggregate)).await?;
+        are_free((node, index), ids).await.map(|are_free| are_free.then_some(turn))
+    });
+    let Some(turn) = locked.await.unwrap_or(Err(WriteError::Deadline))? else { return Ok(None) };
+    let (node, requests, metadata) = (node.clone(), requests.to_vec(), metadata.clone());
+    let started = until.saturating_duration_since(Instant::now());
+    // A separate task keeps the locks until the outcome is final, even if the caller stops waiting.
+    let stored = tokio::spawn(async move {
+        let timeouts = Timeouts { started, ended: OUTCOME_TIMEOUT };
+        let outcome = node.execute_computed(requests, metadata, timeouts).await;
+        drop(turn);
+        outcome
+    });
+    match timeout_at(until + outcome_timeout, stored).await {
+        Ok(Ok(outcome)) => outcome.map(Some),
+        Ok(Err(_)) | Err(_) => Err(WriteError::OutcomeUnknown),
     }
 }
 

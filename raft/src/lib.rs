@@ -77,5 +77,6 @@ pub use shard::ShardStatus;
 pub use storage::committed_end::committed_end;
 pub use storage::directory::DirectoryStore;
 pub use transactions::key_locks::KeyLocks;
+pub use transactions::local_keys::KeyTurn;
 pub use transactions::write::{PIECE_REQUESTS_MAX, Write};
 pub use transport::{router, simulated};

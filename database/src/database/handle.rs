@@ -31,6 +31,7 @@ use super::owner::Owner;
 use super::storage_failure::FailurePolicy;
 use super::watch::Watcher;
 use crate::copy::Progress;
+use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::node::acknowledged::Acknowledged;
 use crate::node::advisory_locks::AdvisoryLocks;
 use crate::node::channels::Channels;
@@ -118,6 +119,8 @@ pub(crate) struct DatabaseState {
     pub(crate) time_zone_copies: TimeZoneCopies,
     /// The plan cache that sessions share.
     pub(crate) plans: Plans,
+    /// The ids of the committed legs that the projections lack.
+    pub(crate) unapplied_leg_ids: UnappliedLegIds,
     /// The catalog and runtime state that system relations and functions read.
     pub(crate) system: Arc<System>,
     /// The provider of the runtime state in `system`.

@@ -38,6 +38,7 @@ use super::storage_failure::FailurePolicy;
 use super::watch::Watcher;
 use crate::copy::Progress;
 use crate::env::are_on_one_disk;
+use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::node::acknowledged::Acknowledged;
 use crate::node::channels::Channels;
 use crate::node::plan_cache::Plans;
@@ -277,6 +278,7 @@ impl Database {
             advisory: Arc::default(),
             blocks: BlockMemory::default(),
             plans: Plans::default(),
+            unapplied_leg_ids: UnappliedLegIds::default(),
             system: Arc::new(System::new(Arc::<RunningSystem>::clone(&running))),
             running: Arc::clone(&running),
             settling: AtomicBool::new(false),

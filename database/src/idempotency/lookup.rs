@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::database::{Database, DatabaseState};
+use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::leg_ids::wait_for_projections;
 use crate::unique_keys::KeyIndex;
 
@@ -39,6 +40,10 @@ enum LookupResponse {
 impl KeyIndex for Database {
     fn legs(&self) -> &Projections {
         self.projections()
+    }
+
+    fn unapplied_legs(&self) -> &UnappliedLegIds {
+        &self.shared().unapplied_leg_ids
     }
 
     async fn check_unused(&self, key: &IdempotencyKey, positions: &Positions) -> Result<()> {

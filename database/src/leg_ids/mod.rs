@@ -4,6 +4,7 @@
 //! the lookup under the ids' key locks ([`rotabase_raft::KeyLocks`]) just before the commit. Generated ids are random and skip both steps.
 
 pub(crate) mod repair;
+pub(crate) mod unapplied;
 
 use std::time::Duration;
 

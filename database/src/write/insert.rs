@@ -29,9 +29,9 @@ use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
-use crate::sqlstate;
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::preview_versions;
+use crate::{sqlstate, unique_keys};
 
 /// Executes an INSERT.
 pub(crate) async fn insert(
@@ -46,9 +46,9 @@ pub(crate) async fn insert(
     // An INSERT that reads no existing data does not have to wait for the projections.
     let looks = !planned.relations.is_empty()
         || insert.on_conflict.is_some()
-        || names_legs(target, insert)
         || target == Target::AirplaneRotations;
-    if access.transaction.open().is_some() {
+    let in_transaction = access.transaction.open().is_some();
+    if in_transaction {
         wait_until_current(access, statement).await?;
     } else if looks {
         wait_until_readable(access, statement).await?;
@@ -62,6 +62,9 @@ pub(crate) async fn insert(
     load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
     let (values, context) = collect(access, planned, context, statement).await?;
     let rows = insert_rows(target, insert, values, &context.snapshot)?;
+    if names_legs(target, insert) && !in_transaction && !looks {
+        Box::pin(wait_unless_ids_are_free(access, &rows, statement)).await?;
+    }
     let upserts =
         insert.on_conflict.as_ref().filter(|it| matches!(it.action, ConflictAction::Update { .. }));
     if let Some(conflict) = upserts {
@@ -86,6 +89,28 @@ pub(crate) async fn insert(
     }
     warn_of_suspicious_values(access, target, &changes);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
+}
+
+/// Waits until the projections show every acknowledged leg that has the id of one of the rows. A single node can usually
+/// rule out such legs without waiting.
+async fn wait_unless_ids_are_free(
+    access: &mut Access,
+    rows: &[Vec<Option<Datum>>],
+    statement: &running::Statement,
+) -> Result<()> {
+    let database = &access.database;
+    if rows.len() <= unique_keys::INLINE_IDS_MAX && database.node().is_sole_voter() {
+        let ids = rows.iter().filter_map(|row| match row[legs::ID] {
+            Some(Datum::Uuid(id)) => Some(LegId(id)),
+            _ => None,
+        });
+        let ids = ids.collect();
+        let are_free = unique_keys::are_free((database.node(), database), &ids);
+        if matches!(statement.wait(are_free).await?, Ok(true)) {
+            return Ok(());
+        }
+    }
+    wait_until_readable(access, statement).await
 }
 
 /// Builds the commands for new rows, and handles keys that are already known to exist.

@@ -113,6 +113,15 @@ impl NewLegIds {
     }
 }
 
+impl FromIterator<LegId> for NewLegIds {
+    fn from_iter<I: IntoIterator<Item = LegId>>(ids: I) -> Self {
+        let mut ids: Vec<u128> = ids.into_iter().map(|id| id.0.as_u128()).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        Self(ids)
+    }
+}
+
 fn leg_id(key: u128) -> LegId {
     LegId(Uuid::from_u128(key))
 }

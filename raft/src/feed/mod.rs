@@ -178,6 +178,28 @@ impl NodeFeed {
         self.shards.get(usize::from(shard.0)).expect("the shard exists on this node")
     }
 
+    /// Waits until every entry up to `positions` is published.
+    pub(crate) async fn reach(&self, positions: &Positions) {
+        let is_reached =
+            || positions.iter().all(|(shard, position)| self.committed(shard) >= position.index());
+        if is_reached() {
+            return;
+        }
+        let mut published = self.watch.subscribe();
+        while !is_reached() && published.changed().await.is_ok() {}
+    }
+
+    /// Like [`Feed::read`], but returns `None` instead of reading from disk.
+    pub(crate) fn read_cached(
+        &self,
+        shard: ShardId,
+        after: LogIndex,
+        out: &mut Vec<CommittedEntry>,
+    ) -> Option<LogIndex> {
+        let feed = self.shard(shard).lock();
+        (!self.is_partial && after >= feed.recent_after).then(|| feed.read_recent(after, out))
+    }
+
     /// Returns whether the entries after `after` can be read without disk I/O.
     pub(crate) fn is_recent(&self, shard: ShardId, after: LogIndex) -> bool {
         let feed = self.shard(shard).lock();

@@ -145,6 +145,8 @@ pub(crate) struct NodeInner<D: Domain> {
     /// A random number that identifies this run of the node.
     pub(crate) run: u64,
     pub(crate) next_write: AtomicU64,
+    /// Whether the transactions that a sole voter recovered from its log are known to be resolved.
+    pub(crate) has_settled: AtomicBool,
     pub(crate) closed: AtomicBool,
     /// Whether this node was removed from its cluster.
     pub(crate) removed: AtomicBool,

@@ -169,6 +169,7 @@ impl<D: Domain> Common<D> {
                 transport: Arc::clone(&self.transport),
                 tasks: Mutex::default(),
                 open_writes: AtomicUsize::new(0),
+                has_settled: AtomicBool::new(false),
                 run,
                 next_write: AtomicU64::new(1),
                 closed: AtomicBool::new(false),

@@ -37,8 +37,7 @@ type Statement<D> = (Vec<Request<D>>, Metadata);
 impl<D: Domain> Node<D> {
     /// Returns whether pipelined statements can be in flight together on this node.
     pub fn supports_pipelining(&self) -> bool {
-        let mut shards = self.inner.shards.iter().peekable();
-        shards.peek().is_some() && shards.all(|shard| shard.group.raft().is_none())
+        self.is_sole_voter()
     }
 
     /// Executes statements as if by sequential calls of [`Node::execute`], and returns their results in order. Each

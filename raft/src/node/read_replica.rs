@@ -228,6 +228,7 @@ impl<D: Domain> Node<D> {
                 transport,
                 tasks: parking_lot::Mutex::default(),
                 open_writes: AtomicUsize::new(0),
+                has_settled: AtomicBool::new(false),
                 orphaned: Arc::default(),
                 run: random.next_u64(),
                 next_write: AtomicU64::new(1),

@@ -44,7 +44,7 @@ const BUCKET_BITS: u32 = 10;
 const BUCKETS: u32 = 1 << BUCKET_BITS;
 
 /// The shard whose leader keeps the queue.
-const QUEUE_SHARD: ShardId = ShardId(0);
+pub(super) const QUEUE_SHARD: ShardId = ShardId(0);
 
 /// How long fences and probes may take. Two writes wait for each other's fences only after the queue was lost. This timeout
 /// ends such a deadlock, and the caller retries as after any leader change.
@@ -53,7 +53,7 @@ const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The locks that cover a set of keys.
 #[derive(Debug)]
 pub struct KeyLocks<D: Domain> {
-    queue: Vec<D::Id>,
+    pub(super) queue: Vec<D::Id>,
     fences: Vec<D::Id>,
 }
 
