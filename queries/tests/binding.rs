@@ -5,6 +5,7 @@
 //! `hint`. Lines that start with `!` give Rotabase's response where it deliberately differs.
 
 mod limits;
+mod templates;
 mod utility;
 
 use std::fmt::Write as _;

@@ -37,6 +37,7 @@ use crate::node::advisory_locks::AdvisoryLocks;
 use crate::node::channels::Channels;
 use crate::node::plan_cache::Plans;
 use crate::node::session_registry::Registry;
+use crate::node::template_cache::Templates;
 use crate::replica::Replica;
 use crate::roles::{ObjectStore, Objects};
 use crate::sqlstate;
@@ -119,6 +120,8 @@ pub(crate) struct DatabaseState {
     pub(crate) time_zone_copies: TimeZoneCopies,
     /// The plan cache that sessions share.
     pub(crate) plans: Plans,
+    /// The templates of unprepared statements that sessions share.
+    pub(crate) templates: Templates,
     /// The ids of the committed legs that the projections lack.
     pub(crate) unapplied_leg_ids: UnappliedLegIds,
     /// The catalog and runtime state that system relations and functions read.

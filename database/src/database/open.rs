@@ -42,6 +42,7 @@ use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::node::acknowledged::Acknowledged;
 use crate::node::channels::Channels;
 use crate::node::plan_cache::Plans;
+use crate::node::template_cache::Templates;
 use crate::replica::Replica;
 use crate::roles::ObjectStore;
 use crate::session::panics::panic_error;
@@ -278,6 +279,7 @@ impl Database {
             advisory: Arc::default(),
             blocks: BlockMemory::default(),
             plans: Plans::default(),
+            templates: Templates::default(),
             unapplied_leg_ids: UnappliedLegIds::default(),
             system: Arc::new(System::new(Arc::<RunningSystem>::clone(&running))),
             running: Arc::clone(&running),

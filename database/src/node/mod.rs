@@ -6,3 +6,4 @@ pub(crate) mod channels;
 pub(crate) mod plan_cache;
 pub(crate) mod report;
 pub(crate) mod session_registry;
+pub(crate) mod template_cache;

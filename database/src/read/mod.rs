@@ -4,6 +4,7 @@
 mod blocking;
 mod cursor;
 mod fixed_snapshot;
+pub(crate) mod pace;
 mod past;
 mod query;
 mod row_locks;

@@ -1,7 +1,8 @@
 //! Executes plans, both for SELECT and for the input rows of writes.
 //!
-//! A key lookup, a short index range or a maintained count runs directly on the connection's task. Other plans run on
-//! blocking threads, one batch at a time, and only as fast as the client consumes the rows.
+//! A key lookup, a short index range or a maintained count runs directly on the connection's task. So does a plan whose
+//! recent executions were quick ([`super::pace`]). Other plans run on blocking threads, one batch at a time, and only as
+//! fast as the client consumes the rows.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,14 +13,15 @@ use futures::future::BoxFuture;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::explain::Measured;
-use rotabase_queries::exec::{BATCH_ROWS, Batch, Cursor, ExecContext};
-use rotabase_queries::plan::Plan;
+use rotabase_queries::exec::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, Cursor, ExecContext};
 use rotabase_queries::types::Datum;
 use rotabase_raft::WriteError;
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use super::blocking::{blocking, permit};
+use super::pace::time_limit;
 use super::snapshot::reading;
 use crate::session::access::{Access, Measuring};
 use crate::session::api::{Execution, ResultRows, RowSource, RowsTag};
@@ -54,9 +56,52 @@ pub(crate) async fn query(
         }
         context = unread;
     }
+    if let Some(batch) = run_inline(rows, &context) {
+        return Ok(Execution::Rows(ResultRows::complete(columns, tag, batch)));
+    }
     let permits = Arc::clone(&access.database.shared().queries);
     let stream = Box::pin(Stream::open(rows, context, statement, permits)).await?;
     Ok(Execution::Rows(stream.into_rows(columns, tag)))
+}
+
+/// Runs a plan on the connection's task if its recent executions were quick, and returns all its rows. Returns `None` if
+/// the plan must run on a blocking thread.
+fn run_inline(planned: &Planned, context: &ExecContext) -> Option<Batch> {
+    if !planned.pace.is_quick() || !Cursor::can_run_briefly(&planned.plan) {
+        return None;
+    }
+    let (plan, started) = (Arc::clone(&planned.plan), Instant::now());
+    let result = Cursor::run_briefly(plan, context.clone(), time_limit(started), read_short_result);
+    match result {
+        Some(Ok(Some(batch))) => {
+            planned.pace.note(Some(started.elapsed()));
+            Some(batch)
+        }
+        // A stream may return rows before the error, so leave errors to it.
+        Some(Ok(None) | Err(_)) | None => {
+            planned.pace.note_abandoned();
+            None
+        }
+    }
+}
+
+/// Reads all rows of a cursor into one batch, or returns `None` if they do not fit.
+fn read_short_result(cursor: &mut Cursor) -> Result<Option<Batch>> {
+    let mut all = Batch { width: cursor.plan().columns.len(), ..Batch::default() };
+    let mut bytes = 0;
+    while let Some(batch) = cursor.next()? {
+        bytes += batch.bytes();
+        if all.rows + batch.rows >= BATCH_ROWS || bytes > BATCH_BYTES_MAX {
+            return Ok(None);
+        }
+        if all.rows == 0 {
+            all = batch;
+        } else {
+            all.rows += batch.rows;
+            all.values.extend(batch.values);
+        }
+    }
+    Ok(Some(all))
 }
 
 /// Runs a plan to completion and returns its rows together with the context.
@@ -82,13 +127,15 @@ pub(crate) async fn collect(
     let plan = Arc::clone(&planned.plan);
     let rows = if planned.inline && planned.direct.is_none() {
         gather(Cursor::open(plan, context.clone())?).map_err(|error| statement.explain(error))?
+    } else if let Some(batch) = run_inline(planned, &context) {
+        batch.into_rows()
     } else if planned.literal {
         // As in `Stream::open`, a plan that reads nothing needs no permit.
         let context = context.clone();
         let rows = Box::pin(blocking(move || gather(Cursor::open(plan, context)?))).await;
         rows.map_err(|error| statement.explain(error))?
     } else {
-        Box::pin(collect_on_thread(access, plan, context.clone(), statement)).await?
+        Box::pin(collect_on_thread(access, planned, context.clone(), statement)).await?
     };
     Ok((rows, context))
 }
@@ -114,14 +161,19 @@ async fn collect_measured(
 
 async fn collect_on_thread(
     access: &Access,
-    plan: Arc<Plan>,
+    planned: &Planned,
     context: ExecContext,
     statement: &running::Statement,
 ) -> Result<Vec<Vec<Datum>>> {
     let _permit = permit(&access.database.shared().queries, statement).await?;
-    blocking(move || gather(Cursor::open(plan, context)?))
-        .await
-        .map_err(|error| statement.explain(error))
+    let plan = Arc::clone(&planned.plan);
+    let gathered = blocking(move || {
+        let started = Instant::now();
+        Ok((gather(Cursor::open(plan, context)?)?, started.elapsed()))
+    });
+    let (rows, duration) = gathered.await.map_err(|error| statement.explain(error))?;
+    planned.pace.note((rows.len() < BATCH_ROWS).then_some(duration));
+    Ok(rows)
 }
 
 fn gather(mut cursor: Cursor) -> Result<Vec<Vec<Datum>>> {
@@ -167,6 +219,7 @@ impl Stream {
         let plan = Arc::clone(&planned.plan);
         let opened = blocking(move || {
             let _permit = permit;
+            let started = Instant::now();
             let mut cursor = Cursor::open(plan, context)?;
             let mut first = VecDeque::new();
             // Read a short result to its end here, which saves another switch to a blocking thread.
@@ -177,14 +230,17 @@ impl Stream {
                         break;
                     }
                     Some(batch) => first.push_back(batch),
-                    None => return Ok((None, first)),
+                    None => return Ok((None, first, Some(started.elapsed()))),
                 }
             }
-            Ok((Some(cursor), first))
+            Ok((Some(cursor), first, None))
         })
         .await;
         match opened {
-            Ok((cursor, first)) => Ok(Self { cursor, first, statement, permits }),
+            Ok((cursor, first, duration)) => {
+                planned.pace.note(duration);
+                Ok(Self { cursor, first, statement, permits })
+            }
             Err(error) => Err(statement.explain(error)),
         }
     }

@@ -13,9 +13,10 @@ use rotabase_queries::types::PgType;
 
 use super::access::Access;
 use super::api::PLAN_CHANGED;
-use super::bound::{BoundStatement, SessionStatement};
+use super::bound::{BoundStatement, PlannedTemplate, SessionStatement};
 use super::planning_thread::{before_statement, briefly, in_background};
 use super::running::{self, CancelState};
+use super::templates::remember_verbatim;
 
 /// Binds and plans a statement against the session's current catalog.
 pub(crate) async fn bind(
@@ -59,20 +60,28 @@ impl BindingNames {
     }
 }
 
-/// Binds a statement that is being prepared, or reuses another session's plan from the plan cache.
+/// Binds a statement that is being prepared, or reuses another session's plan from the plan cache, or
+/// the `template` of its text.
 pub(crate) async fn bind_prepared(
     access: &Access,
     running: &Arc<CancelState>,
-    text: &str,
-    statement: &Arc<Statement>,
+    (text, statement): (&str, &Arc<Statement>),
     declared: &[PgType],
+    template: Option<Arc<PlannedTemplate>>,
 ) -> Result<Arc<BoundStatement>> {
     let plans = &access.database.shared().plans;
     let (settings, generation) = (access.settings.shared(), access.names.generation());
     if let Some(bound) = plans.find(text, &settings, generation, declared) {
         return Ok(bound);
     }
-    let bound = bind(access, running, statement, declared).await?;
+    let bound = match template.and_then(|it| briefly(|budget| it.plan(&[], budget))) {
+        Some(planned) => planned?,
+        None => {
+            let bound = bind(access, running, statement, declared).await?;
+            remember_verbatim(access, (text, statement), &bound);
+            bound
+        }
+    };
     plans.remember(text, &bound);
     Ok(bound)
 }

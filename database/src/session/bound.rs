@@ -14,9 +14,11 @@ use rotabase_queries::exec::{DirectPlan, Settings, direct};
 use rotabase_queries::optimize::{StatisticsVersions, optimize_within, relations};
 use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute};
 use rotabase_queries::relation::RelationSchema;
-use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Statement};
-use rotabase_queries::types::PgType;
+use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Shape, Statement, Template};
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
+use rotabase_queries::types::{Datum, PgType};
+
+use crate::read::pace::Pace;
 
 /// A session's representation of a parsed or prepared statement.
 #[derive(Debug)]
@@ -33,6 +35,8 @@ pub struct SessionStatement {
     pub(crate) prepared_at: i64,
     /// Whether it was prepared by `PREPARE`.
     pub(crate) from_sql: bool,
+    /// The template that the text of a simple query fits, and the shape of that text.
+    pub(crate) template: Option<(Arc<PlannedTemplate>, Shape)>,
 }
 
 impl SessionStatement {
@@ -40,7 +44,49 @@ impl SessionStatement {
     pub(crate) fn unbound(statement: Statement) -> Self {
         let (statement, again) = (Arc::new(statement), Mutex::default());
         let (prepared_at, from_sql) = (0, false);
-        Self { statement, bound: None, declared: Vec::new(), again, prepared_at, from_sql }
+        Self {
+            statement,
+            bound: None,
+            declared: Vec::new(),
+            again,
+            prepared_at,
+            from_sql,
+            template: None,
+        }
+    }
+}
+
+/// A template with its bound and planned statement.
+#[derive(Debug)]
+pub(crate) struct PlannedTemplate {
+    pub(crate) template: Template,
+    pub(crate) bound: Arc<BoundStatement>,
+    /// Whether the plan suits all values. Otherwise each execution is optimised for its own.
+    is_generic: bool,
+}
+
+impl PlannedTemplate {
+    pub(crate) fn new(template: Template, bound: BoundStatement) -> Self {
+        let is_generic = bound.rows.as_ref().is_some_and(|rows| sql::suits_all_values(&rows.plan));
+        Self { template, bound: Arc::new(bound), is_generic }
+    }
+
+    /// Returns the statement to run with these values of the slots.
+    pub(crate) fn plan(
+        &self,
+        values: &[Datum],
+        budget: &PlanningBudget,
+    ) -> Result<Arc<BoundStatement>> {
+        if self.is_generic {
+            return Ok(Arc::clone(&self.bound));
+        }
+        let mut bound = self.bound.bound.clone();
+        sql::fill_slots(&mut bound, values);
+        let mut planned = self.bound.with_bound(bound, budget)?;
+        if let (Some(rows), Some(shared)) = (&mut planned.rows, &self.bound.rows) {
+            rows.pace = Arc::clone(&shared.pace);
+        }
+        Ok(Arc::new(planned))
     }
 }
 
@@ -58,11 +104,11 @@ pub(crate) struct BoundStatement {
     pub(crate) planning_microseconds: i64,
     /// Whether it was too large to be planned on the connection's task.
     pub(crate) is_large: bool,
-    with: BoundWith,
+    with: Arc<BoundWith>,
 }
 
 /// The inputs of binding other than the statement text.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 struct BoundWith {
     /// The generation of the catalog.
     generation: u64,
@@ -104,6 +150,8 @@ pub(crate) struct Planned {
     pub(crate) instants: Vec<Arc<Instant>>,
     /// The statistics that the plan was made for.
     statistics: StatisticsVersions,
+    /// The durations of recent executions. The plans of one template share them.
+    pub(crate) pace: Arc<Pace>,
 }
 
 impl Planned {
@@ -118,6 +166,7 @@ impl Planned {
             inline: literal && budget.is_brief() && is_quick_to_compute(&plan),
             instants: instants(&plan),
             statistics: statistics.relevant_to(&plan),
+            pace: Arc::default(),
             relations,
             plan,
         })
@@ -145,7 +194,7 @@ impl BoundStatement {
         let started = now();
         let rows = plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?;
         let planning_microseconds = now().saturating_sub(started);
-        let with = BoundWith::new(settings, generation, declared);
+        let with = Arc::new(BoundWith::new(settings, generation, declared));
         let has_locking_queries = bound.has_locking_queries();
         let (privileges, is_large) = (Arc::new(privileges), !budget.is_brief());
         Ok(Self {
@@ -185,15 +234,17 @@ impl BoundStatement {
             privileges: Arc::clone(&self.privileges),
             planning_microseconds: self.planning_microseconds,
             is_large: self.is_large,
-            with: self.with.clone(),
+            with: Arc::clone(&self.with),
         })
     }
 
     /// Returns whether binding the same text with these inputs would produce this statement.
     pub(crate) fn is_for(&self, settings: &Settings, generation: u64, declared: &[PgType]) -> bool {
-        self.with.generation == generation
-            && self.with == BoundWith::new(settings, generation, declared)
-            && self.has_current_statistics()
+        let BoundWith { date_style, interval_style, database, .. } = &*self.with;
+        self.is_current(settings, generation)
+            && self.with.declared == declared
+            && (*date_style, *interval_style) == (settings.date_style, settings.interval_style)
+            && *database == settings.database
     }
 
     /// Returns whether the statement is independent of the session that prepared it.

@@ -5,6 +5,7 @@
 //! CALL, [`crate::transaction`] for transaction control and [`crate::utility`] for the rest. These modules work on the
 //! session's [`Access`]. Protocol messages are handled by the server.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,12 +25,12 @@ use super::api::{
 use super::bind::{bound_form, current_form};
 use super::bound::{BoundStatement, SessionStatement};
 use super::panics::{catch_async_panic, catch_panic};
-use super::planning_thread::parse;
 use super::portals::Portals;
 use super::prepare::unbound;
 use super::redaction::redact_violation;
 use super::running::CancelState;
 use super::server_defaults::AdoptedDefaults;
+use super::templates::{instantiate, parse_query_string};
 use super::visibility::reveals_concurrent_write;
 use super::wakeup::Wakeup;
 use crate::copy::{CopyIn, copy_from, copy_to, finish_copy};
@@ -129,7 +130,12 @@ impl Session {
         in_sequence: bool,
     ) -> Result<Execution> {
         self.check_not_failed(&prepared.statement.statement)?;
-        let bound = bound_form(&self.access, &self.running, &prepared.statement).await?;
+        let (bound, parameters) = match instantiate(&self.access, &prepared.statement) {
+            Some((bound, values)) => (Cow::Owned(bound), values),
+            None => {
+                (bound_form(&self.access, &self.running, &prepared.statement).await?, parameters)
+            }
+        };
         self.run(&bound, parameters, in_sequence).await
     }
 
@@ -423,8 +429,10 @@ impl Session {
 /// compile the whole session again. Each converts a panic into an error.
 impl Session {
     #[inline(never)]
-    fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<sql::Statement>>> {
-        Box::pin(async move { catch_async_panic(parse(&self.access, &self.running, text)).await? })
+    fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<SessionStatement>>> {
+        Box::pin(async move {
+            catch_async_panic(parse_query_string(&self.access, &self.running, text)).await?
+        })
     }
 
     #[inline(never)]
@@ -529,7 +537,8 @@ impl SessionApi for Session {
     fn parse(&mut self, text: &str) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
         let parsed = catch_panic(|| sql::parse(text)).flatten();
         let statements = parsed.inspect_err(|_| self.fail_transaction())?;
-        Ok(statements.into_iter().filter(|statement| !statement.is_empty()).map(unbound).collect())
+        let statements = statements.into_iter().filter(|statement| !statement.is_empty());
+        Ok(statements.map(SessionStatement::unbound).map(unbound).collect())
     }
 
     async fn parse_cancellable(
@@ -537,7 +546,7 @@ impl SessionApi for Session {
         text: &str,
     ) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
         let statements = self.parsing(text).await.inspect_err(|_| self.fail_transaction())?;
-        Ok(statements.into_iter().filter(|statement| !statement.is_empty()).map(unbound).collect())
+        Ok(statements.into_iter().map(unbound).collect())
     }
 
     async fn prepare(
@@ -677,7 +686,7 @@ impl SessionApi for Session {
         };
         let fetch = sql::parse(&format!("FETCH {rows} FROM {}", quote(cursor)))?.pop();
         let fetch = fetch.ok_or_else(|| SqlError::internal("query text contains no statement"))?;
-        self.executing(&unbound(fetch), Vec::new(), options).await
+        self.executing(&unbound(SessionStatement::unbound(fetch)), Vec::new(), options).await
     }
 
     fn follow_server(&mut self) {

@@ -29,6 +29,7 @@ pub(crate) mod running;
 mod server_defaults;
 pub(crate) mod settings;
 pub(crate) mod submit_error;
+mod templates;
 pub mod texts;
 mod time_zone_names;
 pub(crate) mod verdict;

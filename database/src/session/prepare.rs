@@ -15,17 +15,18 @@ use super::bound::{BoundStatement, SessionStatement};
 use super::client::Session;
 use super::planning_thread::{before_statement, briefly, parse};
 use super::settings::SessionSettings;
+use super::templates::find_verbatim;
 use crate::read::{blocking, exec_context};
 use crate::transaction::Status;
 
 /// Wraps a statement of a simple query, which is bound just before it runs.
-pub(crate) fn unbound(statement: Statement) -> Arc<Prepared<SessionStatement>> {
+pub(crate) fn unbound(statement: SessionStatement) -> Arc<Prepared<SessionStatement>> {
     Arc::new(Prepared {
         parameters: Vec::new(),
         columns: None,
         described: OnceLock::new(),
-        command: statement.tag(),
-        statement: SessionStatement::unbound(statement),
+        command: statement.statement.tag(),
+        statement,
     })
 }
 
@@ -36,7 +37,14 @@ impl Session {
         text: &str,
         parameter_oids: &[u32],
     ) -> Result<Arc<Prepared<SessionStatement>>> {
-        let mut statements = parse(&self.access, &self.running, text).await?;
+        let declared: Result<Vec<PgType>> =
+            parameter_oids.iter().map(|oid| declared_type(*oid)).collect();
+        let template =
+            declared.as_ref().ok().and_then(|declared| find_verbatim(&self.access, text, declared));
+        let mut statements = match &template {
+            Some(planned) => vec![planned.template.statement(text)],
+            None => parse(&self.access, &self.running, text).await?,
+        };
         if statements.len() > 1 {
             return Err(SqlError::new(
                 SqlState::SYNTAX_ERROR,
@@ -47,13 +55,14 @@ impl Session {
             SqlError::internal("parsing returned no statement, not even an empty one")
         })?;
         self.check_not_failed(&statement)?;
-        let declared: Vec<PgType> =
-            parameter_oids.iter().map(|oid| declared_type(*oid)).collect::<Result<_>>()?;
+        let declared = declared?;
         if let Some(prepared) = self.prepared_before(text, &declared) {
             return Ok(prepared);
         }
         let statement = Arc::new(statement);
-        let bound = bind_prepared(&self.access, &self.running, text, &statement, &declared).await?;
+        let bound =
+            bind_prepared(&self.access, &self.running, (text, &statement), &declared, template)
+                .await?;
         Ok(Arc::new(self.prepared(statement, declared, bound)))
     }
 
@@ -104,6 +113,7 @@ impl Session {
                 again: Mutex::default(),
                 prepared_at: self.access.now(),
                 from_sql: false,
+                template: None,
             },
         }
     }

@@ -4,12 +4,17 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::build::builder;
+use crate::catalog::PUBLIC;
 use crate::error::Result;
 use crate::exec::environment::{Env, Statement};
 use crate::exec::explain::Analysis;
+use crate::exec::large_values::LargeValues;
 use crate::exec::operators::BoxOperator;
 use crate::exec::{Batch, ExecContext};
-use crate::plan::Plan;
+use crate::plan::{Plan, PlanNode, references, size, walk};
+
+/// The maximum depth of a plan that runs [briefly](Cursor::run_briefly), which must fit the stack of any thread.
+const BRIEF_DEPTH_MAX: usize = 48;
 
 /// A running query. It only advances when [`Cursor::next`] is called.
 pub struct Cursor {
@@ -22,7 +27,38 @@ pub struct Cursor {
 impl Cursor {
     /// Builds the operators for an optimised plan ([`crate::optimize::optimize`]), without reading any rows.
     pub fn open(plan: Arc<Plan>, context: ExecContext) -> Result<Self> {
-        Self::open_with(plan, context, None)
+        Self::open_with(plan, Statement::new(context), None)
+    }
+
+    /// Returns whether a plan may be passed to [`Cursor::run_briefly`]: it is shallow, has no side effects, and reads
+    /// only stored tables, whose scans check for cancellation.
+    pub fn can_run_briefly(plan: &Plan) -> bool {
+        let mut is_stored = true;
+        walk::each_plan(plan, &mut |plan| {
+            if let PlanNode::Scan { relation, .. } = &plan.node {
+                is_stored &= relation.schema().schema == PUBLIC && !relation.is_expensive();
+            }
+        });
+        is_stored
+            && references::is_repeatable_plan(plan)
+            && !size::is_deeper_than(plan, BRIEF_DEPTH_MAX)
+    }
+
+    /// Opens a cursor and passes it to `read`, on a thread that must not block. The operators call `is_late` whenever
+    /// they check for cancellation. Returns `None` once it returns `true`, or if a function receives long arguments.
+    /// The caller must then run the plan again on another thread.
+    pub fn run_briefly<T>(
+        plan: Arc<Plan>,
+        context: ExecContext,
+        is_late: impl FnMut() -> bool + Send + 'static,
+        read: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Option<Result<T>> {
+        let cancel = context.eval.cancel.clone();
+        let mut statement = Statement::unshared(context);
+        statement.large_values = LargeValues::brief();
+        let statement = Arc::new(statement);
+        let run = || read(&mut Self::open_with(plan, Arc::clone(&statement), None)?);
+        cancel.within(is_late, run).filter(|_| !statement.large_values.is_outgrown())
     }
 
     /// Like [`Cursor::open`], but records each operator's rows, loops and time for `EXPLAIN ANALYZE`.
@@ -31,15 +67,14 @@ impl Cursor {
         context: ExecContext,
         analysis: &mut Analysis,
     ) -> Result<Self> {
-        Self::open_with(plan, context, Some(analysis))
+        Self::open_with(plan, Statement::new(context), Some(analysis))
     }
 
     fn open_with(
         plan: Arc<Plan>,
-        context: ExecContext,
+        statement: Arc<Statement>,
         analysis: Option<&mut Analysis>,
     ) -> Result<Self> {
-        let statement = Statement::new(context);
         let root = builder(&statement, analysis).operator(&plan)?;
         Ok(Self { statement, root, plan, finished: false })
     }

@@ -303,7 +303,12 @@ impl DirectPlan {
         let width = source.read_width(env);
         let (mut rows_read, mut room) = (0, BATCH_BYTES_MAX);
         let mut values = Vec::new();
-        for access in source.accesses(env)? {
+        let accesses = source.accesses(env)?;
+        // A long list of keys would probably exceed the limit, after much wasted work.
+        if limit.is_none() && accesses.len() > DIRECT_ROWS_MAX {
+            return Ok(false);
+        }
+        for access in accesses {
             let mut scan = source.open(&access, env)?;
             loop {
                 values.clear();

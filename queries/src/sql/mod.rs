@@ -9,6 +9,8 @@
 //! 3. [`bind`] resolves names in a [`Catalog`](crate::catalog::Catalog), chooses functions and casts, and infers
 //!    parameter types. It returns a [`Bound`]: a query plan, a write or a utility statement.
 //!
+//! A text that differs from an earlier one only in its literals can skip all three stages with a [`Template`].
+//!
 //! Errors match PostgreSQL's in message, SQLSTATE, position and hint. No clause is silently ignored: unsupported syntax
 //! fails with SQLSTATE 0A000.
 //!
@@ -20,7 +22,9 @@ mod copy_options;
 mod named_relations;
 mod parse;
 mod pgbench;
+mod shape;
 mod statement;
+mod template;
 mod utility;
 mod view_references;
 
@@ -39,6 +43,8 @@ pub use parse::limits::{
 };
 pub use parse::{parse, parse_within};
 pub use pgbench::pgbench_hint;
+pub use shape::{SHAPE_BYTES_MAX, Shape};
 pub use statement::{Arguments, Effect, Statement};
+pub use template::{Template, fill_slots, suits_all_values};
 pub use utility::*;
 pub use view_references::{reads_view, rename_view_in};

@@ -35,6 +35,8 @@ pub(super) struct Source {
 #[derive(Clone, Debug)]
 pub(super) enum Node {
     Empty,
+    /// A query or a write with this command tag, whose text fits a template and is therefore valid syntax.
+    Unparsed(&'static str),
     Query(Box<ast::Query>),
     Insert(Box<ast::Insert>),
     Update(Box<ast::Update>),
@@ -43,8 +45,15 @@ pub(super) enum Node {
     Subscribe(Box<SubscribeNode>),
     Explain(ExplainOptions, Box<Node>),
     DeclareCursor(Box<DeclareNode>),
-    Prepare { name: String, types: Vec<ast::DataType>, statement: Arc<Statement> },
-    Execute { name: String, arguments: Arc<Arguments> },
+    Prepare {
+        name: String,
+        types: Vec<ast::DataType>,
+        statement: Arc<Statement>,
+    },
+    Execute {
+        name: String,
+        arguments: Arc<Arguments>,
+    },
     CreateView(Box<ViewNode>),
     AlterView(Box<AlterViewNode>),
     Truncate(Box<TruncateNode>),
@@ -232,6 +241,7 @@ impl Statement {
     pub fn tag(&self) -> &'static str {
         match &self.node {
             Node::Empty => "",
+            Node::Unparsed(tag) => tag,
             Node::Query(query) => query_tag(query),
             Node::Insert(_) => "INSERT",
             Node::Update(_) => "UPDATE",
@@ -302,6 +312,7 @@ fn effect(node: &Node) -> Effect {
     match node {
         Node::Query(query) if query_tag(query) == "SELECT" => Effect::None,
         Node::Query(_) | Node::Insert(_) | Node::Update(_) | Node::Delete(_) => Effect::Change,
+        Node::Unparsed(tag) if *tag != "SELECT" => Effect::Change,
         Node::Truncate(_) | Node::Call(_) => Effect::Change,
         Node::Copy(copy) if copy.from => Effect::Change,
         Node::Explain(options, explained) if options.analyze => effect(explained),

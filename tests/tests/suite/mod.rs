@@ -71,6 +71,7 @@ mod psql;
 mod races;
 mod random_select;
 mod readiness;
+mod recurring_statements;
 mod redaction;
 mod references;
 mod released;

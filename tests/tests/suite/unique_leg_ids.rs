@@ -109,6 +109,30 @@ async fn a_deleted_id_can_be_inserted_again() {
 }
 
 #[tokio::test]
+async fn ids_are_taken_before_the_projections_show_them() {
+    for server in [Server::start(), Server::start_sharded()] {
+        let talk = TestClient::to(&server).await;
+        create_rotations(&talk).await;
+        for round in 0..10 {
+            // Without readers, the projections start to lag.
+            let numbers = round * 40..round * 40 + 39;
+            for number in numbers.clone() {
+                talk.run(&insert(number, 0)).await;
+            }
+            let (last, next) = (numbers.end - 1, numbers.end);
+            let id = if round % 2 == 0 {
+                leg_id(last)
+            } else {
+                let generating = insert(next, 0).replace(&format!("'{}'", leg_id(next)), "DEFAULT");
+                talk.one(&format!("{generating} RETURNING id")).await
+            };
+            talk.refused(&insert(next, 1).replace(&leg_id(next), &id), "23505").await;
+        }
+        assert_legs(&talk, 10 * 39 + 5).await;
+    }
+}
+
+#[tokio::test]
 async fn the_second_transaction_to_commit_gets_a_unique_violation() {
     let server = Server::start_sharded();
     let (first, second) = (TestClient::to(&server).await, TestClient::to(&server).await);

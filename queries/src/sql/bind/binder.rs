@@ -6,6 +6,7 @@ use super::parameters::Parameters;
 use super::privileges::PrivilegeRecorder;
 use super::query::with_queries::WithQueries;
 use super::scope::{Clause, Level, Scopes};
+use super::slots::Slots;
 use super::text::StatementText;
 use crate::budget::PlanningBudget;
 use crate::catalog::{Catalog, PlanningView};
@@ -31,6 +32,8 @@ pub(crate) struct Binder<'a> {
     /// The statement text, for error positions.
     pub(crate) text: StatementText,
     pub(crate) parameters: Parameters,
+    /// The slots that replace literals, if a template is being bound. The statement then has no other parameters.
+    pub(crate) slots: Option<&'a mut Slots>,
     /// The stack of name scopes, with the aggregates and window calls collected in each.
     pub(crate) scopes: Scopes,
     /// The CTEs in scope, and the data-modifying statements of the `WITH` clause.
@@ -86,6 +89,7 @@ impl<'a> Binder<'a> {
             enclosing_queries: 0,
             text,
             parameters: Parameters::default(),
+            slots: None,
             scopes: Scopes::default(),
             with: WithQueries::default(),
             view: ViewContext::default(),

@@ -17,6 +17,7 @@ pub(crate) mod privileges;
 mod procedure;
 pub(crate) mod query;
 mod scope;
+pub(crate) mod slots;
 mod subscribe;
 mod system_column;
 mod text;
@@ -31,6 +32,8 @@ use super::bound::{
     Bound, BoundQuery, CreateView, DeclareCursor, Delete, Execute, Explain, Insert, Prepare,
     Returning, Update, WritingWith,
 };
+use super::parse::parse_within;
+use super::shape::Shape;
 use super::statement::{DeclareNode, Node, Source, Statement, ViewNode};
 use super::utility::Utility;
 use crate::budget::PlanningBudget;
@@ -47,6 +50,7 @@ use privileges::RequiredPrivileges;
 use query::lock_marker::with_locking;
 use query::with_queries::WithContext;
 use scope::{Clause, Level, Namespace};
+use slots::Slots;
 use text::StatementText;
 
 /// Binds a statement: resolves relations, columns and functions, and infers parameter types.
@@ -83,6 +87,25 @@ pub fn bind_with_privileges(
     let bound = bind_node(binder, &statement.node, &statement.source)?;
     let required = recorder.finish(&bound);
     Ok((bound, required))
+}
+
+/// Binds a statement as [`bind_with_privileges`] does, with slots in place of the literals that may vary. Returns `None`
+/// on any error.
+pub(super) fn bind_with_slots(
+    catalog: &Catalog,
+    settings: &Settings,
+    statement: &Statement,
+    shape: &Shape,
+    budget: &PlanningBudget,
+) -> Option<((Bound, RequiredPrivileges), Slots)> {
+    let positions = &statement.source.positions;
+    let mut slots = Slots::new(positions, shape);
+    let mut binder = Binder::new(catalog, settings, budget, StatementText::of(positions));
+    (binder.parameters, binder.slots) = (Parameters::forbidden(), Some(&mut slots));
+    let recorder = binder.view.privileges.clone();
+    let bound = bind_node(binder, &statement.node, &statement.source).ok()?;
+    let required = recorder.finish(&bound);
+    Some(((bound, required), slots))
 }
 
 /// Binds the arguments of an `EXECUTE` and coerces them to the prepared statement's parameter types. The resulting
@@ -148,6 +171,10 @@ pub fn bind_arguments_within(
 fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bound> {
     match node {
         Node::Empty => Ok(Bound::Empty),
+        Node::Unparsed(_) => match parse_within(&source.text, binder.budget)?.as_slice() {
+            [statement] => bind_node(binder, &statement.node, source),
+            _ => Err(SqlError::internal("the text of a template has several statements")),
+        },
         Node::Utility(Utility::DropView { views, if_exists, cascade }) => {
             binder.bind_drop_view(views, *if_exists, *cascade)
         }

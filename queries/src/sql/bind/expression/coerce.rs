@@ -38,6 +38,13 @@ impl Binder<'_> {
                 self.read_literal(&literal, to, origin).map(Some)
             }
             Expr::Parameter(place, PgType::Unknown) => {
+                if let Some(slots) = &mut self.slots {
+                    if let Some(slot) = slots.coerce(place, to) {
+                        return Ok(Some(slot));
+                    }
+                    let literal = slots.fix(place);
+                    return self.try_coerce(literal, to, context, origin);
+                }
                 let ty = if to == PgType::Any { PgType::Text } else { to };
                 self.parameters.decide(place, ty)?;
                 Ok(Some(Expr::Parameter(place, ty)))
@@ -235,6 +242,12 @@ impl Binder<'_> {
         at: impl FnOnce(&Self) -> Option<usize>,
     ) -> Result<Expr> {
         let from = expr.ty();
+        // The fields of an interval type affect how its literal is read.
+        let has_fields = to == PgType::Interval && typmod >= 0;
+        let expr = match (expr, &mut self.slots) {
+            (Expr::Parameter(slot, PgType::Unknown), Some(slots)) if has_fields => slots.fix(slot),
+            (expr, _) => expr,
+        };
         if let (Expr::Literal(Datum::Text(text), PgType::Unknown), PgType::Interval) = (&expr, to) {
             let text = text.clone();
             return self.read_interval(&text, typmod, origin);
@@ -251,7 +264,7 @@ impl Binder<'_> {
 }
 
 /// Whether a date or time literal depends on the current time, as `'today'` does.
-fn is_relative(literal: &str, ty: PgType) -> bool {
+pub(crate) fn is_relative(literal: &str, ty: PgType) -> bool {
     let base = ty.element().unwrap_or(ty);
     let timely = matches!(
         base,

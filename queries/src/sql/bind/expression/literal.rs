@@ -12,6 +12,11 @@ use crate::types::{Datum, PgType};
 impl Binder<'_> {
     /// Binds a constant or a parameter.
     pub(crate) fn bind_value(&mut self, value: &ast::ValueWithSpan) -> Result<Expr> {
+        self.bind_slot(value).map_or_else(|| self.bind_fixed_value(value), Ok)
+    }
+
+    /// Like [`Self::bind_value`], but never replaces the constant with a template's slot.
+    pub(crate) fn bind_fixed_value(&mut self, value: &ast::ValueWithSpan) -> Result<Expr> {
         let unknown = |text: &str| Ok(Expr::Literal(Datum::text(text), PgType::Unknown));
         match &value.value {
             Value::Number(digits, _) => self.bind_number(digits, value.span),
@@ -43,15 +48,21 @@ impl Binder<'_> {
     /// Binds a numeric literal. An integer gets the smallest of the types `integer`, `bigint` and `numeric` that can
     /// hold it. A literal with a decimal point or an exponent is always `numeric`.
     pub(crate) fn bind_number(&mut self, digits: &str, span: Span) -> Result<Expr> {
-        if let Ok(value) = digits.parse::<i32>() {
-            return Ok(Expr::Literal(Datum::Int4(value), PgType::Int4));
-        }
-        if let Ok(value) = digits.parse::<i64>() {
-            return Ok(Expr::Literal(Datum::Int8(value), PgType::Int8));
+        if let Some((value, ty)) = integer(digits) {
+            return Ok(Expr::Literal(value, ty));
         }
         let context = ReadContext { settings: self.settings, now: 0 };
         let value = text::read(PgType::Numeric, digits, &context)
             .map_err(|error| error.at(self.text.at(span.start)))?;
         Ok(Expr::Literal(value, PgType::Numeric))
     }
+}
+
+/// Reads a numeric literal as an `integer`, or else as a `bigint`.
+pub(crate) fn integer(digits: &str) -> Option<(Datum, PgType)> {
+    let value = digits.parse::<i64>().ok()?;
+    Some(match i32::try_from(value) {
+        Ok(value) => (Datum::Int4(value), PgType::Int4),
+        Err(_) => (Datum::Int8(value), PgType::Int8),
+    })
 }

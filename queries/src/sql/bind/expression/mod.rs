@@ -3,9 +3,9 @@
 
 mod aggregate;
 pub(crate) mod call;
-mod coerce;
+pub(super) mod coerce;
 pub(crate) mod data_type;
-mod literal;
+pub(super) mod literal;
 pub(crate) mod named_argument;
 mod operands;
 mod operator;

@@ -155,7 +155,7 @@ impl Binder<'_> {
     /// Binds `INTERVAL '..'` with optional fields. The last field is the unit of a bare number.
     fn bind_interval(&mut self, interval: &ast::Interval) -> Result<Expr> {
         let literal = match &*interval.value {
-            Ast::Value(value) => self.bind_value(value)?,
+            Ast::Value(value) => self.bind_fixed_value(value)?,
             other => return Err(syntax("syntax error in INTERVAL").at(self.text.at_expr(other))),
         };
         let Expr::Literal(Datum::Text(text), PgType::Unknown) = &literal else {
