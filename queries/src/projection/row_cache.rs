@@ -55,9 +55,13 @@ pub(super) struct RowCache {
     since: AtomicU64,
 }
 
-/// The slots of one bucket, allocated on the first insertion.
 #[derive(Debug, Default)]
-struct Bucket(Vec<Option<Row>>);
+struct Bucket {
+    /// The slots, allocated on the first insertion.
+    slots: Vec<Option<Row>>,
+    /// The total size of the keys and values in the slots.
+    bytes: usize,
+}
 
 #[derive(Clone, Debug)]
 struct Row {
@@ -140,18 +144,15 @@ impl RowCache {
             let hash = hash(key);
             let mut part = self.part(hash).lock();
             let set = part.set(hash).into_iter().flatten();
-            for place in set.filter(|it| it.as_ref().is_some_and(|row| row.is(hash, key))) {
-                *place = None;
-            }
+            let removed = set.filter_map(|slot| slot.take_if(|row| row.is(hash, key)));
+            let freed: usize = removed.map(|row| row.found.bytes.len()).sum();
+            part.bytes -= freed;
         }
     }
 
     /// Returns the total size of the cached keys and values, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        let of_part = |part: &Mutex<Bucket>| -> usize {
-            part.lock().0.iter().flatten().map(|row| row.found.bytes.len()).sum()
-        };
-        if self.any.load(Ordering::Relaxed) { self.buckets.iter().map(of_part).sum() } else { 0 }
+        self.buckets.iter().map(|bucket| bucket.lock().bytes).sum()
     }
 
     fn part(&self, hash: u64) -> &Mutex<Bucket> {
@@ -163,12 +164,12 @@ impl Bucket {
     /// Returns the slots that a row with this hash may occupy, or `None` if the bucket is not yet allocated.
     fn set(&mut self, hash: u64) -> Option<&mut [Option<Row>]> {
         let first = bits(hash, 32) % (BUCKET_SLOTS / SET) * SET;
-        self.0.get_mut(first..first + SET)
+        self.slots.get_mut(first..first + SET)
     }
 
     fn put(&mut self, row: Row) {
-        if self.0.is_empty() {
-            self.0.resize(BUCKET_SLOTS, None);
+        if self.slots.is_empty() {
+            self.slots.resize(BUCKET_SLOTS, None);
         }
         let Some(set) = self.set(row.hash) else { return };
         let same = set
@@ -176,7 +177,9 @@ impl Bucket {
             .position(|it| it.as_ref().is_none_or(|other| other.is(row.hash, row.found.key())));
         // Keep the set ordered from newest to oldest.
         set[..=same.unwrap_or(SET - 1)].rotate_right(1);
-        set[0] = Some(row);
+        let added = row.found.bytes.len();
+        let freed = set[0].replace(row).map_or(0, |evicted| evicted.found.bytes.len());
+        self.bytes = self.bytes + added - freed;
     }
 }
 
@@ -216,6 +219,7 @@ mod tests {
         assert_eq!(rows.bytes(), 10);
         rows.begin(1, 1, [&key(1)[..]].into_iter());
         assert!(rows.get(&key(1), 0).is_none());
+        assert_eq!(rows.bytes(), 5);
         assert_eq!(rows.get(&key(2), 1).unwrap().value(), b"two");
         // A read during the write may see either version of the row, so it must not be cached.
         rows.put(&key(1), b"one", 0);
