@@ -7,6 +7,7 @@
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -452,7 +453,8 @@ impl Session {
         options: ExecuteOptions,
     ) -> BoxFuture<'s, Result<Execution>> {
         Box::pin(async move {
-            let result = catch_async_panic(self.execute_one(prepared, parameters, options)).await;
+            let result =
+                catch_async_panic(pin!(self.execute_one(prepared, parameters, options))).await;
             result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
         })
     }

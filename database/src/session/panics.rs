@@ -20,7 +20,7 @@ pub fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|_| panic_error())
 }
 
-/// The asynchronous form of [`catch_panic`].
+/// The asynchronous form of [`catch_panic`]. It moves `work` several times, so pin a large future on a hot path first.
 pub fn catch_async_panic<T>(work: impl Future<Output = T>) -> impl Future<Output = Result<T>> {
     AssertUnwindSafe(work).catch_unwind().map(|result| result.map_err(|_| panic_error()))
 }

@@ -131,7 +131,8 @@ impl<S: SessionApi> Connection<S> {
         }
         let letter = frame.letter;
         // The session catches its own panics. This covers decoding parameters and encoding rows.
-        let dispatched = catch_async_panic(self.dispatch(frame)).await.unwrap_or_else(|error| {
+        let dispatched = catch_async_panic(pin!(self.dispatch(frame))).await;
+        let dispatched = dispatched.unwrap_or_else(|error| {
             self.link.output.discard_incomplete_message();
             Err(error.into())
         });
