@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{ExecContext, Part, evaluate};
+use rotabase_queries::plan::is_quick_expression;
 use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
 use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{follow_clocks, legs};
@@ -46,6 +47,7 @@ pub(crate) async fn insert(
     // An INSERT that reads no existing data does not have to wait for the projections.
     let looks = !planned.relations.is_empty()
         || insert.on_conflict.is_some()
+        || (names_legs(target, insert) && !checks_ids_late(access, insert))
         || target == Target::AirplaneRotations;
     let in_transaction = access.transaction.open().is_some();
     if in_transaction {
@@ -91,6 +93,12 @@ pub(crate) async fn insert(
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
 }
 
+/// Returns whether an INSERT with leg ids reads no other data, and runs on a single node.
+fn checks_ids_late(access: &Access, insert: &Insert) -> bool {
+    let mut returned = insert.returning.iter().flat_map(|it| &it.expressions);
+    access.database.node().is_sole_voter() && returned.all(is_quick_expression)
+}
+
 /// Waits until the projections show every acknowledged leg that has the id of one of the rows. A single node can usually
 /// rule out such legs without waiting.
 async fn wait_unless_ids_are_free(
@@ -99,7 +107,7 @@ async fn wait_unless_ids_are_free(
     statement: &running::Statement,
 ) -> Result<()> {
     let database = &access.database;
-    if rows.len() <= unique_keys::INLINE_IDS_MAX && database.node().is_sole_voter() {
+    if rows.len() <= unique_keys::INLINE_IDS_MAX {
         let ids = rows.iter().filter_map(|row| match row[legs::ID] {
             Some(Datum::Uuid(id)) => Some(LegId(id)),
             _ => None,

@@ -12,6 +12,7 @@ use crate::exec::large_values::LargeValues;
 use crate::exec::operators::BoxOperator;
 use crate::exec::{Batch, ExecContext};
 use crate::plan::{Plan, PlanNode, references, size, walk};
+use crate::relation::RelationKind;
 
 /// The maximum depth of a plan that runs [briefly](Cursor::run_briefly), which must fit the stack of any thread.
 const BRIEF_DEPTH_MAX: usize = 48;
@@ -31,12 +32,13 @@ impl Cursor {
     }
 
     /// Returns whether a plan may be passed to [`Cursor::run_briefly`]: it is shallow, has no side effects, and reads
-    /// only stored tables, whose scans check for cancellation.
+    /// only the writable tables. Other relations may wait for the log archive.
     pub fn can_run_briefly(plan: &Plan) -> bool {
         let mut is_stored = true;
         walk::each_plan(plan, &mut |plan| {
             if let PlanNode::Scan { relation, .. } = &plan.node {
-                is_stored &= relation.schema().schema == PUBLIC && !relation.is_expensive();
+                let schema = relation.schema();
+                is_stored &= schema.schema == PUBLIC && schema.kind == RelationKind::Table;
             }
         });
         is_stored
