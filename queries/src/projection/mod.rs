@@ -47,7 +47,7 @@ mod leg_ids;
 mod lookup;
 mod neighbours;
 mod new_violations;
-mod overlay;
+pub(crate) mod overlay;
 pub mod packed;
 pub(crate) mod packed_cache;
 mod parallel;

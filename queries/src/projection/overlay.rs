@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::sync::OnceLock;
 
 use super::key::Key;
+use super::packed::Changes;
 use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
 
 /// The location of a value in the value buffer.
@@ -17,6 +19,8 @@ type Change = Option<Span>;
 pub(crate) struct Pending {
     changes: BTreeMap<Key, Change>,
     values: Vec<u8>,
+    /// The changes to `legs` in packed form, if a scan has needed them since the last modification.
+    packed_legs: OnceLock<Changes>,
 }
 
 /// The changes that [`Pending::merge`] replaced.
@@ -42,6 +46,11 @@ impl Pending {
         self.values.len() + self.changes.len() * CHANGE_BYTES
     }
 
+    /// Returns the cache for the changes to `legs` in packed form.
+    pub(crate) fn packed_legs(&self) -> &OnceLock<Changes> {
+        &self.packed_legs
+    }
+
     /// Returns the number of changes.
     pub(crate) fn len(&self) -> usize {
         self.changes.len()
@@ -52,6 +61,7 @@ impl Pending {
     }
 
     pub(crate) fn clear(&mut self) {
+        self.packed_legs.take();
         self.changes.clear();
         self.values.clear();
     }
@@ -73,6 +83,7 @@ impl Pending {
     }
 
     pub(crate) fn put(&mut self, key: Key, value: &[u8]) {
+        self.packed_legs.take();
         match self.changes.entry(key).or_default() {
             // Counters and versions are updated repeatedly, so overwrite the value in place.
             Some(span) if span.len() == value.len() => {
@@ -83,6 +94,7 @@ impl Pending {
     }
 
     pub(crate) fn delete(&mut self, key: Key) {
+        self.packed_legs.take();
         self.changes.insert(key, None);
     }
 
@@ -96,11 +108,13 @@ impl Pending {
 
     /// Drops the change of a row, so that the underlying row is visible again.
     pub(crate) fn forget(&mut self, key: &[u8]) {
+        self.packed_legs.take();
         self.changes.remove(key);
     }
 
     /// Applies later changes. Overwrites no value, so that [`Self::restore`] can return to the earlier state.
     pub(crate) fn merge(&mut self, later: &Self) -> Replaced {
+        self.packed_legs.take();
         let values = self.values.len();
         let replace = |(key, value): (&Key, Option<&[u8]>)| {
             let change = value.map(|value| append(&mut self.values, value));
@@ -111,6 +125,7 @@ impl Pending {
 
     /// Reverts the latest [`Self::merge`] that is still in effect. There must be no other change since.
     pub(crate) fn restore(&mut self, replaced: Replaced) {
+        self.packed_legs.take();
         for (key, change) in replaced.changes {
             match change {
                 Some(change) => self.changes.insert(key, change),

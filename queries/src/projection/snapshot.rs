@@ -149,7 +149,7 @@ impl Snapshot {
     }
 
     /// Returns the in-memory changes.
-    pub(super) fn pending(&self) -> &Pending {
+    pub(crate) fn pending(&self) -> &Pending {
         &self.0.pending
     }
 

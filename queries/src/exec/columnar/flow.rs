@@ -5,7 +5,7 @@
 //! of joins consume their whole input at that point. The other stages process a chunk when it is read. Many threads can
 //! read a source concurrently, and each runs the whole chain for its piece of the table.
 //!
-//! A stage cannot be opened if the table has no cached columns for the snapshot, the transaction tracks its reads, or
+//! A stage cannot be opened if the table has no cached columns for the snapshot, the scan finds only a few rows, or
 //! the stage's state does not fit in memory. No output exists at that point, so execution falls back to the row-based
 //! operators, which can spill. Both paths return the same result.
 

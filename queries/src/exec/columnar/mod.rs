@@ -14,7 +14,7 @@
 //! [`rows`] converts the output to rows. [`top`] selects the first rows of a sort before that conversion.
 //!
 //! Both paths return the same rows. The choice is made when execution starts, because the table may have no cached
-//! columns for the snapshot, or the transaction may need to track its reads.
+//! columns for the snapshot, or the scan may find too few rows to gain from them.
 
 mod aggregate;
 mod computed;

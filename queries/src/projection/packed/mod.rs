@@ -25,4 +25,5 @@ pub(crate) use filter::{Predicate, Test};
 pub(crate) use order::{Order, OrderKey};
 pub(crate) use search::{Matches, Query, Sweep};
 pub(crate) use segment::{KEY, SEGMENT_ROWS, Segment};
+pub(crate) use view::Changes;
 pub use view::View;

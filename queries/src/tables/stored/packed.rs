@@ -10,7 +10,7 @@ use crate::column::{Column, Piece};
 use crate::error::Result;
 use crate::projection::columns::cut;
 use crate::projection::key::Key;
-use crate::projection::packed::{KEY, SEGMENT_ROWS, Segment, View};
+use crate::projection::packed::{Changes, KEY, SEGMENT_ROWS, Segment, View};
 use crate::projection::packed_cache::{Loader, Origin, WriteSpan};
 use crate::projection::row::corrupted;
 use crate::projection::rows::{self, Direction, ReadRows};
@@ -27,6 +27,9 @@ const LOAD_PIECES: usize = 64;
 
 /// The minimum number of rows that are loaded on the reader threads.
 const PARALLEL_LOAD_ROWS_MIN: usize = 2 * SEGMENT_ROWS;
+
+/// The number of already packed changes that can be applied to a view in the time of one row read.
+const PACKED_CHANGES_PER_ROW: usize = 32;
 
 /// Reads the rows of table `T` from a store snapshot.
 struct StoreLoader<'a, T> {
@@ -155,18 +158,28 @@ pub(super) fn view<T: Table>(
 ) -> Result<Option<Arc<View>>> {
     let Some(stored) = snapshot.stored() else { return Ok(None) };
     let all = range::<T>(Piece { from: 0, to: None });
-    if snapshot.own(&all).nth(effort).is_some() {
+    let packed = snapshot.pending().packed_legs();
+    let is_too_much = match packed.get() {
+        Some(changes) => changes.len() / PACKED_CHANGES_PER_ROW > effort,
+        None => effort < usize::MAX && snapshot.own(&all).nth(effort).is_some(),
+    };
+    if is_too_much {
         return Ok(None);
     }
     let Some(view) = stored_view::<T>(stored, rows, effort, cancel)? else { return Ok(None) };
-    let (mut changed, mut builder) = (Vec::new(), None);
-    for (key, value) in snapshot.own(&all) {
-        changed.push(number(key)?);
-        let builder = builder.get_or_insert_with(|| SegmentBuilder::new::<T>(0));
-        value.map(|value| builder.push::<T>(key, value)).transpose()?;
+    if packed.get().is_none() && snapshot.own(&all).next().is_some() {
+        let (mut keys, mut builder) = (Vec::new(), SegmentBuilder::new::<T>(0));
+        for (key, value) in snapshot.own(&all) {
+            cancel.check()?;
+            keys.push(number(key)?);
+            value.map(|value| builder.push::<T>(key, value)).transpose()?;
+        }
+        packed.get_or_init(|| Changes::new(&keys, builder.finish()));
     }
-    let Some(builder) = builder else { return Ok(Some(view)) };
-    Ok(Some(Arc::new(view.with_changes(&changed, builder.finish()))))
+    Ok(Some(match packed.get() {
+        Some(changes) => Arc::new(view.with_changes(changes)),
+        None => view,
+    }))
 }
 
 /// Like [`view`], without the snapshot's in-memory changes.

@@ -108,8 +108,8 @@ impl CachedColumns {
         kept.then(|| Self { relation: Arc::clone(relation), columns, index: None })
     }
 
-    /// Opens the cached columns. Returns `None` if they are unavailable, the transaction tracks its reads, or the index
-    /// is selective enough to use instead.
+    /// Opens the cached chunks. Returns `None` if they are unavailable, the transaction tracks its reads, or the index or
+    /// the packed table is to be used instead.
     pub(super) fn open(&self, env: &Env<'_>) -> Result<Option<Arc<dyn ColumnSource>>> {
         let context = &env.statement.context;
         if context.reads.is_some() {
@@ -118,6 +118,10 @@ impl CachedColumns {
         if let Some(index) = &self.index
             && !index.finds_more(self.relation.estimate() / INDEX_SELECTIVITY_DIVISOR, env)?
         {
+            return Ok(None);
+        }
+        // No chunks are cached beside the packed table, which the row-based scan can search.
+        if self.relation.packed(context, usize::MAX)?.is_some() {
             return Ok(None);
         }
         self.relation.columns(context, &self.columns)
