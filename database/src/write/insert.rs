@@ -13,6 +13,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
 
 use super::airplane_rotations::{assignment_changes, keep_existing_assignment};
+use super::existing_keys::drop_existing_keys;
 use super::rows::{
     ChangedRow, StatementCommands, changed_twice, find_row, insert_rows, needs_time_zones,
     read_version, refuse_repeated_keys, row_key,
@@ -314,6 +315,8 @@ pub(super) async fn submit_inserts(
     statement: &running::Statement,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
+    let creates_aggregates =
+        matches!(target, Target::Airports | Target::Airplanes | Target::Rotations);
     loop {
         match try_submit(access, changes, statement).await {
             Ok(decided) => return Ok(decided),
@@ -326,6 +329,8 @@ pub(super) async fn submit_inserts(
                 if changes.leg_ids.needs_check() {
                     // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
                     drop_known_ids(access, changes, skips)?;
+                } else if creates_aggregates && changes.rows.len() > 1 {
+                    Box::pin(drop_existing_keys(access, changes, statement)).await?;
                 }
                 access.visibility.note_concurrent_write();
             }

@@ -7,6 +7,7 @@
 
 mod airplane_rotations;
 mod cascade;
+mod existing_keys;
 mod insert;
 mod parts;
 mod pipeline;

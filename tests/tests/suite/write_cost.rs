@@ -31,6 +31,27 @@ fn metrics_count_syncs_cpu_time_and_stored_shards() {
     });
 }
 
+#[test]
+fn an_insert_skips_all_existing_keys_after_one_refusal() {
+    let server = Server::start();
+    let insert = |numbers: &str| {
+        format!(
+            "INSERT INTO airplanes (registration) SELECT 'D-' || n / 2 FROM generate_series({numbers}) n
+             ON CONFLICT DO NOTHING;"
+        )
+    };
+    let count = "SELECT count(*) FROM airplanes;";
+    let in_transaction = format!("BEGIN;\n{}\nCOMMIT;", insert("0, 599"));
+    for (script, airplanes) in
+        [(insert("0, 199"), "100"), (insert("0, 399"), "200"), (in_transaction, "300")]
+    {
+        let refusals = metric(&server, "rotabase_refusals_total");
+        let output = server.psql(&format!("{script}\n{count}")).expect_success();
+        assert_eq!(output.lines().last(), Some(airplanes));
+        assert!(metric(&server, "rotabase_refusals_total") - refusals < 1.5);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn learner_without_readers_returns_a_sessions_own_writes() {
     let mut cluster = Cluster::start_with_shards(3, 2);
