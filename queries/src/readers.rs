@@ -3,6 +3,7 @@
 //! A statement runs on one thread, and reading a row costs more than most operators spend on it. The pool therefore
 //! reads parts of a large table in parallel and passes the results to the statement's thread.
 
+use std::cell::Cell;
 use std::sync::LazyLock;
 
 use rayon::{ThreadPool, ThreadPoolBuilder};
@@ -21,7 +22,39 @@ static READERS: LazyLock<Option<ThreadPool>> = LazyLock::new(|| {
     threads.panic_handler(|_| ()).build().ok()
 });
 
-/// Returns the pool, or `None` if its threads could not be started.
+thread_local! {
+    /// Whether this thread is inside [`without_readers`].
+    static IS_DISABLED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Restores [`IS_DISABLED`] when dropped, so that a panic does not leave the pool disabled.
+struct DisabledGuard(bool);
+
+impl Drop for DisabledGuard {
+    fn drop(&mut self) {
+        IS_DISABLED.set(self.0);
+    }
+}
+
+/// Returns the pool, or `None` inside [`without_readers`] or if its threads could not be started.
 pub(crate) fn readers() -> Option<&'static ThreadPool> {
-    READERS.as_ref()
+    if IS_DISABLED.get() { None } else { READERS.as_ref() }
+}
+
+/// Runs `work` without the pool, for a thread that must not block. Another statement can occupy all of the pool's
+/// threads until it ends, and a thread that waits for them does not check for cancellation.
+pub(crate) fn without_readers<T>(work: impl FnOnce() -> T) -> T {
+    let _guard = DisabledGuard(IS_DISABLED.replace(true));
+    work()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pool_is_unavailable_only_inside_without_readers() {
+        assert!(without_readers(readers).is_none());
+        assert!(readers().is_some());
+    }
 }

@@ -12,6 +12,7 @@ use crate::exec::large_values::LargeValues;
 use crate::exec::operators::BoxOperator;
 use crate::exec::{Batch, ExecContext};
 use crate::plan::{Plan, PlanNode, references, size, walk};
+use crate::readers::without_readers;
 use crate::relation::RelationKind;
 
 /// The maximum depth of a plan that runs [briefly](Cursor::run_briefly), which must fit the stack of any thread.
@@ -60,7 +61,8 @@ impl Cursor {
         statement.large_values = LargeValues::brief();
         let statement = Arc::new(statement);
         let run = || read(&mut Self::open_with(plan, Arc::clone(&statement), None)?);
-        cancel.within(is_late, run).filter(|_| !statement.large_values.is_outgrown())
+        let result = cancel.within(is_late, || without_readers(run));
+        result.filter(|_| !statement.large_values.is_outgrown())
     }
 
     /// Like [`Cursor::open`], but records each operator's rows, loops and time for `EXPLAIN ANALYZE`.
