@@ -87,7 +87,7 @@ fn spread(
     found
 }
 
-/// Returns what a restriction of a link's source implies for its target.
+/// Returns the conditions on a link's target that follow from a restriction of its source.
 fn through(link: &Link<'_>, condition: &Expr, restriction: Restriction<'_>) -> Vec<Expr> {
     let Some(target) = link.target.column() else { return Vec::new() };
     if link.source.base.ty() != restriction.ty {

@@ -88,6 +88,7 @@ mod shapes;
 mod slt;
 mod spreadsheets;
 mod start_stop;
+mod statistics;
 mod subscribe;
 mod tidy;
 mod time_travel;

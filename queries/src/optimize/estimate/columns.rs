@@ -1,4 +1,4 @@
-//! What the optimiser knows about the values in one column of a plan's output.
+//! The estimated distribution of the values in one column of a plan's output.
 
 use std::rc::Rc;
 use std::sync::Arc;
