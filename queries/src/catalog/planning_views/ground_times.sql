@@ -3,10 +3,10 @@ FROM (SELECT legs.rotation_id, flown.registration, legs.id AS leg_id,
              coalesce(later.id,
                       (SELECT first.id
                        FROM legs first
-                       WHERE first.rotation_id = following.next_rotation_id
-                         AND first.departure_time = following.next_departure)) AS next_leg_id,
+                       WHERE first.rotation_id = successor.next_rotation_id
+                         AND first.departure_time = successor.next_departure)) AS next_leg_id,
              legs.arrival_airport AS airport,
-             coalesce(later.departure_time, following.next_departure) - legs.arrival_time AS ground_time,
+             coalesce(later.departure_time, successor.next_departure) - legs.arrival_time AS ground_time,
              greatest(airports.minimum_ground_time, airplanes.minimum_ground_time, interval '0') AS required
       FROM legs
       LEFT JOIN LATERAL (
@@ -23,9 +23,9 @@ FROM (SELECT legs.rotation_id, flown.registration, legs.id AS leg_id,
                      lead(first_departure) OVER sequence AS next_departure
               FROM airplane_rotations
               WHERE first_departure IS NOT NULL
-              WINDOW sequence AS (PARTITION BY registration ORDER BY first_departure, rotation_id)) following
-              ON following.registration = flown.registration AND following.rotation_id = flown.rotation_id)
+              WINDOW sequence AS (PARTITION BY registration ORDER BY first_departure, rotation_id)) successor
+              ON successor.registration = flown.registration AND successor.rotation_id = flown.rotation_id)
           ON flown.rotation_id = legs.rotation_id
       LEFT JOIN airports ON airports.code = legs.arrival_airport
       WHERE legs.rotation_id IS NOT NULL
-        AND (later.id IS NOT NULL OR following.next_departure >= flown.last_arrival)) neighbours
+        AND (later.departure_time IS NOT NULL OR successor.next_departure >= flown.last_arrival)) neighbours
