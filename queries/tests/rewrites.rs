@@ -197,7 +197,7 @@ fn restrictions_cross_joins() {
         (
             "SELECT a.n, b.n FROM (SELECT * FROM times WHERE isfinite(t)) a, (SELECT * FROM times WHERE isfinite(t)) b \
              WHERE a.d = '2026-03-28' AND b.d = a.d + 1 AND a.n % 9 = 0 AND b.t - a.t < '5 hours'",
-            &["b.d = add_days('2026-03-28'::date, 1)"],
+            &["times_1.d = add_days('2026-03-28'::date, 1)"],
         ),
         (
             "SELECT k.kind, g.count FROM kinds k LEFT JOIN (SELECT kind, count(*) FROM items GROUP BY 1) g \
