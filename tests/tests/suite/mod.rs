@@ -82,6 +82,7 @@ mod replication_view;
 mod rolled_back_disk;
 mod row_locks;
 mod scripts;
+mod searches;
 mod serializable_reads;
 mod sessions;
 mod shapes;
