@@ -9,7 +9,7 @@ use std::hash::Hasher;
 use rustc_hash::FxHasher;
 
 use super::functions::CompareFn;
-use super::{ArrayValue, Datum, Interval, Numeric, PgType, json, numeric};
+use super::{ArrayValue, Datum, Interval, PgType, json, numeric};
 
 /// Feeds a non-null value to a hasher, so that equal values of a type have equal hashes. The width of an integer or a
 /// float does not affect its hash.
@@ -243,42 +243,6 @@ pub fn any(left: &Datum, right: &Datum) -> Ordering {
             _ => rank(left).cmp(&rank(right)),
         },
     }
-}
-
-/// Abbreviates a value for sorting: if one value of a type is less than another, its abbreviation is not greater. Returns
-/// `None` for null and for a value without an abbreviation. The type must not be `bpchar`.
-#[inline]
-pub fn abbreviation(value: &Datum) -> Option<u64> {
-    let signed = |it: i64| it.cast_unsigned() ^ 1 << 63;
-    let clamped =
-        |it: i128| signed(i64::try_from(it).unwrap_or(if it < 0 { i64::MIN } else { i64::MAX }));
-    Some(match value {
-        Datum::Bool(it) => u64::from(*it),
-        Datum::Int2(it) => signed(i64::from(*it)),
-        Datum::Int4(it) | Datum::Date(it) => signed(i64::from(*it)),
-        Datum::Int8(it) | Datum::Time(it) | Datum::Timestamp(it) | Datum::TimestampTz(it) => {
-            signed(*it)
-        }
-        Datum::Interval(it) => clamped(span(*it)),
-        Datum::Uuid(it) => it.as_u64_pair().0,
-        Datum::Text(it) => {
-            let bytes = it.bytes().take(8).zip((0..8).rev());
-            bytes.fold(0, |word, (byte, at)| word | u64::from(byte) << (8 * at))
-        }
-        Datum::Float8(it) if it.is_nan() => u64::MAX,
-        Datum::Float8(it) if *it < 0.0 => !it.to_bits(),
-        Datum::Float8(it) => it.to_bits() | 1 << 63,
-        // The value in millionths, truncated.
-        Datum::Numeric(it) => match &**it {
-            Numeric::Finite { coefficient, scale } => clamped(match scale.checked_sub(6) {
-                None | Some(0) => numeric::small(coefficient, 6 - scale)?,
-                Some(excess) => numeric::small(coefficient, 0)? / numeric::small_power(excess)?,
-            }),
-            Numeric::NegativeInfinity => 0,
-            Numeric::Infinity | Numeric::NaN => u64::MAX,
-        },
-        _ => return None,
-    })
 }
 
 /// Ranks the `Datum` variants, so that the ordering is total even for values of mismatched types.

@@ -1,4 +1,4 @@
-//! Property tests of the shortcuts that spare the executor function calls and comparisons.
+//! Property tests of the shortcuts for common values: time buckets, and `numeric` arithmetic in 128 bits.
 
 #![allow(clippy::unwrap_used, reason = "a test may unwrap")]
 
@@ -6,11 +6,10 @@ use std::collections::BTreeSet;
 
 use num_bigint::BigInt;
 use proptest::prelude::*;
-use rotabase_values::compare::{abbreviation, any as compare};
 use rotabase_values::context::Settings;
 use rotabase_values::datetime::{DAY, MINUTE, calendar, zone};
 use rotabase_values::functions::{TimeBuckets, registry};
-use rotabase_values::{Datum, Interval, Numeric};
+use rotabase_values::{Datum, Numeric};
 
 fn buckets(name: &str, constants: &[Datum]) -> Option<TimeBuckets> {
     let mut functions = registry::TABLES.iter().flat_map(|table| table.scalars);
@@ -43,25 +42,6 @@ fn numeric() -> impl Strategy<Value = Numeric> {
         .prop_map(|(it, shift, scale)| Numeric::new(it >> shift, scale))
 }
 
-/// Generates two values of one type.
-fn pair() -> impl Strategy<Value = [Datum; 2]> {
-    let interval =
-        (any::<i32>(), -40..40, any::<i64>(), 0..32).prop_map(|(months, days, time, shift)| {
-            Datum::Interval(Interval {
-                months: months >> shift,
-                days,
-                microseconds: time >> (2 * shift),
-            })
-        });
-    prop_oneof![
-        prop::array::uniform2(any::<i64>().prop_map(Datum::Int8)),
-        prop::array::uniform2(prop::num::f64::ANY.prop_map(Datum::Float8)),
-        prop::array::uniform2("[ab\u{e9}]{0,10}".prop_map(Datum::text)),
-        prop::array::uniform2(numeric().prop_map(Datum::from)),
-        prop::array::uniform2(interval),
-    ]
-}
-
 /// Returns the same value with a coefficient that exceeds 128 bits, unless it is zero.
 fn widened(value: &Numeric) -> Numeric {
     let Numeric::Finite { coefficient, scale } = value else { unreachable!() };
@@ -69,13 +49,6 @@ fn widened(value: &Numeric) -> Numeric {
 }
 
 proptest! {
-    #[test]
-    fn abbreviations_never_contradict_the_order([left, right] in pair()) {
-        if let (Some(l), Some(r)) = (abbreviation(&left), abbreviation(&right)) {
-            prop_assert!(l == r || l.cmp(&r) == compare(&left, &right));
-        }
-    }
-
     #[test]
     fn small_and_large_coefficients_give_the_same_results(a in numeric(), b in numeric()) {
         let order = rotabase_values::numeric::compare;

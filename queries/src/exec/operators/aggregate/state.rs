@@ -1,6 +1,7 @@
 //! Aggregate calls and their per-group states. A state accumulates rows as they arrive, or buffers them for sorting if
 //! the call has `DISTINCT` or `ORDER BY`.
 
+use jiff::tz::TimeZone;
 use smallvec::SmallVec;
 
 use crate::error::Result;
@@ -9,8 +10,8 @@ use crate::exec::environment::Env;
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::{Direction, compare_rows, equal};
 use crate::exec::memory::Reservation;
+use crate::exec::position::Scale;
 use crate::plan::{AggregateCall, Expr};
-use crate::types::compare::abbreviation;
 use crate::types::functions::floats::from_int8;
 use crate::types::functions::{Accumulator, AggregateFunction, WindowKind};
 use crate::types::size::bytes_of;
@@ -232,17 +233,22 @@ fn sorted_rows<'a>(
 ) -> Vec<&'a [Datum]> {
     let compare = |left: &&[Datum], right: &&[Datum]| compare_rows(directions, left, right);
     let first = directions[0];
-    let abbreviated = |(number, row): (usize, &[Datum])| match &row[0] {
-        Datum::Null => Some((if first.nulls_first() { 0 } else { u64::MAX }, number)),
-        value => abbreviation(value).map(|it| (if first.descending() { !it } else { it }, number)),
+    // All values of a key have one type, so no time zone affects their order.
+    let zone = TimeZone::UTC;
+    let positioned = |(number, row): (usize, &[Datum])| match &row[0] {
+        Datum::Null => Some((if first.nulls_first() { i64::MIN } else { i64::MAX }, number)),
+        value => {
+            let position = Scale::Exact.position(value, &zone)?;
+            Some((if first.descending() { !position } else { position }, number))
+        }
     };
-    let entries: Option<Vec<_>> = values.chunks(width).enumerate().map(abbreviated).collect();
+    let entries: Option<Vec<_>> = values.chunks(width).enumerate().map(positioned).collect();
     let Some(mut entries) = entries else {
         let mut rows: Vec<&[Datum]> = values.chunks(width).collect();
         rows.sort_by(compare);
         return rows;
     };
-    // Sorting integers is much faster than comparing values. Only rows with equal abbreviations need the latter.
+    // Sorting integers is much faster than comparing values. Only rows with equal positions need the latter.
     entries.sort_by_key(|entry| entry.0);
     let mut rows: Vec<&[Datum]> = Vec::with_capacity(entries.len());
     for run in entries.chunk_by(|left, right| left.0 == right.0) {
