@@ -4,12 +4,13 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 
 /// Selects enough legs for parallel execution. They depart every 7 minutes for a year, and so around all clock changes.
+/// The year is in the past, because the two systems may have different forecasts in their time zone databases.
 const LEGS: &str = "SELECT md5(n::text)::uuid AS id, (ARRAY['LH', 'A3', 'BA'])[n % 3 + 1] AS carrier,
     n % 211 + 1 AS flight_number, (departs AT TIME ZONE 'UTC')::date AS day_of_origin,
     (ARRAY['FRA', 'HAM'])[n % 2 + 1] AS departure_airport, (ARRAY['MUC', 'JFK', 'ZRH'])[n / 2 % 3 + 1] AS arrival_airport,
     departs AS departure_time, departs + interval '35 minutes' * (n % 47 + 1) AS arrival_time,
     CASE n % 4 WHEN 0 THEN NULL WHEN 1 THEN '320' ELSE '32N' END AS aircraft_type
-    FROM (SELECT n, timestamptz '2026-01-01 00:00Z' + interval '7 minutes' * n AS departs
+    FROM (SELECT n, timestamptz '2023-01-01 00:00Z' + interval '7 minutes' * n AS departs
           FROM generate_series(0, 69999) AS n) AS numbered";
 
 /// Group keys that depend on the session's time zone or on a named one.
@@ -26,10 +27,10 @@ const TIME_KEYS: [&str; 16] = [
     "(departure_time AT TIME ZONE 'MSK')::date",
     "to_char(departure_time, 'Dy HH24 OF')",
     "to_char(departure_time, 'HH12:MI TZ')",
-    "date_bin('5 hours', departure_time, '2026-02-01 00:10Z')",
-    "date_bin('1 day', '2027-01-01 00:00Z', departure_time)",
+    "date_bin('5 hours', departure_time, '2023-02-01 00:10Z')",
+    "date_bin('1 day', '2024-01-01 00:00Z', departure_time)",
     "arrival_time::date - departure_time::date",
-    "nullif(departure_time, '2026-01-01 00:07Z')::date",
+    "nullif(departure_time, '2023-01-01 00:07Z')::date",
 ];
 
 /// Queries in which `$` stands for the block time.
@@ -38,7 +39,7 @@ const QUERIES: [&str; 20] = [
     "SELECT carrier, sum(extract(epoch FROM $)), avg(extract(epoch FROM $) / 7), stddev(extract(epoch FROM $)) FROM legs GROUP BY 1",
     "SELECT variance(flight_number), sum(flight_number::int8), bit_or(flight_number), sum(date_part('epoch', $)) FROM legs",
     "SELECT CASE WHEN $ < '2 hours' THEN 'short' WHEN flight_number > 100 THEN aircraft_type END, count(*) FROM legs GROUP BY 1",
-    "SELECT $, departure_time < '2026-03-01 00:00Z', departure_time >= arrival_time, count(*) FROM legs GROUP BY 1, 2, 3",
+    "SELECT $, departure_time < '2023-03-01 00:00Z', departure_time >= arrival_time, count(*) FROM legs GROUP BY 1, 2, 3",
     "SELECT flight_number, bool_or(aircraft_type = '320'), bool_and(aircraft_type IS NULL), max(carrier || aircraft_type) FROM legs GROUP BY 1",
     "SELECT carrier, sum(1000 / (flight_number - 3)) FILTER (WHERE flight_number <> 3), avg($) FILTER (WHERE $ > '1 day') FROM legs GROUP BY 1",
     "SELECT sum(CASE WHEN flight_number <> 3 THEN 1000 / (flight_number - 3) END), min($) FILTER (WHERE false) FROM legs",
