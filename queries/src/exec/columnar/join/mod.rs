@@ -19,9 +19,10 @@ use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::memory::Reservation;
 use crate::exec::operators::join::buckets::{Buckets, RowKeys};
 use crate::exec::operators::join::condition::JoinCondition;
+use crate::exec::operators::join::runtime_filter::SMALL_SIDE_ROWS_MAX;
 use crate::exec::operators::{Operator as _, SharedOperator};
 use crate::exec::row_table::RowTable;
-use crate::plan::{Expr, JoinKind, Plan, references};
+use crate::plan::{Expr, JoinKind, Plan, PlanNode, references};
 use crate::types::size::bytes_of;
 use crate::types::{Datum, PgType};
 
@@ -35,6 +36,8 @@ struct Join {
     left: Box<dyn Stage>,
     left_width: usize,
     right: SharedOperator,
+    /// Whether the right side is a scan, which the row-based join restricts if the left side is small.
+    is_right_scan: bool,
     right_keys: Vec<Compiled>,
     conditions: Arc<RowConditions>,
     kind: JoinKind,
@@ -128,6 +131,7 @@ pub(super) fn stage(
         left: input.stage,
         left_width,
         right: rows,
+        is_right_scan: matches!(right.node, PlanNode::Scan { .. }),
         right_keys: builder.expressions(&search.right_keys)?,
         conditions: Arc::new(RowConditions::new(builder, &condition, search, left_width)?),
         kind,
@@ -253,9 +257,9 @@ fn fits(column: &Column, value: &Datum) -> bool {
 }
 
 impl Join {
-    /// Loads the right side. Returns `None` if it does not fit in memory, its row numbers do not fit in 32 bits, or a
-    /// range key fails.
-    fn gather(&mut self, env: &Env<'_>) -> Result<Option<BuildSide>> {
+    /// Loads the right side. Returns `None` if it does not fit in memory, its row numbers do not fit in 32 bits, a
+    /// range key fails, or it is a large scan and the estimated `left_rows` are few.
+    fn gather(&mut self, left_rows: u64, env: &Env<'_>) -> Result<Option<BuildSide>> {
         /// The estimated overhead per row in bytes, for its key and hash table entry.
         const ROW_BYTES: usize = 96;
         let columns = (self.left_width..).zip(&self.columns).map(|(at, of)| {
@@ -272,8 +276,15 @@ impl Join {
         self.right.rewind();
         let ranges = &self.conditions.ranges;
         let mut keys = Vec::with_capacity(self.right_keys.len());
+        let is_left_small = usize::try_from(left_rows).is_ok_and(|it| it <= SMALL_SIDE_ROWS_MAX);
         while let Some(batch) = self.right.next(env.with_full_batches())? {
             env.check()?;
+            if is_left_small
+                && self.is_right_scan
+                && side.row_keys.buckets.len() > SMALL_SIDE_ROWS_MAX
+            {
+                return Ok(None);
+            }
             let overhead = batch.rows * (ROW_BYTES + Buckets::row_bytes(ranges.len()));
             if !side.memory.try_grow_spillable(bytes_of(&batch.values) + overhead) {
                 return Ok(None);
@@ -296,7 +307,7 @@ impl Join {
         left: Arc<dyn Source>,
         env: &Env<'_>,
     ) -> Result<Option<Arc<dyn Source>>> {
-        let Some(side) = self.gather(env)? else { return Ok(None) };
+        let Some(side) = self.gather(left.rows(), env)? else { return Ok(None) };
         let BuildSide { keys, columns, mut row_keys, memory } = side;
         let mut groups = Groups::<K>::new(self.keys.right.clone());
         let keys: Vec<Arc<Column>> = keys.into_iter().map(Arc::new).collect();

@@ -19,12 +19,14 @@ use crate::exec::operators::join::table::{JoinTable, Keep};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::exec::{BATCH_ROWS, Batch};
-use crate::optimize::estimate;
-use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references};
+use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, references};
 use crate::types::Datum;
 
 /// The number of runs of a rescanned join that compile runtime filters. Later runs share one unfiltered table.
 const FILTERED_RUNS_MAX: usize = 16;
+
+/// The number of rows from which a whole table is not expected to make a selective runtime filter.
+const UNSELECTIVE_ROWS_MIN: u64 = 64;
 
 /// The spilled left and right rows of one partition.
 type PartitionPair = (Option<SpillPartition>, Option<SpillPartition>);
@@ -57,7 +59,7 @@ struct HashJoin {
 /// The properties of the plan that determine how the inputs may be read.
 #[expect(clippy::struct_excessive_bools, reason = "each flag is an independent property")]
 struct Strategy {
-    /// Whether the left input is expected to be the small one, so that it is examined first.
+    /// Whether the left input is examined first. The optimiser puts the smaller input of an inner join on the right.
     starts_left: bool,
     /// Whether the condition has no key, so that every pair of rows is tested.
     is_nested_loop: bool,
@@ -99,23 +101,21 @@ pub(super) fn build(
     on: Option<&Expr>,
 ) -> Result<BoxOperator> {
     let condition = JoinCondition::split(on, layout.left_width);
-    let strategy = Strategy::new(builder, left, right, &condition, on);
+    let strategy = Strategy::new(builder, (left, right), layout.kind, &condition, on);
     let mut filter = |plan, first, is_needed: bool| {
         if is_needed { None } else { RuntimeFilter::new(builder, plan, first, on) }
     };
-    let left_filter = filter(left, 0, layout.keeps_left() || strategy.reads_left);
-    let right_filter =
-        filter(right, layout.left_width, layout.keeps_right() || strategy.reads_right);
-    // The columnar join always loads the whole right input, and does so again in each run.
-    let may_use_columns = !builder.is_rescanned()
-        && !(strategy.starts_left && right_filter.is_some() && is_small(left));
+    let left_filter =
+        filter(left, 0, layout.keeps_left() || strategy.reads_left || is_whole_table(right));
+    let is_needed = layout.keeps_right() || strategy.reads_right || is_whole_table(left);
+    let right_filter = filter(right, layout.left_width, is_needed);
     let left_operator = builder.operator(left)?;
-    let right_operator = if may_use_columns {
-        builder.share(right)?
-    } else {
+    let right_operator = if builder.is_rescanned() {
+        // The columnar join would load the right input again in each run.
         builder.unshare(right);
-        let is_rescanned = builder.is_rescanned() && !strategy.is_right_invariant;
-        builder.with_rescans(is_rescanned, |builder| builder.operator(right))?
+        builder.with_rescans(!strategy.is_right_invariant, |builder| builder.operator(right))?
+    } else {
+        builder.share(right)?
     };
     let keep = match (layout.keeps_right(), layout.is_existential()) {
         (true, _) => Keep::All,
@@ -146,8 +146,8 @@ pub(super) fn build(
 impl Strategy {
     fn new(
         builder: &Builder<'_>,
-        left: &Plan,
-        right: &Plan,
+        (left, right): (&Plan, &Plan),
+        kind: JoinKind,
         condition: &JoinCondition,
         on: Option<&Expr>,
     ) -> Self {
@@ -155,7 +155,10 @@ impl Strategy {
         let is_hashed = condition.single().is_some_and(|search| !search.left_keys.is_empty());
         let tracks_rows = builder.statement().tracks_rows();
         Self {
-            starts_left: is_nested_loop || estimate::rows(left) < estimate::rows(right),
+            starts_left: is_nested_loop
+                || kind != JoinKind::Inner
+                || builder.is_rescanned()
+                || starts_quickly(left) && !starts_quickly(right),
             is_nested_loop,
             may_be_endless: !references::ctes_read(left).is_empty(),
             reads_left: tracks_rows && looks_up_keys(left),
@@ -175,9 +178,19 @@ fn has_invariant_keys(search: &Search) -> bool {
     !keys.any(is_correlated)
 }
 
-/// Whether a plan is estimated to return few enough rows for a runtime filter.
-fn is_small(plan: &Plan) -> bool {
-    u32::try_from(SMALL_SIDE_ROWS_MAX).is_ok_and(|max| estimate::rows(plan) <= f64::from(max))
+/// Whether a plan returns its first rows without consuming a whole input.
+fn starts_quickly(plan: &Plan) -> bool {
+    match &plan.node {
+        PlanNode::Project { input, .. } | PlanNode::Filter { input, .. } => starts_quickly(input),
+        PlanNode::Scan { .. } | PlanNode::Values(_) | PlanNode::FunctionScan { .. } => true,
+        _ => false,
+    }
+}
+
+/// Whether a plan returns all rows of a table with many keys. Those usually match most rows of the other input.
+fn is_whole_table(plan: &Plan) -> bool {
+    matches!(&plan.node, PlanNode::Scan { relation, access: ScanAccess::Full, filter: None, .. }
+        if relation.estimate() >= UNSELECTIVE_ROWS_MIN)
 }
 
 /// Returns whether a plan looks up its rows by index key.
@@ -198,12 +211,15 @@ impl HashJoin {
             return self.start_probing(env);
         }
         let full = env.with_full_batches();
+        // Under a `LIMIT`, reading ahead on the left pays off only if the right input is large.
+        let needs_few = env.rows < BATCH_ROWS && !self.strategy.is_nested_loop;
+        let starts_left = self.strategy.starts_left && !needs_few;
         if self.layout.keeps_right()
-            || !self.strategy.starts_left && self.right.ends_within(SMALL_SIDE_ROWS_MAX, &full)?
+            || !starts_left && self.right.ends_within(SMALL_SIDE_ROWS_MAX, &full)?
         {
             return self.build(true, env);
         }
-        let is_limited = self.strategy.may_be_endless && env.rows < BATCH_ROWS;
+        let is_limited = self.strategy.may_be_endless && needs_few;
         let rows_max =
             if self.strategy.is_nested_loop || is_limited { 0 } else { SMALL_SIDE_ROWS_MAX };
         if !self.left.ends_within(rows_max, &self.left_env(env))? {
