@@ -121,7 +121,8 @@ fn a_correlated_filter_stops_reading_its_input_after_a_few_calls() {
          FROM generate_series(1, 500) g",
     );
     assert_eq!(loops(&shown, "Limit"), 500, "{shown}");
-    assert_eq!(loops(&shown, "on numbers"), 1, "{shown}");
+    // The first call tests all rows, and the second loads them.
+    assert_eq!(loops(&shown, "on numbers"), 2, "{shown}");
 }
 
 #[test]

@@ -4,8 +4,8 @@
 
 use crate::exec::expression::comparable;
 use crate::exec::expression::comparison::{Comparison, comparison, datetime_comparison};
-use crate::exec::key::equal;
 use crate::exec::position::Scale;
+use crate::plan::equality::same;
 use crate::plan::{Call, Expr, references, walk};
 use crate::types::PgType;
 
@@ -307,30 +307,4 @@ pub(crate) fn may_repeat(predicate: &Expr) -> bool {
         is_nested |= level > 0 && matches!(expr, Expr::Subquery(_));
     });
     !is_nested && references::is_repeatable(predicate)
-}
-
-/// Whether two non-volatile expressions are known to have the same value.
-fn same(left: &Expr, right: &Expr) -> bool {
-    use crate::types::Datum::Interval;
-    match (left, right) {
-        (Expr::Column(left, _), Expr::Column(right, _))
-        | (Expr::Parameter(left, _), Expr::Parameter(right, _)) => left == right,
-        // Equal intervals such as `1 day` and `24 hours` can move a timestamp by different amounts.
-        (Expr::Literal(Interval(left), _), Expr::Literal(Interval(right), _)) => {
-            (left.months, left.days, left.microseconds)
-                == (right.months, right.days, right.microseconds)
-        }
-        (Expr::Literal(left, left_type), Expr::Literal(right, right_type)) => {
-            use PgType::{Date, Int4, Int8, Text, TimestampTz};
-            left_type == right_type
-                && matches!(left_type, Date | Int4 | Int8 | Text | TimestampTz)
-                && equal(left, right)
-        }
-        (Expr::Call(left), Expr::Call(right)) => {
-            std::ptr::eq(left.function, right.function)
-                && left.arguments.len() == right.arguments.len()
-                && left.arguments.iter().zip(&right.arguments).all(|(l, r)| same(l, r))
-        }
-        _ => false,
-    }
 }

@@ -1,14 +1,14 @@
 //! Evaluates window functions, and aggregates used as window functions, over one partition.
 
 use crate::error::{Result, SqlError, SqlState};
-use crate::exec::BATCH_ROWS;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::exec::operators::window::Partition;
 use crate::exec::operators::window::frame::{CompiledFrame, FrameRows};
+use crate::exec::operators::window::moving::{Inputs, MovingAggregate};
 use crate::plan::{Expr, WindowCall, WindowCallee};
-use crate::types::functions::{Accumulator, AggregateFunction, WindowKind};
+use crate::types::functions::{AggregateFunction, WindowKind};
 use crate::types::{Datum, PgType};
 
 /// A compiled window call.
@@ -179,24 +179,24 @@ impl Call {
     ) -> Result<()> {
         let inputs = self.inputs(function, partition, env)?;
         let frame = self.frame.start(partition, env)?;
-        let mut running =
-            FrameAggregate { function, types: &self.types, inputs: &inputs, state: None, fed: 0 };
+        let mut running = MovingAggregate::default();
         for place in 0..partition.len() {
             let rows = frame.rows(place)?;
-            results[partition.number(place)] = running.value(rows, env)?;
+            results[partition.number(place)] = running.value(rows, &inputs, env)?;
         }
         Ok(())
     }
 
-    /// Evaluates the aggregate's arguments for each row of the partition. `counts` in the result is `false` for the
-    /// rows to skip: those that fail `FILTER`, and those with a null argument if the aggregate is strict.
+    /// Evaluates the aggregate's arguments for each row of the partition. The aggregate skips the rows that fail
+    /// `FILTER`, and those with a null argument if it is strict.
     fn inputs(
         &self,
-        function: &AggregateFunction,
+        function: &'static AggregateFunction,
         partition: &Partition<'_>,
         env: &Env<'_>,
-    ) -> Result<Inputs> {
-        let mut inputs = Inputs { counts: Vec::with_capacity(partition.len()), values: Vec::new() };
+    ) -> Result<Inputs<'_>> {
+        let mut inputs =
+            Inputs { function, types: &self.types, counts: vec![0], values: Vec::new() };
         for place in 0..partition.len() {
             let row = partition.row(place);
             let before = inputs.values.len();
@@ -206,54 +206,9 @@ impl Call {
                 Some(filter) => filter.test(row, env)? != Some(true),
                 None => false,
             };
-            inputs.counts.push(!passed_over && !filtered);
+            inputs.counts.push(inputs.counts[place] + usize::from(!passed_over && !filtered));
         }
         Ok(inputs)
-    }
-}
-
-struct Inputs {
-    counts: Vec<bool>,
-    values: Vec<Datum>,
-}
-
-/// Evaluates an aggregate over successive frames. If a frame extends the previous one, only the new rows are
-/// accumulated.
-struct FrameAggregate<'a> {
-    function: &'static AggregateFunction,
-    types: &'a [PgType],
-    inputs: &'a Inputs,
-    state: Option<(FrameRows, Box<dyn Accumulator>, Datum)>,
-    /// The number of rows accumulated since the last cancellation check.
-    fed: usize,
-}
-
-impl FrameAggregate<'_> {
-    fn value(&mut self, rows: FrameRows, env: &Env<'_>) -> Result<Datum> {
-        if let Some((before, _, value)) = &self.state
-            && *before == rows
-        {
-            return Ok(value.clone());
-        }
-        let (mut accumulator, done) = match self.state.take() {
-            Some((before, accumulator, _)) if rows.extends(&before) => (accumulator, before.len()),
-            _ => ((self.function.state)(self.types), 0),
-        };
-        for place in rows.iter().skip(done) {
-            if self.inputs.counts[place] {
-                let width = self.types.len();
-                let values = &self.inputs.values[place * width..(place + 1) * width];
-                accumulator.add(env.eval(), values)?;
-            }
-            self.fed += 1;
-            if self.fed >= BATCH_ROWS {
-                self.fed = 0;
-                env.check()?;
-            }
-        }
-        let value = accumulator.value(env.eval())?;
-        self.state = Some((rows, accumulator, value.clone()));
-        Ok(value)
     }
 }
 

@@ -239,6 +239,11 @@ impl FrameRows {
         }
     }
 
+    /// Returns the positions as ascending ranges.
+    pub(super) fn ranges(&self) -> &[Range<usize>] {
+        &self.ranges
+    }
+
     /// The number of rows.
     pub(super) fn len(&self) -> usize {
         self.ranges.iter().map(ExactSizeIterator::len).sum()

@@ -5,6 +5,7 @@
 mod calls;
 mod external;
 mod frame;
+mod moving;
 mod range;
 
 use std::collections::BTreeMap;
