@@ -101,6 +101,16 @@ const FLOWS: [&str; 22] = [
     "SELECT code, n, lead(n) OVER (PARTITION BY code ORDER BY n) FROM (SELECT code, flight_number AS n FROM $ AS l JOIN airports ON code = arrival_airport) f ORDER BY 1, 2 LIMIT 100",
 ];
 
+/// Joins with range conditions or many matches per key, in the form of [`FLOWS`].
+const RANGE_JOINS: [&str; 6] = [
+    "SELECT count(*), sum(n * flight_number) FROM $ AS l JOIN generate_series(1, 400) AS n ON n % 4 = leg_sequence",
+    "SELECT count(*), count(n), sum(n) FROM $ AS l LEFT JOIN generate_series(1, 400) AS n ON n % 4 = leg_sequence AND n BETWEEN flight_number AND flight_number * 2 - 50",
+    "SELECT count(*), count(t), max(t) FROM $ AS l LEFT JOIN generate_series(timestamptz '2026-01-01 00:00Z', '2026-01-09 00:00Z', '20 minutes') AS t ON departure_time <= t AND t < arrival_time",
+    "SELECT count(*), sum(n) FROM $ AS l LEFT JOIN generate_series(1, 150) AS n ON flight_number BETWEEN n AND n + n % 7 AND (n + flight_number) % 3 > 0",
+    "SELECT count(*), sum(flight_number) FROM $ AS l WHERE NOT EXISTS (SELECT 1 FROM generate_series(1, 90) AS n WHERE n * 2 > flight_number AND n * 2 - 2 < flight_number)",
+    "SELECT count(*), count(n) FROM $ AS l LEFT JOIN generate_series(1, 9) AS n ON flight_number <> 7 AND n < 20 / (flight_number - 7)",
+];
+
 fn load(legs: usize) -> Server {
     let server = Server::start();
     fill(&server, legs);
@@ -217,6 +227,11 @@ fn queries_beyond_the_memory_limit_fall_back_to_rows() {
     let large = ["PARTITION BY rotation_id", "PARTITION BY l.rotation_id", "PARTITION BY code"];
     let flows = FLOWS.into_iter().filter(|flow| !large.iter().any(|it| flow.contains(it)));
     compare_some(&server, &[], &flows.collect::<Vec<_>>(), 8);
+}
+
+#[test]
+fn range_joins_give_the_same_answers_by_columns_and_by_rows() {
+    compare_some(&load(3_000), &[], &RANGE_JOINS, 9);
 }
 
 #[test]
