@@ -119,8 +119,9 @@ impl Generator {
         }
         let mut text = format!("SELECT {} FROM {}", select_list(&items), relation.text);
         if !keys.is_empty() {
-            let keys = keys.join(", ");
-            let group = if self.once_in(8) { format!("ROLLUP ({keys})") } else { keys };
+            // In ROLLUP, Rotabase's parser requires parentheses around a key that begins with one.
+            let rollup = format!("ROLLUP (({}))", keys.join("), ("));
+            let group = if self.once_in(8) { rollup } else { keys.join(", ") };
             let having = if self.once_in(5) { " HAVING count(*) > 2" } else { "" };
             write!(text, " GROUP BY {group}{having}").expect("writing to a string succeeds");
         }
