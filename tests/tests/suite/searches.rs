@@ -121,8 +121,8 @@ async fn searches_examine_few_rows_at_every_isolation_level() {
     let (_server, client) = filled().await;
     let queries = [
         ("SELECT * FROM legs WHERE day_of_origin = '2026-01-07'", 100),
-        ("SELECT count(*) FROM legs WHERE departure_time < '2026-01-04'", 300),
-        ("SELECT id FROM legs WHERE flight_number IN (3, 4)", 120),
+        ("SELECT count(*) FROM legs WHERE departure_time < '2026-01-01 02:00Z'", 24),
+        ("SELECT id FROM legs WHERE flight_number IN (3, 1000)", 60),
         (
             "SELECT id FROM legs WHERE departure_time > '2026-02-01' ORDER BY departure_time LIMIT 20",
             22,
