@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 
-use crate::error::Result;
+use crate::error::{Result, SqlError};
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::{Env, Statement};
@@ -40,7 +40,23 @@ pub(crate) struct Materialised {
     batches: BatchStore,
     width: usize,
     ended: bool,
+    /// The error that stopped the operator. A reader may ignore an error and read again, but the operator cannot
+    /// continue without losing rows.
+    error: Option<SqlError>,
     memory: Reservation,
+}
+
+impl Materialised {
+    /// Stores the operator's next batch, or records its end.
+    fn advance(&mut self, env: &Env<'_>) -> Result<()> {
+        let Some(batch) = self.operator.next(env.with_full_batches())? else {
+            self.ended = true;
+            return Ok(());
+        };
+        let fits = reserve(&mut self.memory, &batch, env)?;
+        self.batches.push(batch, fits, env)?;
+        Ok(())
+    }
 }
 
 impl CteSource {
@@ -61,12 +77,12 @@ impl CteSource {
             Self::Materialised(kept, _) => {
                 let kept = &mut *kept.lock();
                 while kept.batches.len() <= number && !kept.ended {
-                    match kept.operator.next(env.with_full_batches())? {
-                        Some(batch) => {
-                            let fits = reserve(&mut kept.memory, &batch, &env)?;
-                            kept.batches.push(batch, fits, &env)?;
-                        }
-                        None => kept.ended = true,
+                    if let Some(error) = &kept.error {
+                        return Err(error.clone());
+                    }
+                    if let Err(error) = kept.advance(&env) {
+                        kept.error = Some(error.clone());
+                        return Err(error);
                     }
                 }
                 kept.batches.get(number, kept.width)
@@ -122,6 +138,7 @@ pub(crate) fn bring_into_scope(
             batches: BatchStore::default(),
             width: plan.columns.len(),
             ended: false,
+            error: None,
             memory,
         }));
         if lifetime == Lifetime::Rewind {
@@ -146,6 +163,7 @@ impl Operator for With {
             kept.operator.rewind();
             kept.batches = BatchStore::default();
             kept.ended = false;
+            kept.error = None;
             kept.memory.clear();
         }
         self.body.rewind();
