@@ -185,7 +185,9 @@ impl IndexedFilter {
                 self.memory.clear();
             }
         }
-        if !self.is_loaded {
+        self.table.start();
+        // An earlier conjunct may guard the key against an error, so a run whose key fails tests the rows instead.
+        if !self.is_loaded || self.table.search(&[], env).is_err() {
             match &mut self.unindexed {
                 Unindexed::Filter { lazy, .. } => {
                     self.source.rewind();
@@ -198,7 +200,6 @@ impl IndexedFilter {
             }
             return Ok(Run::Unindexed);
         }
-        self.table.start();
         if !self.keeps_order {
             return Ok(Run::Searching);
         }

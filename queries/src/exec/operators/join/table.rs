@@ -254,8 +254,9 @@ impl JoinTable {
         }
     }
 
-    /// Looks up the candidates in the next index.
-    fn search(&mut self, left: &[Datum], env: &Env<'_>) -> Result<()> {
+    /// Looks up the candidates in the next index. Fails only if the equality key of a single search fails for `left`.
+    /// A caller may call this once after [`JoinTable::start`], to detect that failure before the first match.
+    pub(crate) fn search(&mut self, left: &[Datum], env: &Env<'_>) -> Result<()> {
         let count = self.indexes.len();
         let probe = &mut self.probe;
         probe.searched += 1;
