@@ -309,3 +309,11 @@ fn limits_and_aggregates_move_below_joins() {
     let (_, shown) = compare(&catalog, query, &common::context());
     assert_eq!(shown.matches("HashAggregate").count(), 2, "{shown}");
 }
+
+#[test]
+fn conditions_derived_from_an_or_omit_guarded_values() {
+    let query = "SELECT (SELECT count(*) FROM items WHERE (k.kind = 2 AND value = 1) \
+                 OR (k.kind <> 2 AND value = 100 / (k.kind - 2))) FROM kinds k";
+    let (rows, _) = compare(&catalog(), query, &common::context());
+    assert_eq!(rows, 8);
+}

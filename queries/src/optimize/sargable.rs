@@ -218,7 +218,11 @@ fn of_pattern(arguments: &[Expr]) -> Vec<Expr> {
 fn of_branches(branches: &[Expr]) -> Vec<Expr> {
     let mut conditions = Vec::with_capacity(branches.len());
     for branch in branches {
-        let found = restrictions(walk::conjuncts_of(branch));
+        let conjuncts = walk::conjuncts_of(branch);
+        // A conjunct such as `$1 <> 0` may guard a value against an error, and the derived condition lacks that guard.
+        let is_guarded = conjuncts.iter().any(|it| !references::uses_row(it));
+        let mut found = restrictions(conjuncts);
+        found.retain(|it| !is_guarded || cannot_fail(it));
         if found.is_empty() {
             return Vec::new();
         }
@@ -255,6 +259,14 @@ fn of_branches(branches: &[Expr]) -> Vec<Expr> {
         }));
     }
     implied
+}
+
+/// Whether a condition is a restriction whose values need no computation.
+fn cannot_fail(condition: &Expr) -> bool {
+    Restriction::of(condition).is_some_and(|it| match it.test {
+        Test::Compared(_, value) | Test::AnyOf(value) => references::is_leaf(value),
+        Test::OneOf(values) => values.iter().all(references::is_leaf),
+    })
 }
 
 /// Returns the least or the greatest of values of one type, ignoring nulls.
