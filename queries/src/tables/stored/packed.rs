@@ -194,9 +194,12 @@ fn stored_view<T: Table>(
         return Ok(Some(Arc::clone(view)));
     }
     let loader = StoreLoader::<T>::new(stored, rows, cancel);
-    let Some((view, origin)) = stored.leg_columns().packed_view(&loader, effort)? else {
-        return Ok(None);
-    };
+    let found = stored.leg_columns().packed_view(&loader, effort);
+    // Otherwise no statement would succeed if the timeout is shorter than a load.
+    if found.is_err() && cancel.check().is_err() {
+        update_in_background::<T>(stored, rows);
+    }
+    let Some((view, origin)) = found? else { return Ok(None) };
     match origin {
         Origin::Updated if view.needs_merge() => update_in_background::<T>(stored, rows),
         Origin::Unshared => drop(unshared.set(Arc::clone(&view))),
