@@ -17,6 +17,8 @@ pub(super) const COLUMNS_ROW: f64 = 0.001;
 pub(super) const COLUMNS_CANDIDATE: f64 = 0.005;
 /// Converting one row from cached columns.
 pub(super) const COLUMNS_OUTPUT: f64 = 0.07;
+/// Passing on one row that an inner join has looked up. A hash join could instead stream that input as columns.
+pub(super) const LOOKED_UP_ROW: f64 = 0.3;
 
 /// Adding one row to a hash table.
 pub(in crate::optimize) const HASH_INSERT: f64 = 0.15;

@@ -64,7 +64,8 @@ pub(in crate::optimize) fn lateral_conditions<'e>(
 pub(in crate::optimize) fn lookups_cost(kind: JoinKind, left_rows: f64, lookup: &Estimate) -> f64 {
     let each = match kind {
         JoinKind::Semi | JoinKind::Anti => lookup.cost_of(1.0),
-        _ => lookup.cost,
+        JoinKind::Inner => lookup.cost + lookup.rows * cost::LOOKED_UP_ROW,
+        JoinKind::Left | JoinKind::Right | JoinKind::Full => lookup.cost,
     };
     // The extra lookup favours the hash join, whose cost suffers less from an underestimate of the left rows.
     (left_rows + 1.0) * each
