@@ -4,9 +4,8 @@
 //! aggregate's events appear in order in its partition's entries. The partition count is fixed, so the log does not
 //! depend on the number of threads.
 //!
-//! A partition decides one aggregate's requests after another, whatever their order in the statement. The aggregate's
-//! state then stays in the CPU cache, and its events are consecutive in the log, where the index and the histories
-//! need one row for all of them.
+//! A partition groups its requests by aggregate, and keeps their order within each group. An aggregate's state then
+//! stays in the CPU cache. Its events are consecutive in the log, so the histories need one row for all of them.
 
 use std::collections::hash_map::Entry;
 use std::hash::BuildHasher as _;
