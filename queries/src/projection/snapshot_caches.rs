@@ -5,8 +5,10 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use crate::types::Datum;
+
 use super::key::{Key, table};
-use super::packed::View;
+use super::packed::{View, gallop};
 use super::rows::{Direction, Range, ReadRows, Result, Visitor};
 
 /// The tables that are usually small enough to copy.
@@ -21,6 +23,10 @@ const SMALL_TABLES: [u8; 6] = [
 
 /// The maximum size of the keys and values of a copied table, in bytes.
 const SMALL_TABLE_BYTES_MAX: usize = 1 << 20;
+
+/// The maximum numbers of rows and columns of a copied table whose decoded values are kept too.
+const DECODED_ROWS_MAX: usize = 1 << 13;
+const DECODED_COLUMNS_MAX: usize = 8;
 
 /// The cost of opening a range in the store, in row reads.
 const PROBE_ROWS: usize = 8;
@@ -50,6 +56,8 @@ struct SmallTable {
     attempted: AtomicUsize,
     /// Set to `None` if the table is too large.
     rows: OnceLock<Option<TableRows>>,
+    /// The values of each column in key order. Set to `None` if they depend on more than the snapshot.
+    columns: [OnceLock<Option<Arc<[Datum]>>>; DECODED_COLUMNS_MAX],
 }
 
 /// All rows of a table, in key order.
@@ -88,6 +96,31 @@ impl SnapshotCaches {
         })?;
         table.spent.fetch_add(spent, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Returns the values of a column in key order, if the table with the key prefix `table` has been copied. `decode`
+    /// gets the key and value of each row once, and returns `None` if its result must not be cached.
+    pub(crate) fn decoded_column(
+        &self,
+        table: u8,
+        column: usize,
+        mut decode: impl FnMut(&[u8], &[u8]) -> Result<Option<Datum>>,
+    ) -> Result<Option<Arc<[Datum]>>> {
+        let Some(position) = SMALL_TABLES.iter().position(|it| *it == table) else {
+            return Ok(None);
+        };
+        let table = &self.tables[position];
+        let (Some(Some(rows)), Some(cached)) = (table.rows.get(), table.columns.get(column)) else {
+            return Ok(None);
+        };
+        if cached.get().is_none() && rows.offsets.len() <= DECODED_ROWS_MAX {
+            let each = rows.offsets.iter().map(|[key, value, end]| {
+                decode(&rows.bytes[*key..*value], &rows.bytes[*value..*end])
+            });
+            let values = each.collect::<Result<Option<Vec<Datum>>>>()?;
+            cached.get_or_init(|| values.map(Arc::from));
+        }
+        Ok(cached.get().cloned().flatten())
     }
 }
 
@@ -128,7 +161,7 @@ impl TableRows {
         let is_below = |row: &[usize; 3], key: &[u8]| &self.bytes[row[0]..row[1]] < key;
         let rest = &self.offsets[self.offsets.partition_point(|row| is_below(row, &range.from))..];
         let count = match &range.to {
-            Some(to) => rest.partition_point(|row| is_below(row, to)),
+            Some(to) => gallop(rest, |row| is_below(row, to)),
             None => rest.len(),
         };
         for step in 0..count {

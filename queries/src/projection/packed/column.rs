@@ -401,7 +401,7 @@ pub(super) fn contains(ranges: &[Range<u32>], code: u32) -> bool {
 }
 
 /// Like `partition_point`, in time logarithmic in the result.
-pub(super) fn gallop<T>(values: &[T], is_before: impl Fn(&T) -> bool) -> usize {
+pub(crate) fn gallop<T>(values: &[T], is_before: impl Fn(&T) -> bool) -> usize {
     let mut end = 1;
     while end < values.len() && is_before(&values[end - 1]) {
         end *= 2;

@@ -20,7 +20,7 @@ mod segment;
 mod tests;
 mod view;
 
-pub(crate) use column::Scalar;
+pub(crate) use column::{Scalar, gallop};
 pub(crate) use filter::{Predicate, Test};
 pub(crate) use order::{Order, OrderKey};
 pub(crate) use search::{Matches, Query, Sweep};

@@ -24,7 +24,7 @@ use crate::column::{ColumnKind, ColumnSource};
 use crate::error::{Result, SqlError};
 use crate::exec::{BATCH_ROWS, ExecContext};
 use crate::readers::{PARALLEL_ROWS_MIN, readers};
-use crate::relation::{Access, Relation, RelationSchema, RowScan};
+use crate::relation::{Access, Bound, Relation, RelationSchema, RowScan};
 use crate::statistics::TableStatistics;
 use crate::statistics::samples::{Decode, SampledTable, Samples};
 use crate::types::{Datum, Interval};
@@ -37,7 +37,7 @@ use crate::projection::row::corrupted;
 use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::projection::snapshot::Snapshot;
 use crate::projection::violation::days_and_rest;
-use cached_rows::CachedRows;
+use cached_rows::{CachedRows, DecodedScan};
 use columns::TableColumns;
 use parts::Parts;
 use range::{KeyPart, key, range};
@@ -325,6 +325,11 @@ impl<T: Table> Projected for TableRelation<T> {
         access: &Access,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
+        if is_whole_table(access)
+            && let Some(scan) = DecodedScan::open::<T>(snapshot, columns)?
+        {
+            return Ok(Box::new(scan));
+        }
         let (layout, rest, direction) = match access {
             Access::Full => {
                 let layout = &T::indexes()[0];
@@ -443,6 +448,17 @@ impl<T: Table> Projected for TableRelation<T> {
 
     fn is_unique(&self, columns: &[usize]) -> bool {
         T::UNIQUE == Some(columns)
+    }
+}
+
+/// Returns whether an access reads all rows, in ascending order of the primary key or in any order.
+fn is_whole_table(access: &Access) -> bool {
+    match access {
+        Access::Full => true,
+        Access::Index { index, prefix, lower, upper, backward } => {
+            let is_open = matches!((lower, upper), (Bound::Open, Bound::Open));
+            *index == 0 && prefix.is_empty() && is_open && !backward
+        }
     }
 }
 
@@ -633,6 +649,8 @@ pub(super) struct Versions {
     // The time that determines an airplane's current rotation: the statement's start, or the timestamp of a time-travel
     // snapshot.
     instant: UtcTime,
+    // Whether a result so far could differ at another instant.
+    depends_on_time: bool,
     known: FxHashMap<AggregateId, i64>,
     // The most recent airplane-to-rotation and rotation-to-airplane lookups.
     flown: Option<(Registration, Option<RotationId>)>,
@@ -649,7 +667,8 @@ impl Versions {
     /// instead.
     pub(super) fn at(snapshot: Snapshot, instant: UtcTime) -> Self {
         let instant = snapshot.as_of().map_or(instant, |as_of| UtcTime(as_of.microseconds()));
-        Self { snapshot, instant, known: FxHashMap::default(), flown: None, flown_by: None }
+        let known = FxHashMap::default();
+        Self { snapshot, instant, depends_on_time: false, known, flown: None, flown_by: None }
     }
 
     /// Returns the rotation that an airplane currently flies, or else its next one, or else its last one.
@@ -661,6 +680,7 @@ impl Versions {
             return Ok(rotation);
         }
         let assignments = assignments_of(&CachedRows(&self.snapshot), registration)?;
+        self.depends_on_time |= assignments.len() > 1;
         let rotation = at_instant(&assignments, self.instant);
         self.flown = Some((registration, rotation));
         Ok(rotation)

@@ -47,6 +47,8 @@ struct Searching {
     residual: Option<Compiled>,
     /// The positions of the columns that this remaining filter reads, or `None` if there is no such filter.
     used: Option<Vec<usize>>,
+    /// The table columns to return.
+    output: Vec<usize>,
     rows: SearchRows,
 }
 
@@ -385,7 +387,8 @@ impl Searching {
         let residual = if reuses_filter { filter } else { own.as_ref() };
         let used = residual.map(|it| references::columns(it).into_iter().collect());
         let residual = builder.optional(own.as_ref())?;
-        Ok(Some(Box::new(Self { search, residual, used, rows: SearchRows::default() })))
+        let (output, rows) = (columns.to_vec(), SearchRows::default());
+        Ok(Some(Box::new(Self { search, residual, used, output, rows })))
     }
 }
 
@@ -435,14 +438,14 @@ impl Scan {
     /// Returns the next batch of the search.
     fn next_match(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         let Some(searching) = self.searching.as_deref_mut() else { return Ok(None) };
-        let Searching { search, residual, used, rows } = searching;
+        let Searching { search, residual, used, output, rows } = searching;
         let columns = &self.source.columns[..self.source.width()];
         let residual = residual.as_ref().or(self.filter.as_ref()).zip(used.as_deref());
         self.chunk = if residual.is_some() { self.chunk.max(env.rows) } else { env.rows };
         while rows.advance(search, self.chunk, env)? > 0 {
-            let Some((filter, used)) = residual else { return rows.batch(columns).map(Some) };
+            let Some((filter, used)) = residual else { return rows.batch(output).map(Some) };
             if rows.retain(filter, columns, used, usize::MAX, env)? > 0 {
-                return rows.batch(columns).map(Some);
+                return rows.batch(output).map(Some);
             }
             self.chunk = (self.chunk * 2).min(BATCH_ROWS);
             env.check()?;

@@ -17,11 +17,11 @@ use crate::types::Datum;
 
 use super::Scan;
 
-/// A scan that searches in an order of its caller's choice.
+/// A scan, with an optional projection to some of its columns, that searches in an order of its caller's choice.
 struct OrderedScan {
     scan: Scan,
-    /// The `EXPLAIN ANALYZE` counters of the scan node.
-    counters: Option<Arc<Counters>>,
+    /// The `EXPLAIN ANALYZE` counters of the scan node and its projection.
+    counters: Vec<Arc<Counters>>,
     is_first_batch: bool,
 }
 
@@ -92,24 +92,44 @@ pub(crate) fn extremes(
     Ok(Box::new(Extremes { scan, calls, otherwise, is_searching: None }))
 }
 
-/// If `plan` is a scan and `expression` a column that a search can order by, returns its position in the scan's row and
-/// in the table.
+/// If `plan` is a scan or a projection to columns of a scan, returns the scan and the table column of each output.
+fn scanned(plan: &Plan) -> Option<(&Plan, Vec<usize>)> {
+    match &plan.node {
+        PlanNode::Scan { columns, .. } => Some((plan, columns.clone())),
+        PlanNode::Project { input, expressions } => {
+            let PlanNode::Scan { columns, .. } = &input.node else { return None };
+            let output = |it: &Expr| columns.get(references::column_at(it, 0)?.0).copied();
+            Some((&**input, expressions.iter().map(output).collect::<Option<Vec<usize>>>()?))
+        }
+        _ => None,
+    }
+}
+
+/// If `expression` is a column of `plan` that a search can order by, returns its position in the plan's row and in the
+/// table.
 fn column(plan: &Plan, expression: &Expr) -> Option<(usize, usize)> {
-    let PlanNode::Scan { columns, .. } = &plan.node else { return None };
     let (position, _) = references::column_at(expression, 0)?;
-    Some((position, Search::column(columns, position)?))
+    Some((position, Search::column(&scanned(plan)?.1, position)?))
 }
 
 impl OrderedScan {
-    /// Returns `None` unless `plan` is a scan of a packed table that is cheap to compile a second time.
-    fn new(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
+    /// Returns `None` unless `root` scans a packed table and is cheap to compile a second time.
+    fn new(builder: &mut Builder<'_>, root: &Plan) -> Result<Option<Self>> {
+        let Some((plan, output)) = scanned(root) else { return Ok(None) };
         let PlanNode::Scan { relation, columns, access, .. } = &plan.node else { return Ok(None) };
         let mut qualifies = relation.keeps_columns(columns) && !matches!(access, ScanAccess::Count);
         walk::expressions(&plan.node, &mut |expr| qualifies = qualifies && is_shallow(expr));
         if !qualifies {
             return Ok(None);
         }
-        let (scan, counters) = (Scan::new(builder, plan)?, builder.counters(plan));
+        let mut scan = Scan::new(builder, plan)?;
+        if let Some(searching) = &mut scan.searching {
+            searching.output = output;
+        }
+        let mut counters: Vec<Arc<Counters>> = builder.counters(plan).into_iter().collect();
+        if !std::ptr::eq(plan, root) {
+            counters.extend(builder.counters(root));
+        }
         Ok(Some(Self { scan, counters, is_first_batch: true }))
     }
 
@@ -126,13 +146,18 @@ impl OrderedScan {
     }
 
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        let Some(counters) = &self.counters else { return self.scan.next(env) };
+        if self.counters.is_empty() {
+            return self.scan.next(env);
+        }
         let clock = &env.statement.context.resources.clock;
         let start = clock.now_microseconds();
         let batch = self.scan.next(env)?;
         let rows = batch.as_ref().map_or(0, |batch| batch.rows);
         let took = clock.now_microseconds().saturating_sub(start);
-        counters.record(std::mem::take(&mut self.is_first_batch), rows, took);
+        let is_first = std::mem::take(&mut self.is_first_batch);
+        for counters in &self.counters {
+            counters.record(is_first, rows, took);
+        }
         Ok(batch)
     }
 }
