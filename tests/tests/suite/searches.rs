@@ -203,3 +203,28 @@ async fn a_scan_beyond_the_row_limit_conflicts_with_changes_to_its_aggregates() 
         }
     }
 }
+
+#[tokio::test]
+async fn repeated_scans_of_a_small_table_show_each_change() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    let fill = "INSERT INTO airplanes (registration) SELECT 'D' || n FROM generate_series(1000, 1399) AS n";
+    let change = "UPDATE airplanes SET aircraft_type = '320' WHERE registration = 'D1399'";
+    let steps = [
+        (fill, "D1399||1"),
+        ("BEGIN", "D1399||1"),
+        (change, "D1399|320|2"),
+        ("ROLLBACK", "D1399||1"),
+        (change, "D1399|320|2"),
+    ];
+    for (statement, last) in steps {
+        client.run(statement).await;
+        let query = "SELECT registration, aircraft_type, revision FROM airplanes ORDER BY 1";
+        let first = client.rows(query).await;
+        assert_eq!((first.len(), first[399].as_str()), (400, last));
+        // Later scans read the table's copy, and then its decoded columns.
+        for _ in 0..3 {
+            assert_eq!(client.rows(query).await, first);
+        }
+    }
+}
