@@ -258,9 +258,16 @@ impl SessionSettings {
         if !committed {
             self.assign_all(&saved);
         }
-        for name in ["transaction_isolation", "transaction_read_only", "transaction_deferrable"] {
-            let default = self.get(&format!("default_{name}")).unwrap_or_default().to_owned();
-            let _ = self.assign(name, &default);
+        for (name, default) in [
+            ("transaction_isolation", "default_transaction_isolation"),
+            ("transaction_read_only", "default_transaction_read_only"),
+            ("transaction_deferrable", "default_transaction_deferrable"),
+        ] {
+            let default = self.get(default).unwrap_or_default();
+            if self.get(name).ok() != Some(default) {
+                let default = default.to_owned();
+                let _ = self.assign(name, &default);
+            }
         }
     }
 
@@ -276,6 +283,9 @@ impl SessionSettings {
     }
 
     fn assign_all(&mut self, saved: &Settings) {
+        if Arc::ptr_eq(&self.shared.all, &saved.all) {
+            return;
+        }
         // As in PostgreSQL, a custom setting created since then stays defined, with an empty value.
         let new = self.shared.all.keys().filter(|name| !saved.all.contains_key(*name));
         for name in new.cloned().collect::<Vec<_>>() {

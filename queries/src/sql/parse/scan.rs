@@ -154,7 +154,7 @@ fn quoted(text: &str, quote: u8) -> Option<(String, usize)> {
             value.push_str(&text[start..end]);
             return Some((value, end + 1));
         }
-        // A doubled quote stands for one quote.
+        // A doubled quote is an escaped quote.
         value.push_str(&text[start..=end]);
         start = end + 2;
     }
