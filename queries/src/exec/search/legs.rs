@@ -26,6 +26,9 @@ pub(crate) const VERSION: usize = 16;
 /// The maximum number of aggregates whose versions a reader caches.
 const OWNERS_MAX: usize = 1 << 15;
 
+/// The maximum number of aggregates for which a reader allocates memory in advance.
+const OWNERS_RESERVED_MAX: usize = 1 << 9;
+
 /// A segment's position, and the code of a rotation or the codes of a flight in that segment.
 type OwnerKey = (usize, [u32; 4]);
 
@@ -145,11 +148,19 @@ impl LegReader {
         let before = self.noted;
         self.noted += rows.len();
         if self.noted <= READ_ROWS_MAX {
-            let mut legs = Vec::with_capacity(rows.len());
-            for row in rows {
-                let Owner { id, version, .. } = *self.owner(*row)?;
+            // Reading the ids in a loop of their own lets their cache misses overlap.
+            let key = |row: &u32| {
                 let (_, segment, row) = self.view.locate(*row);
-                legs.push((id, version, LegId(Uuid::from_u128(segment.keys()[index(row)]))));
+                segment.keys()[index(row)]
+            };
+            let keys: Vec<u128> = rows.iter().map(key).collect();
+            if self.owners.is_empty() {
+                self.owners.reserve(rows.len().min(OWNERS_RESERVED_MAX));
+            }
+            let mut legs = Vec::with_capacity(rows.len());
+            for (row, key) in rows.iter().zip(keys) {
+                let Owner { id, version, .. } = *self.owner(*row)?;
+                legs.push((id, version, LegId(Uuid::from_u128(key))));
             }
             reads.note_legs(legs);
             return Ok(());
