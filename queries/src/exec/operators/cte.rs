@@ -23,7 +23,7 @@ pub(crate) enum CteSource {
     /// A regular CTE, materialised on first read.
     Materialised(Arc<Mutex<Materialised>>, Lifetime),
     /// The working table of a recursive union: the rows of its previous iteration.
-    Round(Arc<Mutex<SharedBatches>>),
+    Round(SharedBatches),
 }
 
 /// How long the materialised rows of a CTE stay valid.
@@ -69,11 +69,7 @@ impl CteSource {
     /// Returns batch `number`, running the CTE further if needed.
     fn batch(&self, number: usize, width: usize, env: Env<'_>) -> Result<Option<Batch>> {
         match self {
-            Self::Round(rows) => {
-                let rows = Arc::clone(&rows.lock());
-                let batch = rows.lock().get(number, width)?;
-                Ok(batch)
-            }
+            Self::Round(rows) => rows.lock().get(number, width),
             Self::Materialised(kept, _) => {
                 let kept = &mut *kept.lock();
                 while kept.batches.len() <= number && !kept.ended {
@@ -208,7 +204,7 @@ struct RecursiveUnion {
     start: BoxOperator,
     step: BoxOperator,
     /// The working table: the rows of the previous iteration.
-    round: Arc<Mutex<SharedBatches>>,
+    round: SharedBatches,
     /// The rows that the current iteration has produced.
     gathered: BatchStore,
     gathered_memory: Reservation,
@@ -227,7 +223,7 @@ pub(crate) fn build_recursive(
     step: &Plan,
     distinct: bool,
 ) -> Result<BoxOperator> {
-    let round = Arc::new(Mutex::new(SharedBatches::default()));
+    let round = SharedBatches::default();
     let seen = distinct.then(|| RowTable::new(start.columns.len(), builder.statement()));
     let start = builder.operator(start)?;
     builder.push_cte(number, CteSource::Round(Arc::clone(&round)));
@@ -253,7 +249,8 @@ impl RecursiveUnion {
     fn begin_round(&mut self) {
         self.started = true;
         self.ended = self.gathered.len() == 0;
-        *self.round.lock() = Arc::new(Mutex::new(std::mem::take(&mut self.gathered)));
+        std::mem::swap(&mut *self.round.lock(), &mut self.gathered);
+        self.gathered.clear();
         std::mem::swap(&mut self.round_memory, &mut self.gathered_memory);
         self.gathered_memory.clear();
         self.statement.round.fetch_add(1, Ordering::Relaxed);

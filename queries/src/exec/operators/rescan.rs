@@ -137,7 +137,9 @@ fn over_scan(
         return Ok(None);
     }
     *filter = own;
-    let speedup = if is_cached { COLUMNAR_SPEEDUP } else { 1 };
+    // The scan tests a computed key row by row, even if its columns are cached.
+    let is_columnar = is_cached && condition.searches.iter().all(has_column_key);
+    let speedup = if is_columnar { COLUMNAR_SPEEDUP } else { 1 };
     let cost = usize::try_from(relation.estimate() / speedup).unwrap_or(usize::MAX);
     if !builder.is_invariant(&uncorrelated) {
         return Ok(None);

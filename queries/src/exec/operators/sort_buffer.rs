@@ -82,6 +82,11 @@ impl SortBuffer {
         }
     }
 
+    /// Allocates space for `rows` more rows at once, so that adding them copies no earlier row.
+    pub(crate) fn reserve(&mut self, rows: usize) {
+        self.values.reserve_exact(rows * self.width);
+    }
+
     /// The number of rows.
     pub(crate) fn len(&self) -> usize {
         self.rows

@@ -178,6 +178,12 @@ impl BatchStore {
         stored.push(&batch)
     }
 
+    /// Removes all batches.
+    pub(crate) fn clear(&mut self) {
+        self.kept.clear();
+        self.stored = None;
+    }
+
     /// Returns a copy of batch `number`, or `None` if it does not exist.
     pub(crate) fn get(&mut self, number: usize, width: usize) -> Result<Option<Batch>> {
         if let Some(batch) = self.kept.get(number) {

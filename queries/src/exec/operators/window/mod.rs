@@ -146,6 +146,7 @@ impl SharedWindow {
     ) -> Result<Vec<u32>> {
         let directions = self.by.directions().to_vec();
         let mut keys = SortBuffer::new(directions.len(), env.statement);
+        keys.reserve(rows.count);
         let mut key = Vec::with_capacity(directions.len());
         let order = RowOrder::by_columns(directions);
         for number in 0..rows.count {
