@@ -23,6 +23,10 @@ const KEY_LOCK_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
 /// The number of ids that are looked up in one pass over the store.
 const LOOKUP_BATCH: usize = 1 << 14;
 
+/// Up to this many ids are looked up one by one. Unlike a pass over the store, that needs no iterator and uses the Bloom
+/// filters.
+const SINGLE_LOOKUPS_MAX: usize = 64;
+
 /// The length of a leg's key in bytes: the table prefix and the id.
 const LEG_KEY_BYTES: usize = 17;
 
@@ -96,6 +100,14 @@ impl NewLegIds {
     /// Returns the lowest of the new ids that a leg in `snapshot` already has, if any.
     pub fn first_taken(&self, snapshot: &Snapshot) -> Result<Option<LegId>> {
         if snapshot.count(super::Count::Legs)? == 0 {
+            return Ok(None);
+        }
+        if self.0.len() <= SINGLE_LOOKUPS_MAX {
+            for id in self.keys().map(leg_id) {
+                if snapshot.leg(id)?.is_some() {
+                    return Ok(Some(id));
+                }
+            }
             return Ok(None);
         }
         for ids in self.0.chunks(LOOKUP_BATCH) {
