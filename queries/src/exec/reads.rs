@@ -125,8 +125,8 @@ pub struct ReadSet {
     aggregates: BTreeMap<AggregateId, PartsRead>,
     /// The total number of entries in the `legs` maps of `aggregates`.
     rows: usize,
-    /// Reads of legs that are not yet in `aggregates`. Most transactions that read many legs write nothing, and so never
-    /// need them there. At most [`READ_ROWS_MAX`].
+    /// Reads of legs that are not yet in `aggregates`. Most transactions that read many legs write nothing, and so
+    /// never need them there. At most [`READ_ROWS_MAX`].
     unsorted_legs: Vec<(AggregateId, Version, LegId)>,
     absent_legs: BTreeSet<LegId>,
     whole: [bool; KINDS],
@@ -173,8 +173,8 @@ impl Reads {
         }
     }
 
-    /// Records that one scan has read more than [`READ_ROWS_MAX`] rows, so that the whole aggregates of all rows read so
-    /// far count as read.
+    /// Records that one scan has read more than [`READ_ROWS_MAX`] rows, so that the whole aggregates of all rows read
+    /// so far count as read.
     pub(crate) fn note_too_many_rows(&self) {
         let mut set = self.set.lock();
         let mut seen = FxHashSet::default();

@@ -144,8 +144,8 @@ impl PackedCache {
         drop(outdated);
     }
 
-    /// Returns the view of the loader's snapshot, or `None` if that takes more than `effort` row reads or is impossible.
-    /// Only a reader with unlimited effort waits for another one.
+    /// Returns the view of the loader's snapshot, or `None` if that takes more than `effort` row reads or is
+    /// impossible. Only a reader with unlimited effort waits for another one.
     pub(crate) fn view(
         &self,
         loader: &dyn Loader,
@@ -232,6 +232,7 @@ impl PackedCache {
         let _turn = self.updating.lock();
         let Some((writes, view)) = self.state.lock().current.clone() else { return };
         if let Some(merged) = view.merged(u32::MAX) {
+            merged.inherit_indexes(&view);
             self.publish(writes, &Arc::new(merged), rows);
         }
     }

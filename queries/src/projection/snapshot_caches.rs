@@ -73,8 +73,8 @@ impl SnapshotCaches {
         Self { until, legs: OnceLock::new(), tables: Default::default() }
     }
 
-    /// Visits a range within one table of `store`, which must be this snapshot. A small table is copied into memory once
-    /// its ranges have cost about as much as that.
+    /// Visits a range within one table of `store`, which must be this snapshot. A small table is copied into memory
+    /// once its ranges have cost about as much as that.
     pub(crate) fn visit(
         &self,
         store: &impl ReadRows,

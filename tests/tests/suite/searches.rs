@@ -35,7 +35,7 @@ const CONDITIONS: [&str; 16] = [
     "flight_number < 0 AND flight_number = 1 / (random() * 0)::int",
 ];
 
-/// Queries in which `$` stands for the selected legs.
+/// Queries in which `$` is replaced by the selected legs.
 const QUERIES: [&str; 7] = [
     "SELECT * FROM $ ORDER BY id LIMIT 300",
     "SELECT id, departure_time FROM $ ORDER BY departure_time, id LIMIT 25 OFFSET 10",

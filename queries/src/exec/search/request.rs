@@ -46,7 +46,7 @@ pub(crate) struct Search {
     pub(crate) counters: Option<Arc<Counters>>,
 }
 
-/// What the parent of a scan needs.
+/// The requirements of a scan's parent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Demand {
     /// The number of rows that it expects to read, if not all.

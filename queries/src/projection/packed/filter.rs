@@ -197,7 +197,7 @@ impl Filter {
     pub(super) fn selectivity(&self, segment: &Segment) -> f64 {
         let of_column = |it: &Constraint| f64::from(it.rows) / f64::from(segment.rows());
         let constrained: f64 = self.constraints.iter().map(of_column).product();
-        // The constraints include what each disjunction implies, so the two estimates overlap.
+        // The constraints include those that each disjunction implies, so the two estimates overlap.
         let of_any =
             |branches: &Arc<[Self]>| branches.iter().map(|it| it.selectivity(segment)).sum::<f64>();
         self.disjunctions.iter().map(of_any).fold(constrained, f64::min)

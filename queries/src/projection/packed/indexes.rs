@@ -54,8 +54,8 @@ impl Indexes {
         Some(built[0].clone())
     }
 
-    /// Records that a search loses `loss` nanoseconds without an index, and returns whether to build it. The segment has
-    /// `rows` rows and may keep `capacity` indexes.
+    /// Records that a search loses `loss` nanoseconds without an index, and returns whether to build it. The segment
+    /// has `rows` rows and may keep `capacity` indexes.
     pub(super) fn is_due(&self, key: IndexKey, loss: f64, rows: u32, capacity: usize) -> bool {
         let Registry { built, losses } = &mut *self.0.lock();
         let position = losses.iter().position(|it| it.0 == key).unwrap_or_else(|| {
@@ -84,6 +84,11 @@ impl Indexes {
         built.insert(0, (key, Arc::clone(&rows)));
         built.truncate(capacity);
         rows
+    }
+
+    /// Returns the built indexes, the most recently used first.
+    pub(super) fn keys(&self) -> Vec<IndexKey> {
+        self.0.lock().built.iter().map(|(key, _)| *key).collect()
     }
 
     /// Evicts the least recently used indexes beyond `capacity`.

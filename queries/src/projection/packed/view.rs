@@ -11,6 +11,9 @@ use super::segment::{Deleted, Segment};
 /// The maximum number of indexes per segment.
 const INDEXES_MAX: usize = 24;
 
+/// The maximum number of indexes that a background merge builds in advance.
+const INHERITED_INDEXES_MAX: usize = 8;
+
 /// A segment is merged with the later ones once their rows and its deleted rows amount to this fraction of its size.
 const MERGE_DIVISOR: u32 = 16;
 
@@ -146,6 +149,18 @@ impl View {
         let inputs: Vec<_> = merged.iter().map(|part| (&*part.segment, &*part.deleted)).collect();
         let parts = kept.iter().cloned().chain([Part::new(Segment::merge(&inputs))]);
         Some(Self::of(parts.collect(), self.bytes_max))
+    }
+
+    /// Builds the most recently used indexes of `earlier` for the oldest segment, if a merge has replaced that.
+    pub(crate) fn inherit_indexes(&self, earlier: &Self) {
+        let (segment, replaced) = (&self.parts[0].segment, &earlier.parts[0].segment);
+        if Arc::ptr_eq(segment, replaced) {
+            return;
+        }
+        let count = self.index_capacity.min(INHERITED_INDEXES_MAX);
+        for key in replaced.indexes.keys().into_iter().take(count).rev() {
+            segment.indexes.add(key, self.index_capacity, || segment.build_index(key));
+        }
     }
 
     /// Returns the number of segments.

@@ -9,8 +9,8 @@ use crate::types::Datum;
 
 use super::{Table, Versions};
 
-/// A snapshot whose ranges are read through its [caches](crate::projection::snapshot_caches), unless they have in-memory
-/// changes. A range must lie within one table.
+/// A snapshot whose ranges are read through its [caches](crate::projection::snapshot_caches), unless they have
+/// in-memory changes. A range must lie within one table.
 pub(super) struct CachedRows<'s>(pub(super) &'s Snapshot);
 
 impl ReadRows for CachedRows<'_> {

@@ -67,8 +67,8 @@ impl<'p> ColumnarScan<'p> {
         self.access.may_be_whole()
     }
 
-    /// Compiles the scan for cached chunks. Returns `None` if it has a selective index, or if its filter depends on more
-    /// than the current row.
+    /// Compiles the scan for cached chunks. Returns `None` if it has a selective index, or if its filter depends on
+    /// more than the current row.
     fn chunks(&self, builder: &mut Builder<'_>) -> Result<Option<(CachedColumns, Arc<Filter>)>> {
         let whole = CachedColumns::of(self.relation, self.of).filter(|_| self.may_be_whole());
         let Some(mut whole) = whole else { return Ok(None) };
@@ -108,8 +108,8 @@ impl CachedColumns {
         kept.then(|| Self { relation: Arc::clone(relation), columns, index: None })
     }
 
-    /// Opens the cached chunks. Returns `None` if they are unavailable, the transaction tracks its reads, or the index or
-    /// the packed table is to be used instead.
+    /// Opens the cached chunks. Returns `None` if they are unavailable, the transaction tracks its reads, or the index
+    /// or the packed table is to be used instead.
     pub(super) fn open(&self, env: &Env<'_>) -> Result<Option<Arc<dyn ColumnSource>>> {
         let context = &env.statement.context;
         if context.reads.is_some() {
