@@ -30,9 +30,17 @@ const READ_AHEAD_BYTES: usize = 256 << 10;
 /// The number of rows that a walk steps over before it seeks to the next key. A seek costs about as much.
 const WALK_STEPS_MAX: usize = 16;
 
+/// The number of consecutive seeks after which a walk looks its keys up individually. A seek positions an iterator in
+/// every file, whereas Bloom filters let a lookup skip most files.
+const WALK_SEEKS_MAX: usize = 3;
+
+/// The number of keys that a walk looks up individually before it tries its iterator again.
+const WALK_LOOKUPS: usize = 64;
+
 impl Db {
     /// Calls `visit` with the index and value of each key that exists. `keys` must be sorted. The iterator steps to
-    /// nearby keys and seeks to distant ones, so neighbouring keys and runs of absent keys are cheap.
+    /// nearby keys and seeks to distant ones, so neighbouring keys and runs of absent keys are cheap. Scattered keys are
+    /// looked up individually.
     pub fn walk<K: AsRef<[u8]>>(
         &self,
         family: Family,
@@ -69,16 +77,25 @@ impl Db {
             options
         });
         rows.seek(first);
+        let (handle, lookup_options) = (self.handle(raw, family), options());
+        let (mut seeks, mut lookups_left) = (0_usize, 0_usize);
         for (at, key) in keys.iter().enumerate() {
-            advance(&mut rows, key.as_ref());
-            match rows.item() {
-                None => break,
-                Some((row, value)) if row == key.as_ref() => {
-                    if visit(at, value).is_break() {
-                        break;
-                    }
+            let key = key.as_ref();
+            let flow = if lookups_left > 0 {
+                lookups_left -= 1;
+                let found = raw.get_pinned_cf_opt(handle, key, &lookup_options);
+                found.map_err(|error| self.record_corruption(error))?.map(|value| visit(at, &value))
+            } else {
+                seeks = if advance(&mut rows, key) { seeks + 1 } else { 0 };
+                if seeks == WALK_SEEKS_MAX {
+                    // The first key after the lookups needs a seek in any case, so two more resume the lookups.
+                    (seeks, lookups_left) = (WALK_SEEKS_MAX - 2, WALK_LOOKUPS);
                 }
-                Some(_) => {}
+                let Some((row, value)) = rows.item() else { break };
+                (row == key).then(|| visit(at, value))
+            };
+            if flow.is_some_and(|flow| flow.is_break()) {
+                break;
             }
         }
         self.finish_scan(raw, &rows, (family, Direction::Forward), || {
@@ -236,15 +253,18 @@ pub(crate) fn walk_singly<K: AsRef<[u8]>>(
     Ok(())
 }
 
-/// Advances to the first row at or after `key`, by stepping if it is near and by seeking otherwise.
-fn advance(rows: &mut DBRawIterator<'_>, key: &[u8]) {
+/// Advances to the first row at or after `key`, by stepping if it is near and by seeking otherwise. Returns whether it
+/// had to seek.
+fn advance(rows: &mut DBRawIterator<'_>, key: &[u8]) -> bool {
     for _ in 0..WALK_STEPS_MAX {
         if rows.key().is_none_or(|row| row >= key) {
-            return;
+            return false;
         }
         rows.next();
     }
-    if rows.key().is_some_and(|row| row < key) {
+    let is_distant = rows.key().is_some_and(|row| row < key);
+    if is_distant {
         rows.seek(key);
     }
+    is_distant
 }
