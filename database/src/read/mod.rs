@@ -19,5 +19,6 @@ pub(crate) use row_locks::{
     read_newest, run_locking_queries,
 };
 pub(crate) use snapshot::{
-    exec_context, newest_snapshot, read_snapshot, reading, wait_until_current, wait_until_readable,
+    airports_snapshot, exec_context, exec_context_on, legs_snapshot, newest_snapshot,
+    read_snapshot, reading, wait_until_current, wait_until_readable,
 };

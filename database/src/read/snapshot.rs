@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use rotabase_engine::schedule::LegId;
 use rotabase_queries::as_of::{Instant, PastSnapshots};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::{EvalContext, ExecContext};
@@ -51,9 +52,19 @@ pub(crate) fn exec_context(
     parameters: Vec<Datum>,
 ) -> Result<ExecContext> {
     let snapshot = read_snapshot(access)?;
+    Ok(exec_context_on(access, snapshot, statement, parameters))
+}
+
+/// Like [`exec_context`], with the given snapshot.
+pub(crate) fn exec_context_on(
+    access: &Access,
+    snapshot: Snapshot,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> ExecContext {
     let now = access.now();
     let txn = access.transaction.open();
-    Ok(ExecContext {
+    ExecContext {
         eval: EvalContext {
             settings: access.settings.shared(),
             transaction_time: txn.map_or(now, |txn| txn.started),
@@ -66,7 +77,7 @@ pub(crate) fn exec_context(
         snapshot,
         reads: txn.and_then(OpenTransaction::reads),
         past: PastSnapshots::default(),
-    })
+    }
 }
 
 /// Returns the snapshot that a statement reads. The parts of a data-modifying `WITH` share one; other statements get
@@ -122,6 +133,39 @@ pub(crate) async fn wait_until_current(
 ) -> Result<()> {
     access.visibility.wait_until_current(statement).await?;
     wait_until_readable(access, statement).await
+}
+
+/// Like [`wait_until_current`] followed by [`read_snapshot`], for a statement in a transaction that reads only airports.
+/// The snapshot lacks the transaction's changes to other rows. Returns `None` if the statement needs the whole view.
+pub(crate) async fn airports_snapshot(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<Option<Snapshot>> {
+    let txn = access.transaction.open().filter(|txn| txn.base_for_airports().is_some());
+    let Some(is_fixed) = txn.map(OpenTransaction::is_fixed) else { return Ok(None) };
+    if access.parts.snapshot().is_some() || access.database.is_write_node() {
+        return Ok(None);
+    }
+    access.database.projections().note_reader();
+    access.visibility.wait_until_current(statement).await?;
+    if !is_fixed {
+        access.visibility.wait_until_visible(&access.settings, statement).await?;
+    }
+    let newest = access.database.shared().projections.snapshot();
+    let Some(txn) = access.transaction.open_mut() else { return Ok(None) };
+    txn.advance(&newest)?;
+    Ok(txn.base_for_airports().cloned())
+}
+
+/// Like [`newest_snapshot`], for looking up the legs `ids`. In a transaction, the snapshot may lack its changes to other
+/// rows.
+pub(crate) async fn legs_snapshot(access: &mut Access, ids: &[LegId]) -> Result<Snapshot> {
+    let txn = access.transaction.open_mut();
+    if let Some(base) = txn.and_then(|txn| txn.base_for_legs(ids.iter().copied())) {
+        return Ok(base);
+    }
+    prepare_view(access).await?;
+    newest_snapshot(access)
 }
 
 /// Updates the transaction's view on a blocking thread if many of its events are not applied to the view yet.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{ExecContext, Part, evaluate};
-use rotabase_queries::plan::is_quick_expression;
+use rotabase_queries::plan::{Expr, is_quick_expression};
 use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
 use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{follow_clocks, legs};
@@ -22,8 +22,9 @@ use super::submit::{not_written, submit, try_submit, warn_of_suspicious_values};
 use super::target::target_of;
 use crate::leg_ids::LegIdSource;
 use crate::read::{
-    LockedRows, collect, exec_context, load_past_snapshots, lock_written, locks_written,
-    newest_snapshot, read_snapshot, wait_until_current, wait_until_readable,
+    LockedRows, airports_snapshot, collect, exec_context, exec_context_on, legs_snapshot,
+    load_past_snapshots, lock_written, locks_written, read_snapshot, wait_until_current,
+    wait_until_readable,
 };
 use crate::roles::Privilege;
 use crate::session::access::Access;
@@ -51,17 +52,19 @@ pub(crate) async fn insert(
         || (names_legs(target, insert) && !checks_ids_late(access, insert))
         || target == Target::AirplaneRotations;
     let in_transaction = access.transaction.open().is_some();
-    if in_transaction {
-        wait_until_current(access, statement).await?;
-    } else if looks {
-        wait_until_readable(access, statement).await?;
+    // New legs with literal values depend only on the time zones of their airports.
+    let reads_only_airports =
+        target == Target::Legs && planned.literal && has_only_plain_rows(insert);
+    let mut airports = None;
+    if in_transaction && reads_only_airports {
+        airports = airports_snapshot(access, statement).await?;
+    }
+    let mut context = if let Some(snapshot) = airports {
+        exec_context_on(access, snapshot, statement, parameters)
     } else {
-        access.visibility.wait_if_ahead(statement).await?;
-    }
-    if needs_time_zones(target, insert) {
-        access.visibility.wait_for_time_zones(statement).await?;
-    }
-    let mut context = exec_context(access, statement, parameters)?;
+        wait_for_input(access, (target, insert), looks, statement).await?;
+        exec_context(access, statement, parameters)?
+    };
     load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
     let (values, context) = collect(access, planned, context, statement).await?;
     let rows = insert_rows(target, insert, values, &context.snapshot)?;
@@ -78,7 +81,7 @@ pub(crate) async fn insert(
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(access, rows, skips)?
     } else {
-        new_rows(access, target, insert, &rows, &context)?
+        new_rows(access, target, insert, &rows, &context).await?
     };
     let mut decided =
         submit_inserts(access, target, &mut changes, skips, statement, &context.parameters).await?;
@@ -92,6 +95,32 @@ pub(crate) async fn insert(
     }
     warn_of_suspicious_values(access, target, &changes);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
+}
+
+/// Returns whether an INSERT has no ON CONFLICT clause, and returns at most columns of its new rows.
+fn has_only_plain_rows(insert: &Insert) -> bool {
+    let mut returned = insert.returning.iter().flat_map(|it| &it.expressions);
+    insert.on_conflict.is_none() && returned.all(|it| matches!(it, Expr::Column(..)))
+}
+
+/// Waits until the projections show the rows that an INSERT depends on. `looks` is whether it reads existing data.
+async fn wait_for_input(
+    access: &mut Access,
+    (target, insert): (Target, &Insert),
+    looks: bool,
+    statement: &running::Statement,
+) -> Result<()> {
+    if access.transaction.open().is_some() {
+        wait_until_current(access, statement).await?;
+    } else if looks {
+        wait_until_readable(access, statement).await?;
+    } else {
+        access.visibility.wait_if_ahead(statement).await?;
+    }
+    if needs_time_zones(target, insert) {
+        access.visibility.wait_for_time_zones(statement).await?;
+    }
+    Ok(())
 }
 
 /// Returns whether an INSERT with leg ids reads no other data, and runs on a single node.
@@ -123,7 +152,7 @@ async fn wait_unless_ids_are_free(
 }
 
 /// Builds the commands for new rows, and handles keys that are already known to exist.
-fn new_rows(
+async fn new_rows(
     access: &mut Access,
     target: Target,
     insert: &Insert,
@@ -135,7 +164,7 @@ fn new_rows(
     let skips = insert.on_conflict.is_some();
     if names_legs(target, insert) {
         changes.leg_ids = if skips { LegIdSource::FoundFree } else { LegIdSource::Client };
-        drop_known_ids(access, &mut changes, skips)?;
+        drop_known_ids(access, &mut changes, skips).await?;
     }
     if skips && access.parts.are_open() {
         drop_known_keys(access, target, &mut changes, context)?;
@@ -259,16 +288,23 @@ pub(super) fn insert_changes(
 
 /// Rejects the legs whose ids exist or occur earlier in the statement, or with `skips` leaves them out. Concurrent writes are
 /// checked later ([`crate::leg_ids`]).
-fn drop_known_ids(access: &mut Access, changes: &mut StatementCommands, skips: bool) -> Result<()> {
-    let snapshot = newest_snapshot(access)?;
-    let mut kept = Vec::with_capacity(changes.rows.len());
-    let reads = access.transaction.open().and_then(OpenTransaction::reads);
-    let mut is_present = access.parts.decided_legs();
-    for row in changes.rows.drain(..) {
+async fn drop_known_ids(
+    access: &mut Access,
+    changes: &mut StatementCommands,
+    skips: bool,
+) -> Result<()> {
+    let mut ids = Vec::with_capacity(changes.rows.len());
+    for row in &changes.rows {
         let Datum::Uuid(id) = row.change.row[legs::ID] else {
             return Err(SqlError::internal("an inserted leg has no id"));
         };
-        let id = LegId(id);
+        ids.push(LegId(id));
+    }
+    let snapshot = legs_snapshot(access, &ids).await?;
+    let mut kept = Vec::with_capacity(changes.rows.len());
+    let reads = access.transaction.open().and_then(OpenTransaction::reads);
+    let mut is_present = access.parts.decided_legs();
+    for (row, id) in changes.rows.drain(..).zip(ids) {
         let in_statement = is_present.insert(id, true);
         let stored = if in_statement.is_none() { snapshot.leg(id)? } else { None };
         if !in_statement.unwrap_or(stored.is_some()) {
@@ -328,7 +364,7 @@ pub(super) async fn submit_inserts(
                 changes.rows.remove(row);
                 if changes.leg_ids.needs_check() {
                     // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
-                    drop_known_ids(access, changes, skips)?;
+                    drop_known_ids(access, changes, skips).await?;
                 } else if creates_aggregates && changes.rows.len() > 1 {
                     Box::pin(drop_existing_keys(access, changes, statement)).await?;
                 }

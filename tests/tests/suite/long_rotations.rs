@@ -145,3 +145,32 @@ async fn a_delay_propagates_through_many_legs_and_into_the_next_rotation() {
     assert_eq!(client.one(delayed).await, "330|429|100");
     assert_eq!(client.one(DIFFERENCES).await, "");
 }
+
+#[tokio::test]
+async fn consecutive_inserts_in_a_transaction_see_its_ids_and_time_zones() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    let insert = |number: u64| {
+        format!(
+            "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+                               departure_time, arrival_time)
+             VALUES ('00000000-0000-4000-8000-{number:012}', 'RB', 1, '2026-03-01', 'FRA', 'MUC',
+                     '2026-03-01 08:00Z', '2026-03-01 09:00Z') RETURNING departure_utc_offset"
+        )
+    };
+    client.run_all(&[&insert(0), "BEGIN"]).await;
+    for number in 1..100 {
+        assert_eq!(client.one(&insert(number)).await, "0");
+    }
+    client.run_all(&["SAVEPOINT s", &insert(100)]).await;
+    for taken in [100, 99, 0] {
+        client.refused(&insert(taken), "23505").await;
+        client.run("ROLLBACK TO s").await;
+    }
+    client.run("DELETE FROM legs WHERE id = '00000000-0000-4000-8000-000000000000'").await;
+    client.run_all(&[&insert(0), &insert(100)]).await;
+    client.run("INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin')").await;
+    assert_eq!(client.one(&insert(101)).await, "60");
+    client.run("COMMIT").await;
+    assert_eq!(client.one("SELECT count(*) FROM legs").await, "102");
+}

@@ -14,6 +14,7 @@ use rotabase_engine::schedule::{
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{LegCommits, Snapshot};
 use rotabase_raft::{Decided, Request, WriteError};
+use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
 use super::aggregate::{command_of, is_overtaken};
@@ -49,6 +50,9 @@ pub(super) struct Draft {
     pinned: BTreeMap<AggregateId, usize>,
     /// The changes that the transaction undoes, each with the number of events before its undo.
     undone: Vec<(usize, Uuid)>,
+    /// The index of each leg's first event among the first `indexed` events. [`Draft::changes_leg`] extends it.
+    legs: FxHashMap<LegId, usize>,
+    indexed: usize,
     held: BTreeMap<AggregateId, PartialAggregate>,
     held_bytes: usize,
     bytes: usize,
@@ -96,7 +100,24 @@ impl Draft {
 
     /// Returns the approximate memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.bytes + self.held_bytes
+        self.bytes + self.held_bytes + self.legs.len() * 2 * size_of::<(LegId, usize)>()
+    }
+
+    /// Returns whether an event concerns an airport.
+    pub(super) fn changes_airports(&self) -> bool {
+        // Airports sort before all other aggregates.
+        matches!(self.written.keys().next(), Some(AggregateId::Airport(_)))
+    }
+
+    /// Returns whether an event concerns the leg.
+    pub(super) fn changes_leg(&mut self, id: LegId) -> bool {
+        for (index, (_, _, event)) in self.events.iter().enumerate().skip(self.indexed) {
+            if let Some(leg) = event.leg_id() {
+                self.legs.entry(leg).or_insert(index);
+            }
+        }
+        self.indexed = self.events.len();
+        self.legs.contains_key(&id)
     }
 
     /// Rebases the events onto the snapshot `base`, and returns each aggregate whose base version changed, with its old
@@ -300,6 +321,12 @@ impl Draft {
         while self.events.len() > events {
             let Some((id, _, event)) = self.events.pop() else { break };
             self.bytes = self.bytes.saturating_sub(event_bytes(&event));
+            self.indexed = self.indexed.min(self.events.len());
+            if let Some(leg) = event.leg_id()
+                && self.legs.get(&leg) == Some(&self.events.len())
+            {
+                self.legs.remove(&leg);
+            }
             let Some(written) = self.written.get_mut(&id) else { continue };
             written.indexes.pop();
             if written.indexes.is_empty() {

@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use rotabase_engine::position::{Positions, Version};
-use rotabase_engine::schedule::{AggregateId, Command, Leg, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, Leg, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Part, ReadSet, Reads};
 use rotabase_queries::projection::Snapshot;
@@ -300,6 +300,21 @@ impl OpenTransaction {
         let (written, charge) = (self.draft.bytes(), &mut self.charge);
         let kept = self.savepoints.first().map(|oldest| oldest.events);
         self.view.snapshot(&self.draft, (now, kept), &mut |bytes| charge.set(written + bytes))
+    }
+
+    /// Returns the base if it has the same airports as the view. A statement that reads nothing else can use it, so
+    /// that the transaction's events need not be applied to the view.
+    pub(crate) fn base_for_airports(&self) -> Option<&Snapshot> {
+        self.view.base().filter(|_| !self.draft.changes_airports())
+    }
+
+    /// Like [`Self::base_for_airports`], for a statement that reads only the legs `ids`.
+    pub(crate) fn base_for_legs(
+        &mut self,
+        mut ids: impl Iterator<Item = LegId>,
+    ) -> Option<Snapshot> {
+        let are_changed = ids.any(|id| self.draft.changes_leg(id));
+        self.view.base().filter(|_| !are_changed).cloned()
     }
 
     /// Returns whether too many events are missing from the view to apply them on the connection's task.

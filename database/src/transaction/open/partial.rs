@@ -32,6 +32,8 @@ pub(super) struct PartialAggregate {
     looked_up: FxHashMap<LegId, bool>,
     /// The number of the base's parts that have not been looked up, or `u64::MAX` if that is unknown.
     unloaded: u64,
+    /// The time from a rotation's first departure to its last arrival in the base.
+    span: Option<BlockTime>,
     /// The number of searches for overlapping legs so far.
     searches: u64,
     /// A rotation's index entries in the base, once searching individually has cost as much as reading them.
@@ -43,7 +45,7 @@ pub(super) struct PartialAggregate {
 impl PartialAggregate {
     /// Loads an aggregate's own row from `base`, without its legs and assignments.
     pub(super) fn load(id: &AggregateId, base: &Snapshot) -> Result<Self> {
-        let (mut state, mut unloaded) = (Schedule::initial(id), 0);
+        let (mut state, mut unloaded, mut span) = (Schedule::initial(id), 0, None);
         let mut evolve = |event: Event| Schedule::evolve(&mut state, &event);
         match id {
             AggregateId::Airport(code) => {
@@ -70,6 +72,8 @@ impl PartialAggregate {
                     evolve(Event::RotationCreated { name: row.name });
                     evolve(Event::Revised { revision: row.revision });
                     unloaded = row.legs;
+                    let ends = row.first_departure.zip(row.last_arrival);
+                    span = ends.and_then(|(first, last)| BlockTime::new(first, last));
                 }
             }
             AggregateId::Flight(flight) => {
@@ -83,6 +87,7 @@ impl PartialAggregate {
             version: base.version(id)?,
             looked_up: FxHashMap::default(),
             unloaded,
+            span,
             searches: 0,
             order: Vec::new(),
             scanned_to: None,
@@ -259,7 +264,8 @@ impl PartialAggregate {
             current.block.departure() <= leg.block.departure()
                 && leg.block.arrival() <= current.block.arrival()
         };
-        if self.unloaded == 0 || rotation.leg(leg.id).is_some_and(covers) {
+        let is_outside = self.span.is_some_and(|span| !span.overlaps(leg.block));
+        if self.unloaded == 0 || is_outside || rotation.leg(leg.id).is_some_and(covers) {
             return Ok(());
         }
         let found = self.stored_overlapping(id, leg.block, base)?;
