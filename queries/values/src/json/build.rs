@@ -116,7 +116,7 @@ fn write_level<'a>(
 pub(crate) fn to_json(value: &Datum, ty: PgType, settings: &Settings) -> Result<String> {
     let mut out = Vec::new();
     write_json(value, ty, settings, &mut out)?;
-    Ok(String::from_utf8_lossy(&out).into_owned())
+    Ok(text::into_string(out))
 }
 
 /// Converts a value to a `jsonb` tree.

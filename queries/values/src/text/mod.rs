@@ -124,6 +124,11 @@ pub fn to_string(value: &Datum, ty: PgType, settings: &Settings) -> String {
     }
     let mut out = Vec::with_capacity(USUAL_BYTES);
     write(value, ty, settings, &mut out);
-    String::from_utf8(out)
+    into_string(out)
+}
+
+/// Converts formatted text to a string. Any invalid UTF-8 becomes the replacement character.
+pub(crate) fn into_string(bytes: Vec<u8>) -> String {
+    String::from_utf8(bytes)
         .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }

@@ -8,6 +8,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::functions::define::aggregate;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 use crate::json::{self, build};
+use crate::text::into_string;
 use crate::{ArrayValue, Datum};
 
 /// The state of `string_agg` on `text`.
@@ -198,7 +199,7 @@ impl Accumulator for JsonArray {
         if self.text.is_empty() {
             return Ok(Datum::Null);
         }
-        Ok(Datum::Json(format!("{}]", String::from_utf8_lossy(&self.text)).into()))
+        Ok(Datum::Json(into_string([self.text.as_slice(), b"]".as_slice()].concat()).into()))
     }
 
     fn bytes(&self) -> usize {

@@ -1,12 +1,13 @@
 //! Functions that build JSON, such as `to_json`, `json_build_object` and `row_to_json`.
 
 use crate::PgType::{self, *};
-use crate::context::EvalContext;
+use crate::context::{EvalContext, Settings};
 use crate::error::{Result, SqlError, SqlState};
 use crate::functions::arguments::{Typed, typed};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::json::{self, build};
+use crate::text::into_string;
 use crate::{ArrayValue, Datum, Jsonb};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -83,26 +84,37 @@ fn null_key(place: usize) -> SqlError {
 }
 
 fn json_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
-    let settings = &context.settings;
+    let Typed { values, types, variadic } = typed(a)?;
+    // Only a `VARIADIC` array requires a copy of the arguments.
+    if !variadic && values.len().is_multiple_of(2) {
+        return write_object(types.iter().copied().zip(values), &context.settings);
+    }
     let Some(pairs) = pairs(a, "json_build_object")? else { return Ok(Datum::Null) };
-    let mut out = Vec::with_capacity(32 * pairs.len());
+    write_object(pairs.iter().flatten().map(|(ty, value)| (*ty, value)), &context.settings)
+}
+
+/// Builds a `json` object from alternating keys and values.
+fn write_object<'a>(
+    mut arguments: impl Iterator<Item = (PgType, &'a Datum)>,
+    settings: &Settings,
+) -> Result<Datum> {
+    let mut out = Vec::with_capacity(128);
     out.push(b'{');
-    for (place, [(key_type, key), (ty, value)]) in pairs.iter().enumerate() {
-        if key.is_null() {
-            return Err(null_key(place));
-        }
+    let pairs = std::iter::from_fn(|| arguments.next().zip(arguments.next()));
+    for (place, ((key_type, key), (ty, value))) in pairs.enumerate() {
         if place > 0 {
             out.extend_from_slice(b", ");
         }
         match key {
+            Datum::Null => return Err(null_key(place)),
             Datum::Text(key) => json::write_string(key, &mut out),
-            _ => json::write_string(&build::key(key, *key_type, settings)?, &mut out),
+            _ => json::write_string(&build::key(key, key_type, settings)?, &mut out),
         }
         out.extend_from_slice(b" : ");
-        build::write_json(value, *ty, settings, &mut out)?;
+        build::write_json(value, ty, settings, &mut out)?;
     }
     out.push(b'}');
-    Ok(Datum::Json(String::from_utf8_lossy(&out).into()))
+    Ok(Datum::Json(into_string(out).into()))
 }
 
 fn jsonb_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
