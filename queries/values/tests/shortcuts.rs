@@ -9,11 +9,13 @@ use proptest::prelude::*;
 use rotabase_values::context::Settings;
 use rotabase_values::datetime::{DAY, MINUTE, calendar, zone};
 use rotabase_values::functions::{TimeBuckets, registry};
-use rotabase_values::{Datum, Numeric};
+use rotabase_values::{Datum, Numeric, PgType};
 
 fn buckets(name: &str, constants: &[Datum]) -> Option<TimeBuckets> {
     let mut functions = registry::TABLES.iter().flat_map(|table| table.scalars);
-    let function = functions.find(|it| it.name == name).unwrap();
+    let function = functions
+        .find(|it| it.name == name && it.arguments.contains(&PgType::TimestampTz))
+        .unwrap();
     let time_zone = zone::find("Europe/Berlin").unwrap();
     TimeBuckets::of_call(function, constants, None, &Settings { time_zone, ..Settings::default() })
 }
@@ -31,6 +33,10 @@ fn buckets_follow_local_time_and_end_at_clock_changes() {
     assert_eq!(count("to_char", &[Datum::text("IYYY-IW")]), 4);
     assert_eq!(count("date_trunc", &[Datum::text("hour")]), 71);
     assert_eq!(count("extract", &[Datum::text("hour")]), 48);
+    let mut times = [start + 59 * MINUTE, start + 27 * 60 * MINUTE + 1];
+    assert!(!buckets("date_trunc", &[Datum::text("day")]).unwrap().truncate(&mut times));
+    assert!(buckets("date_trunc", &[Datum::text("hour")]).unwrap().truncate(&mut times));
+    assert_eq!(times, [start, start + 27 * 60 * MINUTE]);
     assert!(buckets("extract", &[Datum::text("epoch")]).is_none());
     assert!(buckets("to_char", &[Datum::text("HH24:MI:SS")]).is_none());
     assert!(!buckets("date", &[]).unwrap().assign(&mut [start, i64::MAX]));

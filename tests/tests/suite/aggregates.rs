@@ -14,10 +14,11 @@ const LEGS: &str = "SELECT md5(n::text)::uuid AS id, (ARRAY['LH', 'A3', 'BA'])[n
           FROM generate_series(0, 69999) AS n) AS numbered";
 
 /// Group keys that depend on the session's time zone or on a named one.
-const TIME_KEYS: [&str; 16] = [
+const TIME_KEYS: [&str; 17] = [
     "departure_time::date",
     "departure_time::time",
     "date_trunc('hour', departure_time)",
+    "date_trunc('hour', departure_time, 'Asia/Kathmandu')",
     "date_trunc('WEEK', departure_time)",
     "date_trunc('day', departure_time, 'America/Havana')",
     "extract(hour FROM departure_time)",
@@ -34,7 +35,7 @@ const TIME_KEYS: [&str; 16] = [
 ];
 
 /// Queries in which `$` stands for the block time.
-const QUERIES: [&str; 20] = [
+const QUERIES: [&str; 21] = [
     "SELECT aircraft_type, sum($), avg($), min($), max($), count($) FROM legs GROUP BY 1",
     "SELECT carrier, sum(extract(epoch FROM $)), avg(extract(epoch FROM $) / 7), stddev(extract(epoch FROM $)) FROM legs GROUP BY 1",
     "SELECT variance(flight_number), sum(flight_number::int8), bit_or(flight_number), sum(date_part('epoch', $)) FROM legs",
@@ -46,6 +47,7 @@ const QUERIES: [&str; 20] = [
     "SELECT carrier, count(DISTINCT $), count(DISTINCT aircraft_type || '-'), count(DISTINCT id), sum(DISTINCT flight_number) FROM legs GROUP BY 1",
     "SELECT carrier, string_agg(DISTINCT aircraft_type, ',' ORDER BY aircraft_type DESC), array_agg(DISTINCT $) FROM legs GROUP BY 1",
     "SELECT flight_number, md5(array_agg(id ORDER BY aircraft_type NULLS FIRST, departure_time DESC)::text) FROM legs GROUP BY 1",
+    "SELECT carrier, md5(array_agg(flight_number ORDER BY nullif(departure_time, '2023-01-01 00:07Z') DESC)::text) FROM legs GROUP BY 1",
     "SELECT carrier, md5(json_agg(json_build_object('t', departure_time, 'a', aircraft_type) ORDER BY id)::text) FROM legs GROUP BY 1",
     "SELECT carrier, percentile_cont(ARRAY[0.1, 0.5]) WITHIN GROUP (ORDER BY $), mode() WITHIN GROUP (ORDER BY aircraft_type),
          percentile_disc(0.3) WITHIN GROUP (ORDER BY (flight_number - 50) / 7.0 DESC), rank(9) WITHIN GROUP (ORDER BY flight_number) FROM legs GROUP BY 1",

@@ -5,12 +5,14 @@
 
 use std::sync::Arc;
 
+use jiff::tz::TimeZone;
 use rayon::iter::{IntoParallelIterator as _, ParallelIterator as _};
 
 use crate::column::{Column, Values, index};
 use crate::error::Result;
 use crate::exec::environment::Env;
 use crate::exec::operators::aggregate::CompiledAggregate;
+use crate::exec::position::Scale;
 use crate::types::Datum;
 use crate::types::size::heap_bytes;
 
@@ -108,26 +110,69 @@ impl Collected {
         (starts, rows)
     }
 
+    /// Computes the result of one group.
     fn accumulate(&self, rows: &[RowAddress], env: &Env<'_>) -> Result<Datum> {
         env.check()?;
-        let values_of = |(segment, row): &RowAddress| {
-            let row = index(*row);
-            self.segments[index(*segment)].columns.iter().map(move |column| column.datum(row))
-        };
         let width = self.segments.first().map_or(0, |segment| segment.columns.len());
-        if self.call.is_buffered() {
-            let mut values = Vec::with_capacity(rows.len() * width);
-            rows.iter().for_each(|row| values.extend(values_of(row)));
-            return self.call.buffered_value(&values, env);
+        if !self.call.is_buffered() {
+            return self.feed(rows.iter().copied(), &(0..width).collect::<Vec<_>>(), env);
         }
-        let (mut accumulator, mut arguments) = (self.call.accumulator(), Vec::with_capacity(width));
+        if let Some(sorted) = self.sorted_by_position(rows) {
+            let key = self.call.is_ordered_set().then_some(0);
+            let arguments: Vec<usize> = (1..width).chain(key).collect();
+            return self.feed(sorted.into_iter().map(|(_, row)| row), &arguments, env);
+        }
+        let mut values = Vec::with_capacity(rows.len() * width);
+        for row in rows {
+            values.extend((0..width).map(|column| self.datum(*row, column)));
+        }
+        self.call.buffered_value(&values, env)
+    }
+
+    /// Sorts rows stably without copying their values. Returns `None` unless the call has one sort key whose values
+    /// have distinct integer positions.
+    fn sorted_by_position(&self, rows: &[RowAddress]) -> Option<Vec<(i64, RowAddress)>> {
+        let (direction, zone) = (self.call.only_direction()?, TimeZone::UTC);
+        let mut entries: Vec<(i64, RowAddress)> = Vec::with_capacity(rows.len());
+        for row in rows {
+            let position = match self.datum(*row, 0) {
+                Datum::Null if direction.nulls_first() => i64::MIN,
+                Datum::Null => i64::MAX,
+                Datum::Numeric(_) | Datum::Text(_) | Datum::Uuid(_) => return None,
+                value => match Scale::Exact.position(&value, &zone)? {
+                    // Nulls and all intervals beyond 64 bits share these positions.
+                    i64::MIN | i64::MAX => return None,
+                    position if direction.descending() => !position,
+                    position => position,
+                },
+            };
+            entries.push((position, *row));
+        }
+        entries.sort_by_key(|entry| entry.0);
+        Some(entries)
+    }
+
+    /// Accumulates `rows` in order. `columns` lists the accumulator's arguments.
+    fn feed(
+        &self,
+        rows: impl Iterator<Item = RowAddress>,
+        columns: &[usize],
+        env: &Env<'_>,
+    ) -> Result<Datum> {
+        let mut accumulator = self.call.accumulator();
+        let mut arguments: Vec<Datum> = Vec::with_capacity(columns.len());
         for row in rows {
             env.check()?;
             arguments.clear();
-            arguments.extend(values_of(row));
+            arguments.extend(columns.iter().map(|column| self.datum(row, *column)));
             self.call.feed(&mut *accumulator, &arguments, env)?;
         }
         accumulator.value(env.eval())
+    }
+
+    #[inline]
+    fn datum(&self, (segment, row): RowAddress, column: usize) -> Datum {
+        self.segments[index(segment)].columns[column].datum(index(row))
     }
 
     /// Returns the result of a group, after [`Collected::finish`].

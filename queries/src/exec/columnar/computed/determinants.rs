@@ -136,6 +136,20 @@ impl Determinants {
         Ok(())
     }
 
+    /// Computes the results for `rows` directly. The expression must be one call with a column as its argument. Returns
+    /// `None` unless the call truncates a timestamp to a fixed length, which gives too many classes.
+    pub(super) fn truncated(&self, columns: &[Arc<Column>], rows: &[u32]) -> Option<Column> {
+        let [Determinant::Bucket(column, buckets)] = &*self.0 else { return None };
+        let column = &columns[*column];
+        let Values::Int8(values) = &column.values else { return None };
+        let mut values = gather(values, rows, |it| it);
+        buckets.truncate(&mut values).then(|| Column {
+            kind: column.kind,
+            values: Values::Int8(values),
+            nulls: nulls(column, rows),
+        })
+    }
+
     /// Classifies `rows`. Returns `None` if each row must be evaluated, or if that is about as cheap.
     pub(super) fn classify(&self, columns: &[Arc<Column>], rows: &[u32]) -> Option<Classes> {
         if self.0.len() > DETERMINANTS_MAX {

@@ -14,8 +14,8 @@ use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::plan::{Expr, references};
-use crate::types::Datum;
 use crate::types::size::heap_bytes;
+use crate::types::{Datum, PgType};
 
 use super::filter::is_row_local;
 use super::flow::FlowColumn;
@@ -33,6 +33,8 @@ pub(super) struct ColumnExpression {
     /// The input columns that the expression references, in ascending order.
     inputs: Vec<usize>,
     determinants: Determinants,
+    /// Whether the expression is a call that takes a column as its second argument and returns a `timestamptz`.
+    may_truncate: bool,
     result: FlowColumn,
 }
 
@@ -56,7 +58,10 @@ impl ColumnExpression {
         };
         let inputs: Vec<usize> = references::columns(expression).into_iter().collect();
         let determinants = Determinants::of(builder, expression)?;
-        Ok(Some(Self { expression: compiled, inputs, determinants, result }))
+        let may_truncate = matches!(expression, Expr::Call(call)
+            if call.ty == PgType::TimestampTz
+                && matches!(call.arguments.get(1), Some(Expr::Column(..))));
+        Ok(Some(Self { expression: compiled, inputs, determinants, may_truncate, result }))
     }
 
     /// Returns the type of the result.
@@ -84,6 +89,11 @@ impl ColumnExpression {
             } else {
                 column.select(rows).into()
             }));
+        }
+        if self.may_truncate
+            && let Some(column) = self.determinants.truncated(columns, rows)
+        {
+            return Ok(Some(Arc::new(column)));
         }
         let column = match self.determinants.classify(columns, rows) {
             None => self.evaluate_each(columns, rows, env)?,

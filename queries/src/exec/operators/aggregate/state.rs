@@ -83,6 +83,21 @@ impl CompiledAggregate {
         !self.directions.is_empty()
     }
 
+    /// Returns the direction of the call's sort key, if it has exactly one and accumulates all its rows in that order.
+    pub(crate) fn only_direction(&self) -> Option<Direction> {
+        match *self.directions {
+            [direction] if !self.distinct && self.function.hypothetical.is_none() => {
+                Some(direction)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns whether the accumulator receives the sort keys after the arguments.
+    pub(crate) fn is_ordered_set(&self) -> bool {
+        self.function.ordered_set
+    }
+
     /// Returns the initial state for a new group.
     pub(crate) fn state(&self) -> GroupState {
         if self.counts {

@@ -25,6 +25,8 @@ pub struct TimeBuckets {
     resolution: Resolution,
     /// A local time at which a bucket starts.
     origin: i64,
+    /// Whether the call returns the start of the bucket, at the UTC offset of its argument.
+    is_truncation: bool,
 }
 
 impl TimeBuckets {
@@ -58,21 +60,39 @@ impl TimeBuckets {
                 let unit =
                     i64::from(stride.days).checked_mul(DAY)?.checked_add(stride.microseconds)?;
                 let resolution = Resolution { unit, has_date: true };
-                let is_usable = unit >= SECOND && SUPPORTED.contains(origin);
-                return is_usable.then_some(Self {
-                    zone: TimeZone::UTC,
-                    resolution,
-                    origin: *origin,
-                });
+                let is_usable = stride.months == 0
+                    && (SECOND..SUPPORTED.end).contains(&unit)
+                    && SUPPORTED.contains(origin);
+                let buckets =
+                    Self { zone: TimeZone::UTC, resolution, origin: *origin, is_truncation: true };
+                return is_usable.then_some(buckets);
             }
             _ => return None,
         };
-        Some(Self { zone, resolution, origin: 0 })
+        // Truncation to a day or more uses the UTC offset at the result.
+        let is_truncation = function.name == "date_trunc"
+            && function.result == PgType::TimestampTz
+            && resolution.unit < DAY;
+        Some(Self { zone, resolution, origin: 0, is_truncation })
     }
 
     /// Replaces each timestamp by the number of its bucket. Returns `false` and changes nothing if a timestamp is
     /// infinite or far from the present, or if the timestamps span many clock changes.
     pub fn assign(&self, timestamps: &mut [i64]) -> bool {
+        self.replace(timestamps, |bucket, offset| bucket * OFFSETS + offset)
+    }
+
+    /// Replaces each timestamp by the call's result, if the call truncates a `timestamptz` to a fixed length. Otherwise,
+    /// and in the cases of [`TimeBuckets::assign`], returns `false` and changes nothing.
+    pub fn truncate(&self, timestamps: &mut [i64]) -> bool {
+        let start = |bucket: i64, offset: i64| {
+            bucket * self.resolution.unit + self.origin - offset * SECOND
+        };
+        self.is_truncation && self.replace(timestamps, start)
+    }
+
+    /// Replaces each timestamp by a function of its local time in whole units, and its UTC offset in seconds.
+    fn replace(&self, timestamps: &mut [i64], result: impl Fn(i64, i64) -> i64) -> bool {
         let (Some(first), Some(last)) = (timestamps.iter().min(), timestamps.iter().max()) else {
             return true;
         };
@@ -91,7 +111,7 @@ impl TimeBuckets {
                 HOUR => local.div_euclid(HOUR),
                 _ => local.div_euclid(unit),
             };
-            *timestamp = bucket * OFFSETS + offset;
+            *timestamp = result(bucket, offset);
         }
         true
     }
