@@ -1,5 +1,6 @@
 //! Reads a few legs of a rotation or a few rotations of an airplane, at a cost that does not depend on their total number.
 
+use std::cmp::Ordering;
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{BlockTime, Leg, Registration, RotationId};
@@ -12,6 +13,12 @@ use super::snapshot::Snapshot;
 
 /// The number of legs that a scan steps over before it seeks to the next position. A seek costs about as much.
 const STEPS_MAX: usize = 32;
+
+/// The time before a leg's departure in which its predecessor usually departs: 24 hours, in microseconds.
+const NEARBY_MICROSECONDS: i64 = 24 * 3600 * 1_000_000;
+
+/// The previous and the next leg.
+pub(super) type Neighbours = (Option<RotationLeg>, Option<RotationLeg>);
 
 impl Snapshot {
     /// Returns the legs of a rotation that overlap `block`, latest first.
@@ -58,6 +65,32 @@ impl Snapshot {
         }
         self.chunk(&mut range, rows_max, AssignedRotation::decode)
     }
+}
+
+/// Returns the legs before and after `leg`, which need not be in its rotation. One short scan usually finds both.
+pub(super) fn neighbours_of(rows: &impl ReadRows, leg: &RotationLeg) -> Result<Neighbours> {
+    let (all, position) = (Range::prefix(Key::legs_of(leg.rotation)), leg.key());
+    let from = all.from.clone().int8(leg.departure.0.saturating_sub(NEARBY_MICROSECONDS));
+    let (mut previous, mut next, mut steps) = (None, None, 0_usize);
+    rows.visit(&Range { from, to: all.to.clone() }, Direction::Forward, &mut |key, value| {
+        match key.cmp(&*position) {
+            Ordering::Less => previous = Some(RotationLeg::decode(key, value)?),
+            Ordering::Equal => {}
+            Ordering::Greater => next = Some(RotationLeg::decode(key, value)?),
+        }
+        steps += 1;
+        let is_done = next.is_some() || steps == STEPS_MAX;
+        Ok(if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+    })?;
+    if next.is_none() && steps == STEPS_MAX {
+        let later = Range { from: position.clone().just_after(), to: all.to };
+        (previous, next) = (None, rows.first(&later, Direction::Forward, RotationLeg::decode)?);
+    }
+    if previous.is_none() {
+        let earlier = Range { from: all.from, to: Some(position) };
+        previous = rows.first(&earlier, Direction::Backward, RotationLeg::decode)?;
+    }
+    Ok((previous, next))
 }
 
 /// Returns the stored legs at, directly before and directly after each of `positions`, in order. The result may include
@@ -109,7 +142,7 @@ mod tests {
     use proptest::prelude::*;
     use rotabase_engine::db::DbOptions;
     use rotabase_engine::env::Timestamp;
-    use rotabase_engine::schedule::{AggregateId, Command};
+    use rotabase_engine::schedule::{AggregateId, Command, UtcTime};
 
     use super::super::follower::Follower;
     use super::super::history::Retention;
@@ -151,6 +184,26 @@ mod tests {
                 Action::Reschedule { leg, to, departure, minutes }
             }),
         ]
+    }
+
+    #[test]
+    fn neighbours_are_found_at_any_distance() {
+        // Legs that depart every ten minutes, every five hours, and every twenty days.
+        for stretch in [1, 30, 2880] {
+            let entry = |number: u8| {
+                let leg = entry(number);
+                RotationLeg { departure: UtcTime(leg.departure.0 * stretch), ..leg }
+            };
+            let mut rows = MemoryRows::new();
+            for leg in (2..200).step_by(2).map(entry) {
+                rows.put(leg.key(), &leg.encode());
+            }
+            for number in 0..=200_u8 {
+                let previous = (2..number).rfind(|it| it % 2 == 0).map(entry);
+                let next = (number + 1..200).find(|it| it % 2 == 0).map(entry);
+                assert_eq!(neighbours_of(&rows, &entry(number)).unwrap(), (previous, next));
+            }
+        }
     }
 
     #[test]

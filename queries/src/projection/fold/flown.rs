@@ -205,7 +205,7 @@ impl AirplaneSteps {
             match self.violations.insert(key.clone(), value.clone()) {
                 None => changes.push(ViolationChange::Added(key, value)),
                 Some(stored) if stored != value => {
-                    changes.push(ViolationChange::Updated(key, value))
+                    changes.push(ViolationChange::Updated(key, value));
                 }
                 Some(_) => {}
             }

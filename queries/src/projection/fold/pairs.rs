@@ -7,6 +7,7 @@ use rotabase_engine::schedule::{
 
 use super::super::count::Count;
 use super::super::key::{Key, table};
+use super::super::neighbours::{Neighbours, neighbours_of};
 use super::super::row::{Fields, RotationLeg};
 use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::super::violation::{
@@ -17,6 +18,12 @@ use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
 
 /// The number of legs that a scan reads in the time of one lookup of a leg's neighbours.
 const LEGS_PER_LOOKUP: usize = if cfg!(test) { 2 } else { 64 };
+
+/// The number of assignments that a scan reads in the time of one lookup of a rotation's airplanes.
+const ASSIGNMENTS_PER_LOOKUP: usize = 32;
+
+/// The number of such lookups after which a short-lived fold considers reading all assignments.
+const AIRPLANE_LOOKUPS_MIN: usize = if cfg!(test) { 2 } else { 8 };
 
 /// Whether two legs become consecutive or stop being consecutive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -270,7 +277,7 @@ impl<R: WriteRows> Fold<R> {
         }
         match self.orders.get(leg.rotation) {
             Some(legs) => Ok(order::neighbours(legs, leg)),
-            None => Ok((self.previous(leg)?, self.next(leg)?)),
+            None => neighbours_of(&self.rows, leg),
         }
     }
 
@@ -323,7 +330,7 @@ impl<R: WriteRows> Fold<R> {
 
     /// Returns the airplanes assigned to a rotation, ordered by registration.
     pub(super) fn airplanes_of(&mut self, rotation: RotationId) -> Result<Airplanes> {
-        if self.remembers_orders && !self.airplanes.were_asked {
+        if !self.airplanes.were_asked && self.are_all_airplanes_worth_reading()? {
             self.read_all_airplanes()?;
         }
         match self.airplanes.by_rotation.get(&rotation) {
@@ -331,6 +338,16 @@ impl<R: WriteRows> Fold<R> {
             None if self.airplanes.are_all => Ok(Airplanes::new()),
             None => self.read_airplanes(rotation),
         }
+    }
+
+    /// Returns whether to read all assignments. A short-lived fold does so once its lookups have cost about as much.
+    fn are_all_airplanes_worth_reading(&self) -> Result<bool> {
+        let lookups = self.airplanes.by_rotation.len();
+        if self.remembers_orders || lookups < AIRPLANE_LOOKUPS_MIN {
+            return Ok(self.remembers_orders);
+        }
+        let assignments = Count::AirplaneRotations.read(&self.rows)?;
+        Ok(usize::try_from(assignments).is_ok_and(|all| all <= lookups * ASSIGNMENTS_PER_LOOKUP))
     }
 
     /// Caches the airplanes of all rotations, if they fit. Most rotations have one airplane or none, and looking that
@@ -371,9 +388,6 @@ impl<R: WriteRows> Fold<R> {
         Ok(airplanes)
     }
 }
-
-/// The previous and the next leg.
-type Neighbours = (Option<RotationLeg>, Option<RotationLeg>);
 
 /// The airplanes to check ground times against. `None` checks only the airport's minimum.
 pub(super) type SmallChecks = smallvec::SmallVec<[Option<(Registration, MinimumGroundTime)>; 1]>;
