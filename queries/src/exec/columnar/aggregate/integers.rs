@@ -94,7 +94,7 @@ impl IntegerStates {
             IntegerOp::Max(_) => fold(states, of, nulls, groups, i64::max),
             // The sum of 2^31 32-bit values fits in 64 bits.
             IntegerOp::Sum | IntegerOp::Average => {
-                fold(states, of, nulls, groups, i64::wrapping_add)
+                fold(states, of, nulls, groups, i64::wrapping_add);
             }
         }
     }
