@@ -43,6 +43,7 @@ fn wanted_of_input(node: &PlanNode, wanted: Option<f64>) -> Option<f64> {
 
 /// Chooses between hashing and lookups for the joins of a plan, without entering its subqueries.
 fn visit(plan: &mut Plan, wanted: Option<f64>, budget: &PlanningBudget) {
+    ordered_join::limit_by_leading_keys(plan, budget);
     if let Some(ordered) = wanted.and_then(|wanted| ordered_join::in_order(plan, wanted, budget)) {
         *plan = ordered;
     }

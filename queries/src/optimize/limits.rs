@@ -13,6 +13,10 @@ const PUSH_DEPTH_MAX: usize = 32;
 /// Applies the rewrite to every limit of a plan, including those of its subqueries.
 pub(super) fn push_down(plan: &mut Plan) {
     walk::each_plan_mut(plan, &mut |plan| {
+        // A scan can return its first rows in order only if the sort is directly above it.
+        if let PlanNode::Limit { input, ties: Some(_), .. } = &mut plan.node {
+            return postpone_projection(input);
+        }
         let PlanNode::Limit { input, limit: Some(limit), offset, ties: None } = &mut plan.node
         else {
             return;

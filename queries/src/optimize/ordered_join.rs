@@ -2,17 +2,93 @@
 //!
 //! Cached columns return a scan's rows in any order without reading all of them. Lookups keep the order of their outer
 //! rows, so the join can stop at the limit.
+//!
+//! If that scan supplies only the leading keys, the join stops after the rows that tie with the last wanted one, and
+//! only those rows are sorted by all keys.
 
 use std::sync::Arc;
 
 use super::estimate::{self, OuterRows, lateral_conditions};
 use super::lateral::{LOOKUP_NODES_MAX, Side};
+use super::predicate::call;
 use super::{pushdown, shape};
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, SortKey, references, size, walk};
+use crate::types::functions::bounds::ROWS_CONSUMED;
 
 /// The lookups must be this many times cheaper than the sort, because the matching rows may all come late in the order.
 const GAIN_MIN: f64 = 4.0;
+
+/// The maximum number of leading keys by which a join is read in order before a sort by all keys.
+const LEADING_KEYS_MAX: usize = 2;
+
+/// If `plan` limits a sorted join of which one scan supplies only the leading keys, reduces the input of the sort to
+/// the first rows by those keys, with their ties.
+pub(super) fn limit_by_leading_keys(plan: &mut Plan, budget: &PlanningBudget) {
+    let PlanNode::Limit { input, limit: Some(limit), offset, ties: None } = &mut plan.node else {
+        return;
+    };
+    if !std::iter::once(&*limit).chain(&*offset).all(references::is_row_independent) {
+        return;
+    }
+    let wanted = estimate::row_count(limit) + offset.as_ref().map_or(0.0, estimate::row_count);
+    let Some(sort) = sort_below_projections(input) else { return };
+    let Some((ordered, leading)) = in_order_of_leading_keys(sort, wanted, budget) else { return };
+    let count = match offset {
+        Some(offset) => call(&ROWS_CONSUMED, vec![limit.clone(), offset.clone()]),
+        None => limit.clone(),
+    };
+    if let PlanNode::Sort { input, .. } = &mut sort.node {
+        **input = shape::wrap(ordered, |input| PlanNode::Limit {
+            input,
+            limit: Some(count),
+            offset: None,
+            ties: Some(leading),
+        });
+    }
+}
+
+fn sort_below_projections(plan: &mut Plan) -> Option<&mut Plan> {
+    if matches!(plan.node, PlanNode::Sort { .. }) {
+        return Some(plan);
+    }
+    let PlanNode::Project { input, .. } = &mut plan.node else { return None };
+    sort_below_projections(input)
+}
+
+/// Like [`in_order`], for the order of some leading keys, which it also returns.
+fn in_order_of_leading_keys(
+    sort: &Plan,
+    wanted: f64,
+    budget: &PlanningBudget,
+) -> Option<(Plan, Vec<SortKey>)> {
+    let PlanNode::Sort { input, keys } = &sort.node else { return None };
+    let below: &Plan = match &input.node {
+        PlanNode::Project { input, .. } => input,
+        _ => input,
+    };
+    let nodes = size::of_plan(input);
+    if keys.len() < 2
+        || !matches!(below.node, PlanNode::Join { .. } | PlanNode::Filter { .. })
+        || nodes > LOOKUP_NODES_MAX
+        || !references::is_repeatable_plan(input)
+        || !budget.allows_copy(nodes * (LEADING_KEYS_MAX + 1))
+    {
+        return None;
+    }
+    let ordered_by = |count: usize| ordered((**input).clone(), keys[..count].to_vec(), budget);
+    if ordered_by(keys.len()).is_some() {
+        return None;
+    }
+    let mut counts = (1..=LEADING_KEYS_MAX.min(keys.len() - 1)).rev();
+    let (ordered, count) = counts.find_map(|count| Some((ordered_by(count)?, count)))?;
+    let leading: Vec<Expr> = keys[..count].iter().map(|key| key.expression.clone()).collect();
+    let all = estimate::of(&ordered, OuterRows::NONE);
+    let ties = all.rows / estimate::distinct_values(all.clone(), &leading).rows.max(1.0);
+    let cost = all.cost_of(wanted + ties);
+    (cost * GAIN_MIN < estimate::of(sort, OuterRows::NONE).cost)
+        .then(|| (ordered, keys[..count].to_vec()))
+}
 
 /// Returns a plan that produces the rows of a sorted join in order, if its first `wanted` rows are much cheaper.
 pub(super) fn in_order(sort: &Plan, wanted: f64, budget: &PlanningBudget) -> Option<Plan> {

@@ -235,6 +235,21 @@ fn range_joins_give_the_same_answers_by_columns_and_by_rows() {
 }
 
 #[test]
+fn a_limited_join_reads_legs_in_the_order_of_its_leading_keys() {
+    let server = load(3_000);
+    // About 160 legs share each day of origin, so the limits of the last two queries fall among ties.
+    let queries = [
+        "SELECT departure_time, l.id, minimum_ground_time FROM $ AS l LEFT JOIN airports ON code = arrival_airport ORDER BY 1 DESC, 3, 2 LIMIT 3",
+        "SELECT day_of_origin, -flight_number, code FROM $ AS l JOIN airports ON code = arrival_airport ORDER BY 1, 2, 3 LIMIT 5 OFFSET 2",
+        "SELECT * FROM (SELECT departure_airport, day_of_origin, flight_number FROM $ AS l ORDER BY 2 DESC FETCH FIRST 2 ROWS WITH TIES) t ORDER BY 2, 3",
+    ];
+    compare_some(&server, &[], &queries, 3);
+    let plan =
+        server.psql(&format!("EXPLAIN {}", queries[0].replace('$', "legs"))).expect_success();
+    assert_eq!(plan.matches("Limit").count(), 2, "{plan}");
+}
+
+#[test]
 fn column_scans_respect_own_writes_and_time_travel() {
     let server = load(3_000);
     let script = "
