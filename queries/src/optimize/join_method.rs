@@ -16,6 +16,9 @@ use super::{nulls, ordered_join, pushdown, shape};
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, SubqueryKind, references, size, walk};
 
+/// An input that costs less, such as a table of ten rows, is always hashed. Lookups could gain almost nothing.
+const INPUT_COST_MIN: f64 = 8.0;
+
 /// A lookup must be this many times cheaper than reading the whole input. Otherwise the condition has not narrowed it.
 const LOOKUP_GAIN_MIN: f64 = 2.0;
 
@@ -104,7 +107,8 @@ impl Attempt<'_> {
         budget: &PlanningBudget,
     ) -> Option<Lookup> {
         let outer_cost = self.outer.cost_of(self.loops);
-        if outer_cost + (self.loops + 1.0) * cost::KEY_LOOKUP >= limit {
+        let least_cost = outer_cost + (self.loops + 1.0) * cost::KEY_LOOKUP;
+        if self.whole.cost < INPUT_COST_MIN || least_cost >= limit {
             return None;
         }
         let (nodes, is_scan) =
