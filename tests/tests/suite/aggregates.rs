@@ -34,7 +34,7 @@ const TIME_KEYS: [&str; 17] = [
     "nullif(departure_time, '2023-01-01 00:07Z')::date",
 ];
 
-/// Queries in which `$` stands for the block time.
+/// Queries in which `$` is replaced by the block time.
 const QUERIES: [&str; 21] = [
     "SELECT aircraft_type, sum($), avg($), min($), max($), count($) FROM legs GROUP BY 1",
     "SELECT carrier, sum(extract(epoch FROM $)), avg(extract(epoch FROM $) / 7), stddev(extract(epoch FROM $)) FROM legs GROUP BY 1",

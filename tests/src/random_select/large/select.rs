@@ -8,7 +8,7 @@ use super::super::source::Source;
 use super::restriction::Size;
 use super::{Select, select_list};
 
-/// Expressions by which dashboards group legs. `$` stands for the alias.
+/// Expressions by which dashboards group legs. `$` is replaced by the alias.
 const DIMENSIONS: [&str; 18] = [
     "$.departure_airport",
     "$.departure_airport",
@@ -30,7 +30,7 @@ const DIMENSIONS: [&str; 18] = [
     "CASE WHEN $.arrival_time - $.departure_time < interval '2 hours' THEN 'short' ELSE 'long' END",
 ];
 
-/// Aggregates that dashboards compute over legs. `$` stands for the alias.
+/// Aggregates that dashboards compute over legs. `$` is replaced by the alias.
 const MEASURES: [&str; 16] = [
     "count(*)",
     "count(*)",
@@ -50,7 +50,7 @@ const MEASURES: [&str; 16] = [
     "percentile_cont(0.9) WITHIN GROUP (ORDER BY $.arrival_time - $.departure_time)",
 ];
 
-/// Window function calls over legs. `$` stands for the alias.
+/// Window function calls over legs. `$` is replaced by the alias.
 const WINDOW_CALLS: [&str; 9] = [
     "row_number() OVER w",
     "rank() OVER w",
