@@ -189,7 +189,9 @@ impl Graph {
         for condition in movable {
             let needs = self.needs(&condition);
             if needs.len() > 1 {
-                needs.iter().for_each(|input| own[*input].1.push(search.conditions.len()));
+                for input in &needs {
+                    own[*input].1.push(search.conditions.len());
+                }
                 search.conditions.push((condition, needs));
             } else {
                 own[needs.first().copied().unwrap_or(0)].0.push(condition);

@@ -330,7 +330,9 @@ fn inline_operands(expr: &mut Expr, values: &[Expr]) {
         }
         // The body of a nested construct sees only its own operands.
         Expr::Let { operands, .. } => {
-            operands.iter_mut().for_each(|it| inline_operands(it, values))
+            for operand in operands {
+                inline_operands(operand, values);
+            }
         }
         _ => walk::parts_mut(expr, &mut |part| inline_operands(part, values)),
     }

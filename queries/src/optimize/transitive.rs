@@ -145,7 +145,7 @@ fn search(plan: &Plan, depth: usize) -> Vec<Expr> {
             add_restrictions(walk::conjuncts_of(predicate), &mut found);
         }
         PlanNode::Project { input, expressions } => {
-            found = computed(search(input, depth), expressions)
+            found = computed(search(input, depth), expressions);
         }
         PlanNode::Aggregate { input, group, grouping_sets, .. } if grouping_sets.len() == 1 => {
             found = computed(search(input, depth), group);

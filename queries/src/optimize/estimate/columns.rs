@@ -67,7 +67,7 @@ impl ColumnEstimate {
     /// Returns the table if the column is one of its dates or times.
     pub(super) fn timeline(&self) -> Option<*const Table> {
         let (table, column) = self.origin.as_ref()?;
-        is_temporal(table.relation.schema().columns.get(*column)?.ty).then(|| Rc::as_ptr(table))
+        is_temporal(table.relation.schema().columns.get(*column)?.ty).then_some(Rc::as_ptr(table))
     }
 
     /// Returns the fraction of the table's values that lie within [`Self::ranks`].

@@ -153,7 +153,7 @@ fn evaluation_cost<'e>(expressions: impl IntoIterator<Item = &'e Expr>) -> f64 {
         // A subquery in a `CASE` or a `COALESCE` is a fallback for few rows.
         if !matches!(expr, Expr::Case { .. } | Expr::Coalesce(..)) {
             walk::visit_subqueries(expr, &mut |it| {
-                sum += f64::from(it.correlated) * cost::SUBQUERY
+                sum += f64::from(it.correlated) * cost::SUBQUERY;
             });
         }
     }

@@ -96,7 +96,7 @@ pub(super) fn restrict<'e>(
             let selectivity = input.other(columns, condition);
             match Compared::of(condition).map(|it| it.comparison) {
                 Some(Comparison::Equal) if references::uses_enclosing_row(condition) => {
-                    keys *= selectivity
+                    keys *= selectivity;
                 }
                 None | Some(Comparison::NotEqual) => residual *= selectivity,
                 Some(_) => searched *= selectivity,
