@@ -72,7 +72,7 @@ struct JoinSource<const K: usize> {
     memory: Reservation,
 }
 
-/// The work that the pieces of a [`JoinSource`] stand for. A piece's `from` is its key in `parts`.
+/// The unread input behind each piece of a [`JoinSource`]. A piece's `from` is its key in `parts`.
 #[derive(Default)]
 struct Unread {
     parts: BTreeMap<u128, Part>,

@@ -101,7 +101,7 @@ pub(super) fn build(
     on: Option<&Expr>,
 ) -> Result<BoxOperator> {
     let condition = JoinCondition::split(on, layout.left_width);
-    let strategy = Strategy::new(builder, (left, right), layout.kind, &condition, on);
+    let mut strategy = Strategy::new(builder, (left, right), layout.kind, &condition, on);
     let mut filter = |plan, first, is_needed: bool| {
         if is_needed { None } else { RuntimeFilter::new(builder, plan, first, on) }
     };
@@ -109,6 +109,10 @@ pub(super) fn build(
         filter(left, 0, layout.keeps_left() || strategy.reads_left || is_whole_table(right));
     let is_needed = layout.keeps_right() || strategy.reads_right || is_whole_table(left);
     let right_filter = filter(right, layout.left_width, is_needed);
+    if layout.kind == JoinKind::Semi && left_filter.is_some() && right_filter.is_none() {
+        // Reading ahead on the left would be wasted, because the right rows restart that scan.
+        strategy.starts_left = false;
+    }
     let left_operator = builder.operator(left)?;
     let right_operator = if builder.is_rescanned() {
         // The columnar join would load the right input again in each run.

@@ -40,7 +40,9 @@ pub(crate) fn build(
     {
         let mut on = on.cloned();
         let exchange = |it: usize| it.checked_sub(left_width).unwrap_or(it + right_width);
-        on.iter_mut().for_each(|on| references::renumber(on, &exchange));
+        if let Some(on) = &mut on {
+            references::renumber(on, &exchange);
+        }
         let layout =
             Layout { kind, left_width: right_width, right_width: left_width, is_swapped: true };
         builder.unshare(right);
