@@ -247,6 +247,36 @@ proptest! {
 }
 
 #[test]
+fn walk_over_scattered_keys_reads_its_snapshot_and_stops_on_request() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = open(directory.path(), &["legs"], false).unwrap();
+    let legs = db.family("legs");
+    let write_even_keys = |value: u8| {
+        let mut batch = db.batch();
+        for key in (0..20_000_u16).step_by(2) {
+            batch.put(legs, &key.to_be_bytes(), &[value]);
+        }
+        db.write(batch, Durability::NoWal).unwrap();
+    };
+    write_even_keys(1);
+    db.flush(&[legs]).unwrap();
+    let snapshot = db.snapshot();
+    write_even_keys(2);
+    // The keys are 50 rows apart, and every second one is absent.
+    let keys: Vec<[u8; 2]> = (0..20_000_u16).step_by(101).map(u16::to_be_bytes).collect();
+    for limit in [10, usize::MAX] {
+        let mut found = Vec::new();
+        let mut visit = |at: usize, value: &[u8]| {
+            found.push((at, value[0]));
+            if found.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        snapshot.walk(legs, &keys, &mut visit).unwrap();
+        let expected = (0..keys.len()).step_by(2).take(limit).map(|at| (at, 1));
+        assert_eq!(found, expected.collect::<Vec<_>>());
+    }
+}
+
+#[test]
 fn ingestion_makes_its_rows_and_earlier_writes_durable() {
     let directory = tempfile::tempdir().unwrap();
     let db = open(directory.path(), &["legs"], false).unwrap();
