@@ -86,9 +86,10 @@ impl LegReader {
         let (position, segment, row) = self.view.locate(row);
         let rotations = segment.column(ROTATION);
         let code = rotations.code(row);
-        let [carrier, number, suffix] = match code == rotations.null_code() {
-            true => FLIGHT.map(|column| segment.column(column).code(row)),
-            false => [0; 3],
+        let [carrier, number, suffix] = if code == rotations.null_code() {
+            FLIGHT.map(|column| segment.column(column).code(row))
+        } else {
+            [0; 3]
         };
         if self.owners.len() >= OWNERS_MAX {
             self.owners.clear();

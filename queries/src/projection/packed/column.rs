@@ -373,7 +373,9 @@ impl PackedColumn {
             with_codes!(self, |code| compact(rows, |row| code(row).wrapping_sub(start) < width));
         } else if index(self.cardinality()) <= rows.len() * 16 {
             let mut wanted = vec![false; index(self.cardinality())];
-            ranges.iter().for_each(|it| wanted[index(it.start)..index(it.end)].fill(true));
+            for range in ranges {
+                wanted[index(range.start)..index(range.end)].fill(true);
+            }
             with_codes!(self, |code| compact(rows, |row| wanted[index(code(row))]));
         } else {
             rows.retain(|row| contains(ranges, self.code(*row)));

@@ -145,9 +145,10 @@ impl Walk {
             let is_tied =
                 |row: &&u32| first.iter().chain(&second).all(|it| it.code(**row) == it.code(last));
             while let Some(span) = if backward { self.spans.back() } else { self.spans.front() } {
-                let tied = match backward {
-                    true => at(span).iter().rev().take_while(is_tied).count(),
-                    false => at(span).iter().take_while(is_tied).count(),
+                let tied = if backward {
+                    at(span).iter().rev().take_while(is_tied).count()
+                } else {
+                    at(span).iter().take_while(is_tied).count()
                 };
                 let Some(span) = (tied > 0).then(|| self.take(tied, backward)).flatten() else {
                     break;

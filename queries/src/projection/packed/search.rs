@@ -173,7 +173,9 @@ impl Sweep {
                 compact(&mut rows, |row| !part.deleted.contains(row));
             }
             if part.first > 0 {
-                rows.iter_mut().for_each(|row| *row += part.first);
+                for row in &mut rows {
+                    *row += part.first;
+                }
             }
             all = match all.is_empty() {
                 true => rows,

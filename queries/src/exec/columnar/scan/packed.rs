@@ -151,10 +151,8 @@ impl PackedScan {
             return Ok(Opened::Unavailable);
         };
         let query = self.search.query(&accesses, demand, env).filter(|_| !is_limited);
-        let rows_min = match self.is_root {
-            true if self.residual.is_empty() => ROOT_ROWS_MIN,
-            _ => FLOW_ROWS_MIN,
-        };
+        let rows_min =
+            if self.is_root && self.residual.is_empty() { ROOT_ROWS_MIN } else { FLOW_ROWS_MIN };
         let query = query.map(|query| (view.estimate(&query.predicates), query));
         let Some((estimate, query)) = query.filter(|(estimate, _)| *estimate >= rows_min) else {
             self.few_rows_runs += 1;
