@@ -80,11 +80,36 @@ impl Scan<'_> {
             choices.truncate(1);
             return choices.pop();
         }
+        // A transaction records the rotations that it looks up, including empty ones. Which transactions conflict must
+        // not depend on statistics.
+        if let Some(position) = self.lookup_by_reference(&choices) {
+            return Some(choices.swap_remove(position));
+        }
         let costs =
             choices.into_iter().map(|it| (self.index_cost(&it, conditions, OuterRows::NONE), it));
         // A worse match must be clearly cheaper, because the estimates are rough.
         let best = costs.reduce(|best, next| if next.0 * 2.0 < best.0 { next } else { best });
         best.map(|(_, choice)| choice)
+    }
+
+    /// Returns the position of the choice that looks up values of the relation's only foreign key, unless the best
+    /// match looks up primary keys.
+    fn lookup_by_reference(self, choices: &[Choice]) -> Option<usize> {
+        let schema = self.relation.schema();
+        let [key] = &*schema.foreign_keys else { return None };
+        let looked_up = |choice: &Choice| match &choice.access {
+            ScanAccess::Index { index, prefix, .. } if !prefix.is_empty() => {
+                schema.indexes.get(*index)
+            }
+            ScanAccess::IndexAny { index, .. } => schema.indexes.get(*index),
+            _ => None,
+        };
+        if looked_up(choices.first()?).is_some_and(|index| index.primary) {
+            return None;
+        }
+        choices.iter().position(|choice| {
+            looked_up(choice).is_some_and(|index| index.columns.starts_with(&key.columns))
+        })
     }
 
     fn index_cost(self, choice: &Choice, conditions: &[Expr], outer: OuterRows<'_>) -> f64 {
