@@ -20,11 +20,10 @@ use crate::error::Result;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::explain::Counters;
-use crate::plan::{Expr, JoinKind, Plan, PlanNode};
+use crate::plan::{Expr, Plan};
 use crate::readers::{PARALLEL_ROWS_MIN, readers};
 
 use super::filter::{Filter, Filtered};
-use super::{aggregate, join, scan, window};
 
 /// A group of rows stored as columns, with a selection vector.
 #[derive(Clone, Debug)]
@@ -80,50 +79,6 @@ pub(crate) struct Flow {
 }
 
 impl Flow {
-    /// Compiles a plan into a flow, or returns `None` if it cannot run on columns.
-    pub(crate) fn of(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
-        if !builder.allows_columnar(plan) {
-            return Ok(None);
-        }
-        match &plan.node {
-            PlanNode::Scan { .. } => scan::stage(builder, plan),
-            PlanNode::Filter { input, predicate } => {
-                let Some(input) = Self::input(builder, input)? else { return Ok(None) };
-                input.filtered(builder, Some(predicate))
-            }
-            PlanNode::Project { input, expressions } => {
-                let Some(input) = Self::input(builder, input)? else { return Ok(None) };
-                Ok(input.projected(expressions))
-            }
-            PlanNode::Join { left, right, kind, on, lateral: false } => {
-                if matches!(kind, JoinKind::Right | JoinKind::Full) {
-                    return Ok(None);
-                }
-                join::stage(builder, left, right, *kind, on.as_ref())
-            }
-            PlanNode::Window { input, calls } => window::stage(builder, input, calls),
-            PlanNode::Aggregate { input, group, grouping_sets, aggregates } => {
-                aggregate::stage(builder, input, group, grouping_sets, aggregates)
-            }
-            PlanNode::Distinct { input, on: None } => {
-                // DISTINCT is equivalent to grouping by all columns.
-                let columns = input.columns.iter().enumerate();
-                let group: Vec<Expr> = columns.map(|(at, it)| Expr::Column(at, it.ty)).collect();
-                if group.is_empty() {
-                    return Ok(None);
-                }
-                aggregate::stage(builder, input, &group, &[(0..group.len()).collect()], &[])
-            }
-            _ => Ok(None),
-        }
-    }
-
-    /// Like [`Flow::of`], for the input of another stage. Adds the counters for `EXPLAIN ANALYZE` if they are
-    /// requested.
-    pub(super) fn input(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
-        Ok(Self::of(builder, plan)?.map(|flow| flow.counted(builder, plan)))
-    }
-
     /// Reports the flow's rows as those of `plan`, if `EXPLAIN ANALYZE` is requested.
     pub(super) fn counted(self, builder: &mut Builder<'_>, plan: &Plan) -> Self {
         let Some(counters) = builder.counters(plan) else { return self };
@@ -144,7 +99,7 @@ impl Flow {
     }
 
     /// Adds a projection stage. Returns `None` if an expression is not a plain column reference.
-    fn projected(self, expressions: &[Expr]) -> Option<Self> {
+    pub(super) fn projected(self, expressions: &[Expr]) -> Option<Self> {
         let column = |expression: &Expr| match expression {
             Expr::Column(column, _) => Some(*column),
             _ => None,

@@ -17,6 +17,7 @@
 //! columns for the snapshot, or the scan may find too few rows to gain from them.
 
 mod aggregate;
+mod compile;
 mod computed;
 mod filter;
 mod flow;
