@@ -1,4 +1,4 @@
-//! A search for the [direct path](crate::exec::direct), which must not block its thread.
+//! A search for the [direct path](mod@crate::exec::direct), which must not block its thread.
 
 use crate::error::Result;
 use crate::exec::Batch;
