@@ -251,7 +251,9 @@ mod tests {
             let mut model = long_rotation();
             feed.append(&std::mem::take(&mut model.happened));
             folded("bulk", 0);
-            edits.into_iter().for_each(|edit| model.act(edit));
+            for edit in edits {
+                model.act(edit);
+            }
             feed.append(&model.happened);
             // A new follower has no cached rotations.
             prop_assert_eq!(folded("bulk", 0), folded("singly", usize::MAX));

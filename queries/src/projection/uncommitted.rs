@@ -120,7 +120,7 @@ impl Snapshot {
         Ok((self, Reversal(replaced)))
     }
 
-    /// Takes back the latest [`Self::with_more_reversibly`] that is still in effect. The snapshot must not have been
+    /// Undoes the latest [`Self::with_more_reversibly`] that is still in effect. The snapshot must not have been
     /// changed in any other way since.
     #[must_use]
     pub fn reverted(mut self, reversal: Reversal) -> Self {
@@ -184,7 +184,9 @@ impl Snapshot {
             seen.forget(key);
             pending.forget(key);
         }
-        seen.iter().for_each(|(key, value)| pending.set(key.clone(), value));
+        for (key, value) in seen.iter() {
+            pending.set(key.clone(), value);
+        }
         let mut rebased = newest.clone();
         *rebased.pending_mut() = pending;
         Ok(Some(rebased))
@@ -215,7 +217,9 @@ mod tests {
     fn events_after(history: &[&[Action]], actions: &[Action]) -> Vec<Happened> {
         let mut model = Model::of(&history.concat());
         model.happened.clear();
-        actions.iter().for_each(|action| model.act(*action));
+        for action in actions {
+            model.act(*action);
+        }
         model.happened
     }
 

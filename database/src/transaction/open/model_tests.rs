@@ -25,6 +25,7 @@ fn leg_id(number: u16) -> LegId {
     LegId(Uuid::from_u128(number.into()))
 }
 
+#[expect(clippy::unnecessary_box_returns, reason = "commands hold boxed legs")]
 fn leg(number: u16, departure: i64, length: i64) -> Box<Leg> {
     let flight = FlightId {
         carrier: "LH".parse().unwrap(),

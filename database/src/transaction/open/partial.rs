@@ -2,7 +2,7 @@
 //!
 //! A command for one leg depends only on that leg and on the legs that overlap its new times. A command for one
 //! assignment depends only on that assignment and on whether the airplane has none, one or several. A state that holds
-//! just these *parts* therefore decides the command as the complete state would, whatever the aggregate's size.
+//! just these *parts* therefore decides the command as the complete state would.
 //!
 //! Two invariants make that correct:
 //!

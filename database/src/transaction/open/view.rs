@@ -41,7 +41,7 @@ struct Applied {
     snapshot: Snapshot,
     /// The length of the prefix.
     events: usize,
-    /// The latest ranges of applied events that a rollback to a savepoint may take back, oldest first.
+    /// The latest ranges of applied events that a rollback to a savepoint may undo, oldest first.
     reversals: VecDeque<(Range<usize>, Reversal)>,
     reversal_bytes: usize,
     caches: FoldCaches,
@@ -80,7 +80,7 @@ impl Applied {
         Ok(self)
     }
 
-    /// Takes back events until at most `events` remain. Returns `None` if that is not possible.
+    /// Undoes events until at most `events` remain. Returns `None` if that is not possible.
     fn truncated(mut self, events: usize) -> Option<Self> {
         while self.events > events {
             let (range, reversal) = self.reversals.pop_back()?;
@@ -182,7 +182,7 @@ impl View {
         draft.events().len() - self.above.as_ref().map_or(0, |above| above.events)
     }
 
-    /// Takes back all but the first `events` events, after a rollback.
+    /// Undoes all but the first `events` events, after a rollback.
     pub(super) fn truncate(&mut self, events: usize) {
         self.above = self.above.take().and_then(|above| above.truncated(events));
     }

@@ -251,7 +251,7 @@ mod tests {
             match change {
                 ViolationChange::Added(key, value) => assert!(stored.insert(key, value).is_none()),
                 ViolationChange::Updated(key, value) => {
-                    assert!(stored.insert(key, value).is_some())
+                    assert!(stored.insert(key, value).is_some());
                 }
                 ViolationChange::Removed(key) => assert!(stored.remove(&key).is_some()),
             }
