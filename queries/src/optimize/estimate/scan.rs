@@ -80,9 +80,9 @@ impl Scan<'_> {
             choices.truncate(1);
             return choices.pop();
         }
-        // A transaction records the rotations that it looks up, including empty ones. Which transactions conflict must
+        // A transaction records the keys that it looks up, including missing ones. Which transactions conflict must
         // not depend on statistics.
-        if let Some(position) = self.lookup_by_reference(&choices) {
+        if let Some(position) = self.tracked_lookup(&choices) {
             return Some(choices.swap_remove(position));
         }
         let costs =
@@ -92,11 +92,10 @@ impl Scan<'_> {
         best.map(|(_, choice)| choice)
     }
 
-    /// Returns the position of the choice that looks up values of the relation's only foreign key, unless the best
-    /// match looks up primary keys.
-    fn lookup_by_reference(self, choices: &[Choice]) -> Option<usize> {
+    /// Returns the position of the best match if it looks up primary keys, and otherwise that of the choice that looks
+    /// up values of the relation's only foreign key.
+    fn tracked_lookup(self, choices: &[Choice]) -> Option<usize> {
         let schema = self.relation.schema();
-        let [key] = &*schema.foreign_keys else { return None };
         let looked_up = |choice: &Choice| match &choice.access {
             ScanAccess::Index { index, prefix, .. } if !prefix.is_empty() => {
                 schema.indexes.get(*index)
@@ -105,8 +104,9 @@ impl Scan<'_> {
             _ => None,
         };
         if looked_up(choices.first()?).is_some_and(|index| index.primary) {
-            return None;
+            return Some(0);
         }
+        let [key] = &*schema.foreign_keys else { return None };
         choices.iter().position(|choice| {
             looked_up(choice).is_some_and(|index| index.columns.starts_with(&key.columns))
         })
