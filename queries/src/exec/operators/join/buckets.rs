@@ -2,8 +2,8 @@
 //! columnar join share this index.
 //!
 //! Binary search finds the rows within the bounds of the first range key. A tree of maxima then skips the rows that
-//! fail the bound of the second. Interval overlap therefore costs logarithmic time per match, whatever the lengths of
-//! the intervals.
+//! fail the bound of the second. Interval overlap therefore costs logarithmic time per match, even for long
+//! intervals.
 
 use std::ops::Range;
 

@@ -32,7 +32,7 @@ pub(crate) fn build(
     if lateral {
         return lateral::build(builder, left, right, layout, on);
     }
-    // A table outlasts a rescan only if its rows do not change, so the unchanging input goes on the right.
+    // A rescan can reuse the hash table of the right input, so the input without outer references goes there.
     if kind == JoinKind::Inner
         && builder.is_rescanned()
         && !builder.is_invariant(right)
