@@ -4,6 +4,8 @@
 --   pgbench -n -c 64 -T 10 -D slot=0 -f add_leg_with_id.sql
 \set r random(0, 999)
 \set slot :slot + 1
+-- A slot is a minute. The day of origin follows it, because a distant one would cause a warning for each statement.
+\set day :slot / 1440
 INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
-VALUES (gen_random_uuid(), ('00000000-0000-4000-8000-' || lpad(to_hex(:client_id * 1000 + :r), 12, '0'))::uuid, 'LH', :r + 1, '2026-01-01', 'FRA', 'MUC',
+VALUES (gen_random_uuid(), ('00000000-0000-4000-8000-' || lpad(to_hex(:client_id * 1000 + :r), 12, '0'))::uuid, 'LH', :r + 1, date '2026-01-01' + :day::int, 'FRA', 'MUC',
   timestamptz '2026-01-01 00:00Z' + interval '1 minute' * :slot, timestamptz '2026-01-01 00:00:59Z' + interval '1 minute' * :slot);

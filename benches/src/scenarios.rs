@@ -42,13 +42,14 @@ pub(crate) struct Side {
 pub(crate) const ROTABASE: Side = Side {
     add_legs: "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, \
                arrival_airport, departure_time, arrival_time) \
-               SELECT $1::text::uuid, 'LH', g, '2026-01-01', 'FRA', 'MUC', \
+               SELECT $1::text::uuid, 'LH', g, date '2026-01-01' + ($2::bigint / 1440)::int, 'FRA', 'MUC', \
                timestamptz '2026-01-01 00:00Z' + interval '1 minute' * ($2::bigint + g), \
                timestamptz '2026-01-01 00:00:59Z' + interval '1 minute' * ($2::bigint + g) \
                FROM generate_series(1, 100) g",
     add_leg: "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, \
               arrival_airport, departure_time, arrival_time) \
-              VALUES ($1::text::uuid, 'LH', 1 + $2::bigint % 9000, '2026-01-01', 'FRA', 'MUC', \
+              VALUES ($1::text::uuid, 'LH', 1 + $2::bigint % 9000, \
+              date '2026-01-01' + ($2::bigint / 1440)::int, 'FRA', 'MUC', \
               timestamptz '2026-01-01 00:00Z' + interval '1 minute' * $2::bigint, \
               timestamptz '2026-01-01 00:00:59Z' + interval '1 minute' * $2::bigint)",
     create_rotation: "INSERT INTO rotations (id) VALUES ($1::text::uuid)",
@@ -58,7 +59,8 @@ pub(crate) const ROTABASE: Side = Side {
 
 const POSTGRES: Side = Side {
     add_legs: "SELECT add_legs($1::text::uuid, $2::bigint, 100)",
-    add_leg: "SELECT add_leg($1::text::uuid, 'LH', (1 + $2::bigint % 9000)::int, '2026-01-01', 'FRA', 'MUC', \
+    add_leg: "SELECT add_leg($1::text::uuid, 'LH', (1 + $2::bigint % 9000)::int, \
+              date '2026-01-01' + ($2::bigint / 1440)::int, 'FRA', 'MUC', \
               timestamptz '2026-01-01 00:00Z' + interval '1 minute' * $2::bigint, \
               timestamptz '2026-01-01 00:00:59Z' + interval '1 minute' * $2::bigint)",
     create_rotation: "SELECT create_rotation($1::text::uuid, NULL)",

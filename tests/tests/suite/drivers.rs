@@ -102,7 +102,8 @@ fn pgbench_runs_scripts_in_all_query_modes() {
             "",
         )
         .expect_success();
-    let mut slot = 0;
+    // A long run reaches slots that are weeks after the first one.
+    let mut slot = 100_000;
     for mode in ["simple", "extended", "prepared"] {
         for (name, rows) in [("add_leg.sql", true), ("look_up.sql", false), ("verdict.sql", false)]
         {
@@ -129,6 +130,7 @@ fn pgbench_runs_scripts_in_all_query_modes() {
                 "{mode} {name}: {out}{}",
                 printed.err
             );
+            assert!(!printed.err.contains("WARNING"), "{mode} {name}: {}", printed.err);
             slot += if rows { 20 } else { 0 };
         }
     }
