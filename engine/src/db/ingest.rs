@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 use rocksdb::{DB, IngestExternalFileOptions, Options, SstFileWriter};
 
 use crate::db::options::unfiltered_file_options;
-use crate::db::{Backend, Db, Family, StoreError};
+use crate::db::{Backend, Db, Family, StoreError, perf_counters};
 
 /// The number of level-0 files at which ingestion is refused. Files can be ingested faster than they are compacted, and
 /// each one slows every read. Ordinary writes, in contrast, stall until compaction catches up.
@@ -149,6 +149,7 @@ impl CompleteFile {
 impl IngestionWriter<'_> {
     /// Writes a row. `key` must be greater than all earlier keys of the file.
     pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        perf_counters::disable();
         self.is_empty = false;
         Ok(self.writer.put(key, value)?)
     }

@@ -29,6 +29,7 @@ mod disk_usage;
 mod ingest;
 mod memory;
 mod options;
+mod perf_counters;
 mod reserve;
 mod scan_guard;
 mod snapshot;
@@ -346,6 +347,8 @@ impl Db {
 
     /// Returns RocksDB's handle of a column family. `raw` must be this database's backend.
     pub(crate) fn handle<'d>(&self, raw: &'d DB, family: Family) -> &'d ColumnFamily {
+        // Every read and every change of a batch needs a handle, so this covers the threads that do either.
+        perf_counters::disable();
         raw.cf_handle(self.name(family)).expect("column families are never dropped while open")
     }
 
@@ -453,6 +456,7 @@ impl Db {
         }
         match (&self.backend, batch.changes) {
             (Backend::Directory(raw), BatchBackend::Directory(changes)) => {
+                perf_counters::disable();
                 let mut options = WriteOptions::default();
                 options.disable_wal(durability == Durability::NoWal);
                 raw.write_opt(changes, &options).map_err(|error| self.record_corruption(error))
