@@ -16,6 +16,7 @@
 //! storage from [`db`]. [`schedule`] implements the flight schedule domain; the other modules are independent of it.
 
 pub mod aggregates;
+mod checksum;
 pub mod db;
 pub mod domain;
 pub mod entry;

@@ -42,7 +42,7 @@ pub fn unseal_or_corrupted<'v>(
 }
 
 fn checksum(key: &[u8], value: &[u8]) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c(key), value)
+    crate::checksum::of_parts([key, value])
 }
 
 #[cfg(test)]

@@ -80,8 +80,7 @@ const OFFSET_BYTES: usize = 4;
 /// Computes the checksum of an event record. It covers the ordinal and the aggregate id, so that a corrupt offset table
 /// or id back-reference cannot substitute one event for another.
 fn record_checksum(ordinal: u32, aggregate: &[u8], rest: &[u8]) -> u32 {
-    let checksum = crc32c::crc32c(&ordinal.to_be_bytes());
-    crc32c::crc32c_append(crc32c::crc32c_append(checksum, aggregate), rest)
+    crate::checksum::of_parts([ordinal.to_be_bytes().as_slice(), aggregate, rest])
 }
 
 /// The origin of a change, as reported by the client. Consecutive events with equal metadata share one stored copy.
