@@ -8,17 +8,16 @@
 //! Snapshots share the current maps, which are copied on write.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use crate::db::memory_rows::RowMap;
 use crate::db::{Direction, Durability, KeyRange, ScanVisitor, StoreError};
 use crate::planted::{self, Bug};
-
-type RowMap = Arc<BTreeMap<Vec<u8>, Bytes>>;
 
 /// The simulated disk of one node.
 #[derive(Debug, Default)]
@@ -153,7 +152,7 @@ impl MemoryDisk {
                         .values_mut()
                         .nth(left)
                         .expect("the value is below the count");
-                    table.flushed = Arc::clone(&table.current);
+                    table.flushed = table.current.clone();
                 }
                 return;
             }
@@ -170,7 +169,7 @@ impl MemoryDisk {
             let count = table.current.len();
             let at = pick.checked_rem(count)?;
             let (key, value) = table.current.iter().nth(at).expect("the value is below the count");
-            let (key, mut damaged) = (key.clone(), value.to_vec());
+            let (key, mut damaged) = (key.to_vec(), value.to_vec());
             let bits = damaged.len() * 8;
             let bit = (pick / count).checked_rem(bits)?;
             damaged[bit / 8] ^= 1 << (bit % 8);
@@ -187,7 +186,7 @@ impl MemoryDisk {
         let rows = database.and_then(|(_, database)| database.families.get(family));
         rows.into_iter()
             .flat_map(|table| table.current.iter())
-            .map(|(key, value)| (key.clone(), value.clone()))
+            .map(|(key, value)| (key.to_vec(), value.clone()))
             .collect()
     }
 }
@@ -200,7 +199,7 @@ impl Database {
     /// Restores the flushed rows and replays the surviving write-ahead log, up to the first torn record.
     fn recover(&mut self) {
         for table in self.families.values_mut() {
-            table.current = Arc::clone(&table.flushed);
+            table.current = table.flushed.clone();
         }
         for record in std::mem::take(&mut self.log) {
             if record.changes.len() < record.count && !planted::has(Bug::TornWriteAccepted) {
@@ -209,7 +208,7 @@ impl Database {
             self.apply(&record.changes);
         }
         for table in self.families.values_mut() {
-            table.flushed = Arc::clone(&table.current);
+            table.flushed = table.current.clone();
         }
         (self.synced, self.lost) = (0, None);
     }
@@ -218,33 +217,31 @@ impl Database {
         for change in changes {
             match change {
                 BatchOperation::Put(family, key, value) => {
-                    self.table(family).insert(key.clone(), value.clone());
+                    self.table(family).insert(key, value.clone());
                 }
                 BatchOperation::Delete(family, key) => {
                     self.table(family).remove(key);
                 }
                 BatchOperation::DeleteRange(family, lower, upper) => {
                     let rows = self.table(family);
-                    let range = (Bound::Included(lower.clone()), Bound::Excluded(upper.clone()));
-                    let gone: Vec<_> = rows.range(range).map(|(key, _)| key.clone()).collect();
-                    for key in gone {
-                        rows.remove(&key);
+                    let before = rows.clone();
+                    for (key, _) in before.range(lower, Some(upper)) {
+                        rows.remove(key);
                     }
                 }
             }
         }
     }
 
-    fn table(&mut self, family: &str) -> &mut BTreeMap<Vec<u8>, Bytes> {
-        let table = self.families.get_mut(family).expect("the column family was opened");
-        Arc::make_mut(&mut table.current)
+    fn table(&mut self, family: &str) -> &mut RowMap {
+        &mut self.families.get_mut(family).expect("the column family was opened").current
     }
 
     fn replace(&mut self, family: &str, key: &[u8], value: &Bytes) {
         let table = self.families.get_mut(family).expect("the column family exists");
         for rows in [&mut table.current, &mut table.flushed] {
-            if let Some(stored) = Arc::make_mut(rows).get_mut(key) {
-                *stored = value.clone();
+            if rows.get(key).is_some() {
+                rows.insert(key, value.clone());
             }
         }
         for change in self.log.iter_mut().flat_map(|record| &mut record.changes) {
@@ -274,7 +271,7 @@ impl Drop for MemoryDb {
                 let everything = database.log.len();
                 database.synced = everything;
                 for table in database.families.values_mut() {
-                    table.flushed = Arc::clone(&table.current);
+                    table.flushed = table.current.clone();
                 }
             }
             disk.open.remove(&self.path);
@@ -324,7 +321,7 @@ impl MemoryDb {
     fn rows_of(&self, family: &str) -> Result<RowMap, StoreError> {
         self.with(
             |faults| &mut faults.reads,
-            |database| Arc::clone(&database.families[family].current),
+            |database| database.families[family].current.clone(),
         )
     }
 
@@ -386,7 +383,7 @@ impl MemoryDb {
             |faults| &mut faults.writes,
             |database| {
                 let table = database.families.get_mut(family).expect("the column family is open");
-                table.flushed = Arc::clone(&table.current);
+                table.flushed = table.current.clone();
             },
         )
     }
@@ -395,7 +392,7 @@ impl MemoryDb {
         let disk = self.disk.state.lock();
         let tables = disk.databases.get(&self.path).into_iter().flat_map(|it| &it.families);
         MemorySnapshot(
-            tables.map(|(name, table)| (name.clone(), Arc::clone(&table.current))).collect(),
+            tables.map(|(name, table)| (name.clone(), table.current.clone())).collect(),
         )
     }
 
@@ -429,11 +426,7 @@ impl MemorySnapshot {
 }
 
 fn scan(rows: &RowMap, range: &KeyRange, direction: Direction, visit: &mut ScanVisitor<'_>) {
-    if range.upper.as_ref().is_some_and(|upper| *upper <= range.lower) {
-        return;
-    }
-    let upper = range.upper.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-    let mut rows = rows.range::<[u8], _>((Bound::Included(range.lower.as_slice()), upper));
+    let mut rows = rows.range(&range.lower, range.upper.as_deref());
     loop {
         let row = match direction {
             Direction::Forward => rows.next(),

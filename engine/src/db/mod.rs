@@ -28,6 +28,7 @@ mod corruption;
 mod disk_usage;
 mod ingest;
 mod memory;
+mod memory_rows;
 mod options;
 mod perf_counters;
 mod reserve;

@@ -46,6 +46,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use mimalloc::MiMalloc;
 use rotabase_engine::db::DiskFaults;
 use rotabase_engine::planted;
 use rotabase_raft::cluster::BOOTSTRAP_NODE;
@@ -70,6 +71,10 @@ use planning::Undoable;
 use tasks::Tasks;
 use transactions::Transactions;
 use workload::{Statement, Workload};
+
+/// The server's allocator. The system allocator took a fifth of a simulation's time.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// The planted bugs that only a cluster with write nodes can have.
 pub const WRITE_NODE_BUGS: [Bug; 2] = [Bug::ReplicaIdReused, Bug::OutcomeAssumed];
