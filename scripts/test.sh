@@ -42,18 +42,20 @@ install_test_packages() {
     PATH=/usr/lib/postgresql/15/bin:$PATH
 }
 
-results=()
-status=0
-
+# Runs a suite and records its result.
 suite() { # title, command …
-    local title=$1 began=$SECONDS compiled result=passed
+    local title=$1 began=$SECONDS result=passed
     shift
-    step "Running $title"
-    "$@" --no-run || result=FAILED
-    compiled=$SECONDS
-    [ $result = FAILED ] || "$@" || result=FAILED
-    [ $result = passed ] || status=1
-    results+=("$result: $title ($((compiled - began)) s compiling, $((SECONDS - compiled)) s running)")
+    "$@" || result=FAILED
+    echo "$result: $title ($((SECONDS - began)) s)" >> "$scratch/results"
+}
+
+# The other suites often wait for servers, so the simulation compiles and runs beside them at the lowest priority.
+# Its time is simulated, so a delay cannot change its result.
+simulate_in_idle_time() {
+    # Cargo locks the build directory while it compiles. The black-box tests get that lock first.
+    until [ -s "$scratch/results" ] || grep -qs '^running ' "$scratch/black-box"; do sleep 0.2; done
+    suite "the simulation" nice -n 19 cargo checked --test simulation
 }
 
 require_cargo
@@ -61,11 +63,26 @@ step "Checking packages"
 install_test_packages
 report_missing
 build_server
-suite "the black-box tests" cargo test -p rotabase-tests
-suite "the simulation" cargo checked --test simulation
+
+scratch=$(mktemp -d)
+simulation=
+trap '[ -z "$simulation" ] || kill -- "-$simulation"; rm -rf "$scratch"' EXIT
+# Job control gives the simulation its own process group, which the trap stops if this script is interrupted.
+set -m
+simulate_in_idle_time < /dev/null > "$scratch/simulation" 2>&1 &
+simulation=$!
+set +m
+
+step "Running the black-box tests"
+suite "the black-box tests" cargo test -p rotabase-tests 2>&1 | tee "$scratch/black-box"
+step "Running the crates' tests"
 suite "the crates' tests" scripts/quick.sh --workspace --exclude rotabase-tests --exclude rotabase-simulation
+step "Waiting for the simulation"
+wait "$simulation"
+simulation=
+cat "$scratch/simulation"
 
 echo
-printf '%s\n' "${results[@]}"
+cat "$scratch/results"
 report_missing
-exit $status
+[ "$(grep -c '^passed: ' "$scratch/results")" = 3 ]

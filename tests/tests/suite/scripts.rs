@@ -85,9 +85,16 @@ fn a_failing_suite_fails_the_test_command_after_the_other_suites() {
     let (printed, calls) = run("test", &[("FAILING", "test -p rotabase-tests")]);
     assert!(!printed.success && printed.out.contains("FAILED: the black-box"), "{printed:?}");
     assert!(!calls.contains("apt"), "all packages are installed: {calls}");
-    let unoptimised = calls.lines().last().unwrap();
+    let unoptimised = calls.lines().find(|call| call.contains("quick.toml")).unwrap();
     assert!(unoptimised.contains("quick.toml --target-dir TARGET/quick "), "{calls}");
     assert!(unoptimised.ends_with(" TARGET"), "dependencies are shared: {calls}");
+}
+
+#[test]
+fn a_failing_simulation_fails_the_test_command() {
+    let (printed, _) = run("test", &[("FAILING", "checked --test simulation")]);
+    assert!(!printed.success && printed.out.contains("FAILED: the simulation"), "{printed:?}");
+    assert_eq!(printed.out.matches("passed: ").count(), 2, "{printed:?}");
 }
 
 #[test]
