@@ -363,7 +363,7 @@ mod tests {
         assert_eq!(told, wanted);
         assert!(
             self::figures(
-                "2 airports are not registered, so no ground time is checked there: DUS, LUX"
+                "2 airports are not registered, so only airplanes' minimum ground times apply there: DUS, LUX"
             )
             .is_none()
         );

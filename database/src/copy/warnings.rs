@@ -127,7 +127,7 @@ impl Airports {
         let more = if count > AIRPORTS_NAMED { ", …" } else { "" };
         let airports = if count == 1 { "airport is" } else { "airports are" };
         let message = format!(
-            "{count} {airports} not registered, so no ground time is checked there: {}{more}",
+            "{count} {airports} not registered, so only airplanes' minimum ground times apply there: {}{more}",
             named.join(", ")
         );
         let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)

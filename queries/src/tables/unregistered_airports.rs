@@ -39,7 +39,7 @@ fn schema() -> Arc<RelationSchema> {
         },
     ];
     Arc::new(RelationSchema {
-        comment: "Airports that legs use but that are not registered. No ground time is checked at them.",
+        comment: "Airports that legs use but that are not registered. Only airplanes' minimum ground times apply there.",
         ..RelationSchema::view(16510, "unregistered_airports", columns)
     })
 }

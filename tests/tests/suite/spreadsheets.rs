@@ -300,7 +300,7 @@ fn suspicious_values_cause_warnings() {
     let (out, err) = copied(&server, "legs FROM STDIN (FORMAT csv, HEADER)", &leg, unregistered);
     assert_eq!(out, "FRA|1\nHAM|1\nMUC|2");
     assert!(
-        err.contains("2 airports are not registered, so no ground time is checked there: HAM, MUC"),
+        err.contains("2 airports are not registered, so only airplanes' minimum ground times apply there: HAM, MUC"),
         "{err}"
     );
 }
