@@ -101,9 +101,9 @@ impl Backup {
     fn refuse_beyond_end(&self, until: &RecoveryTarget) -> Result<(), BackupError> {
         let out_of_reach = |reason: &str| Err(BackupError::OutOfReach(reason.to_owned()));
         match until {
-            RecoveryTarget::Instant(at) if self.at().is_none_or(|end| *at > end) => {
-                out_of_reach("the backup ends before the requested time")
-            }
+            RecoveryTarget::Instant(at) if self.at().is_none_or(|end| *at > end) => out_of_reach(
+                "the backup ends before the requested time: run `rotabase backup` again first",
+            ),
             RecoveryTarget::Position(positions) if !self.positions().covers(&whole(positions)) => {
                 out_of_reach("the backup ends before the requested position")
             }

@@ -319,10 +319,7 @@ impl MemoryDb {
     }
 
     fn rows_of(&self, family: &str) -> Result<RowMap, StoreError> {
-        self.with(
-            |faults| &mut faults.reads,
-            |database| database.families[family].current.clone(),
-        )
+        self.with(|faults| &mut faults.reads, |database| database.families[family].current.clone())
     }
 
     pub(crate) fn get(&self, family: &str, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
@@ -391,9 +388,7 @@ impl MemoryDb {
     pub(crate) fn snapshot(&self) -> MemorySnapshot {
         let disk = self.disk.state.lock();
         let tables = disk.databases.get(&self.path).into_iter().flat_map(|it| &it.families);
-        MemorySnapshot(
-            tables.map(|(name, table)| (name.clone(), table.current.clone())).collect(),
-        )
+        MemorySnapshot(tables.map(|(name, table)| (name.clone(), table.current.clone())).collect())
     }
 
     pub(crate) fn family_bytes(&self, family: &str) -> u64 {

@@ -180,6 +180,23 @@ impl ClusterStatus {
             votes && left * 2 <= shard.voters.len()
         })
     }
+
+    /// Explains why `machine` cannot be removed. If another voter is down, the operator probably meant that node.
+    fn explain_lost_quorum(&self, shard: &ShardStatus, machine: MachineId) -> String {
+        let voters = shard.voters.len();
+        let refusal = format!(
+            "a shard with {voters} voters would lose its quorum without node {machine}: drain the node first"
+        );
+        let unreachable = self.members.iter().find(|member| {
+            !member.connected && member.machine != machine && shard.voters.contains(&member.machine)
+        });
+        match unreachable {
+            Some(member) => {
+                format!("{refusal}, or did you mean the unreachable node {}?", member.machine)
+            }
+            None => refusal,
+        }
+    }
 }
 
 /// Sends an admin request to the node at `address`. The inner error is the node's reason for rejecting it.
@@ -296,10 +313,7 @@ AdminRequest::JoinAs { address, token, node_type } => {
                     return Err("this write node does not know the voters of all shards yet: retry, or use another node".to_owned());
                 }
                 if let Some(shard) = status.needs(machine) {
-                    let voters = shard.voters.len();
-                    return Err(format!(
-                        "a shard with {voters} voters would lose its quorum without node {machine}: drain the node first"
-                    ));
+                    return Err(status.explain_lost_quorum(shard, machine));
                 }
                 // Transfer its leaderships first, so that clients need not wait for elections.
                 self.transfer_from(machine).await;

@@ -168,6 +168,12 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     // Node 2 loses its disk and is replaced by a new node.
     cluster.kill(2);
     cluster.node(3).psql("INSERT INTO airports (code) VALUES ('ZZZ');").expect_success();
+    eventually("node 3 has lost node 2", || {
+        let status = cluster.command(3, &["status"]).out;
+        if status.matches(" connected ").count() == 2 { Ok(()) } else { Err(status) }
+    });
+    let mistaken = cluster.command(3, &["remove", "1"]);
+    assert!(mistaken.err.contains("did you mean the unreachable node 2?"), "{mistaken:?}");
     cluster.command(3, &["remove", "2"]).expect_success();
     cluster.add();
     cluster.wait_for_voters(&[1, 3, 4]);

@@ -223,7 +223,10 @@ fn until(text: &str) -> Result<RecoveryTarget, CliError> {
     });
     match text.parse() {
         Ok(positions) if is_position => Ok(RecoveryTarget::Position(positions)),
-        _ => Ok(RecoveryTarget::Instant(units::instant(text)?)),
+        _ => {
+            let hint = "--until takes a timestamp such as '2026-12-20 14:00Z', or the result of SHOW rotabase.barrier.";
+            Ok(RecoveryTarget::Instant(units::instant(text).map_err(|it| it.with_hint(hint))?))
+        }
     }
 }
 
@@ -239,5 +242,7 @@ mod tests {
         assert!(matches!(until("0:1048575,3:77").unwrap(), RecoveryTarget::Position(_)));
         assert_eq!(until("2000-01-02 00:00Z").unwrap(), RecoveryTarget::Instant(86_400_000_000));
         assert!(until("yesterday evening").is_err());
+        let position_of_new_session = until("0").unwrap_err().to_string();
+        assert!(position_of_new_session.contains("rotabase.barrier"), "{position_of_new_session}");
     }
 }
