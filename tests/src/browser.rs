@@ -52,6 +52,10 @@ const ARGUMENTS: [&str; 8] = [
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 ];
 
+/// Stops Chromium from preloading its own interface, which would double the CPU time of a start.
+const NO_PRELOADING: &str = "--disable-features=InitialWebUI,PreloadTopChromeWebUI,WebUIOmniboxAimPopup,\
+    WebUIOmniboxFullPopup,WebUIOmniboxPopup,WebUIReloadButton";
+
 /// The JSON key of an element reference in `WebDriver`.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
@@ -84,6 +88,7 @@ impl Browser {
         let started = (0..DRIVER_STARTS_MAX).find_map(|_| start_driver());
         let (driver, port) = started.expect("chromedriver prints its port");
         let mut arguments: Vec<String> = ARGUMENTS.map(str::to_owned).to_vec();
+        arguments.push(NO_PRELOADING.to_owned());
         arguments.push(format!("--window-size={width},{height}"));
         // Chromium's sandbox does not work as root.
         if std::fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0) {
