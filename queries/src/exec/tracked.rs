@@ -164,7 +164,7 @@ impl Tracked {
                 Some((0, key)),
             ) => return note_legs_of(key, snapshot, reads),
             (Self::Legs, Some((0, Datum::Uuid(id)))) => {
-                if snapshot.leg(LegId(*id))?.is_none() {
+                if is_absent(LegId(*id), snapshot)? {
                     reads.note_absent_leg(LegId(*id));
                 }
                 None
@@ -246,6 +246,16 @@ impl Tracked {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns whether a leg is missing both with and without the transaction's own events. If the transaction has deleted
+/// the leg, a lookup's empty result does not depend on concurrent writes.
+fn is_absent(id: LegId, snapshot: &Snapshot) -> Result<bool> {
+    if snapshot.leg(id)?.is_some() {
+        return Ok(false);
+    }
+    let committed = snapshot.committed();
+    Ok(committed.is(snapshot) || committed.leg(id)?.is_none())
 }
 
 /// Records reads of legs given only by id, looking up the aggregate that holds each.

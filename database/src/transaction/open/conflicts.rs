@@ -1,6 +1,6 @@
 //! Conflict detection at COMMIT: compares concurrent changes with a transaction's reads and writes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event, LegId};
@@ -53,31 +53,15 @@ impl CommitRequest {
                 return Ok(Some(conflict));
             }
         }
-        if let Some(leg) = self.inserted_absent_leg(newest)? {
-            return Ok(Some(Conflict::Leg(leg)));
+        for leg in self.reads.absent_legs() {
+            if newest.leg(*leg)?.is_some() {
+                return Ok(Some(Conflict::Leg(*leg)));
+            }
         }
         if self.serializable {
             return self.touched(newest, cancel);
         }
         self.changed_kind(newest, cancel)
-    }
-
-    /// Finds a leg that a lookup did not find and that a concurrent transaction has inserted. A leg that was absent
-    /// because this transaction deleted it is checked as a write instead.
-    fn inserted_absent_leg(&self, newest: &Snapshot) -> Result<Option<LegId>> {
-        let mut written: Option<BTreeSet<LegId>> = None;
-        for leg in self.reads.absent_legs() {
-            if newest.leg(*leg)?.is_none() {
-                continue;
-            }
-            let written = written.get_or_insert_with(|| {
-                self.events.iter().filter_map(|(_, _, event)| event.leg_id()).collect()
-            });
-            if !written.contains(leg) || self.base.leg(*leg)?.is_none() {
-                return Ok(Some(*leg));
-            }
-        }
-        Ok(None)
     }
 
     /// Finds a write-write conflict: a row that both this transaction and a concurrent one have changed.
