@@ -110,13 +110,7 @@ pub fn check_ground_time(
     airport: Option<MinimumGroundTime>,
     airplane: Option<(Registration, MinimumGroundTime)>,
 ) -> Option<GroundTimeViolation> {
-    let airport = airport.unwrap_or_default();
-    let (required, required_by) = match airplane {
-        Some((_, minimum)) if minimum.microseconds() > airport.microseconds() => {
-            (minimum, RequiredBy::Airplane)
-        }
-        Some(_) | None => (airport, RequiredBy::Airport),
-    };
+    let (required, required_by) = required_ground_time(airport, airplane);
     let ground_time_microseconds = next.departure.0.saturating_sub(leg.arrival.0);
     (ground_time_microseconds < required.microseconds()).then_some(GroundTimeViolation {
         rotation: leg.rotation,
@@ -128,6 +122,20 @@ pub fn check_ground_time(
         required,
         required_by,
     })
+}
+
+/// Returns the larger of the airport's and the airplane's minimum, and its source.
+fn required_ground_time(
+    airport: Option<MinimumGroundTime>,
+    airplane: Option<(Registration, MinimumGroundTime)>,
+) -> (MinimumGroundTime, RequiredBy) {
+    let airport = airport.unwrap_or_default();
+    match airplane {
+        Some((_, minimum)) if minimum.microseconds() > airport.microseconds() => {
+            (minimum, RequiredBy::Airplane)
+        }
+        Some(_) | None => (airport, RequiredBy::Airport),
+    }
 }
 
 impl ContinuityViolation {
@@ -152,6 +160,17 @@ impl ContinuityViolation {
 }
 
 impl GroundTimeViolation {
+    /// Returns the result of [`check_ground_time`] for the same legs and airplane with these minimums.
+    pub(crate) fn rechecked(
+        &self,
+        airport: Option<MinimumGroundTime>,
+        airplane: Option<(Registration, MinimumGroundTime)>,
+    ) -> Option<Self> {
+        let (required, required_by) = required_ground_time(airport, airplane);
+        let is_too_short = self.ground_time_microseconds < required.microseconds();
+        is_too_short.then_some(Self { required, required_by, ..*self })
+    }
+
     pub(crate) fn encode(&self) -> Key {
         let key = Key::default().uuid(self.next_leg.0).code(self.airport.as_str(), 3);
         let by = match self.required_by {

@@ -11,8 +11,8 @@
 //! # Cost
 //!
 //! An event needs one or two lookups for the row that it changes. A leg in a rotation is checked only against its
-//! neighbours. A changed minimum ground time rechecks only the pairs of legs that it applies to. A designator is
-//! checked against a stored count of its legs.
+//! neighbours. A changed minimum ground time of an airport costs at most about one scan of the legs in rotations. A
+//! designator is checked against a stored count of its legs.
 
 mod airplanes;
 mod bulk;
@@ -20,6 +20,7 @@ pub(super) mod caches;
 pub(crate) mod designators;
 mod flown;
 mod legs;
+mod minimums;
 mod order;
 mod pairs;
 mod restore;
@@ -40,6 +41,7 @@ use super::key::Key;
 use super::row::{AirportRow, LegOwner, RotationRow, corrupted};
 use super::rows::{Result, WriteRows};
 use flown::AssignmentCache;
+use minimums::MinimumChange;
 use order::LegOrderCache;
 use steps::PendingRecomputation;
 
@@ -79,6 +81,8 @@ pub(crate) struct Fold<R> {
     remembers_orders: bool,
     // The number of neighbour lookups in each rotation whose legs are not cached.
     lookups: FxHashMap<RotationId, usize>,
+    // The number of departures looked up for changed minimum ground times since the last scan of all rotations.
+    departure_lookups: usize,
     // The airplanes and rotations whose derived rows must be recomputed.
     due: PendingRecomputation,
     value: Vec<u8>,
@@ -97,6 +101,7 @@ impl<R: WriteRows> Fold<R> {
             flown: AssignmentCache::default(),
             remembers_orders: false,
             lookups: FxHashMap::default(),
+            departure_lookups: 0,
             due: PendingRecomputation::default(),
             value: Vec::new(),
         }
@@ -242,7 +247,7 @@ impl<R: WriteRows> Fold<R> {
         if before.unwrap_or_default() == minimum.unwrap_or_default() {
             return Ok(());
         }
-        self.airport_changed(code, before, minimum)
+        self.minimum_changed(&MinimumChange { airport: code, before, after: minimum })
     }
 
     /// Returns an airport's minimum ground time, or `None` if it is not registered.

@@ -2,13 +2,14 @@
 //! always matches the rows, so eviction only costs time.
 
 use rotabase_engine::schedule::RotationId;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::super::row::RotationLeg;
+use super::CACHED_ROTATIONS_MAX;
 
 /// The total number of cached legs at which no further rotation is cached: 64 MB. Rotations that are already cached can
 /// still grow.
-const CACHED_LEGS_MAX: usize = 1 << 20;
+pub(super) const CACHED_LEGS_MAX: usize = 1 << 20;
 
 /// The maximum number of legs in a cached rotation. Longer ones are too expensive to keep sorted.
 pub(super) const ROTATION_LEGS_MAX: usize = 4096;
@@ -22,12 +23,37 @@ pub(super) struct LegOrderCache {
     by_rotation: FxHashMap<RotationId, Vec<RotationLeg>>,
     legs: usize,
     misses: usize,
+    /// The only rotations that can have legs without being cached, or `None` if they are unknown.
+    uncached: Option<FxHashSet<RotationId>>,
 }
 
 impl LegOrderCache {
     /// Returns the legs of a rotation, if it is cached.
     pub(super) fn get(&self, rotation: RotationId) -> Option<&[RotationLeg]> {
         self.by_rotation.get(&rotation).map(Vec::as_slice)
+    }
+
+    /// Returns the legs of each cached rotation, with the rotations in arbitrary order.
+    pub(super) fn all(&self) -> impl Iterator<Item = &[RotationLeg]> {
+        self.by_rotation.values().map(Vec::as_slice)
+    }
+
+    /// Returns whether every rotation that has legs is known to be cached.
+    pub(super) fn is_complete(&self) -> bool {
+        self.uncached.as_ref().is_some_and(FxHashSet::is_empty)
+    }
+
+    /// Records that every rotation that has legs is cached.
+    pub(super) fn mark_complete(&mut self) {
+        self.uncached = Some(FxHashSet::default());
+    }
+
+    /// Records that a rotation may have legs but is not cached.
+    fn mark_uncached(&mut self, rotation: RotationId) {
+        self.uncached.take_if(|uncached| uncached.len() >= CACHED_ROTATIONS_MAX);
+        if let Some(uncached) = &mut self.uncached {
+            uncached.insert(rotation);
+        }
     }
 
     /// Returns the approximate memory use in bytes.
@@ -51,6 +77,18 @@ impl LegOrderCache {
     pub(super) fn remember(&mut self, rotation: RotationId, legs: Vec<RotationLeg>) {
         self.legs += legs.len();
         self.by_rotation.insert(rotation, legs);
+        if let Some(uncached) = &mut self.uncached {
+            uncached.remove(&rotation);
+        }
+    }
+
+    /// Like [`Self::take`], for a rotation that may be cached already. Returns whether it is cached afterwards. Other
+    /// rotations are evicted only if the result is false.
+    pub(super) fn include(&mut self, rotation: RotationId, legs: &[RotationLeg]) -> bool {
+        if !self.by_rotation.contains_key(&rotation) {
+            self.take(rotation, legs.to_vec());
+        }
+        self.by_rotation.contains_key(&rotation)
     }
 
     /// Caches the sorted legs of a rotation, unless it is too long or the cache is full.
@@ -62,6 +100,7 @@ impl LegOrderCache {
 
     /// Evicts a rotation, and returns its legs if it was cached.
     pub(super) fn forget(&mut self, rotation: RotationId) -> Option<Vec<RotationLeg>> {
+        self.mark_uncached(rotation);
         let legs = self.by_rotation.remove(&rotation)?;
         self.legs -= legs.len();
         Some(legs)
@@ -69,14 +108,16 @@ impl LegOrderCache {
 
     /// Inserts a leg if its rotation is cached. Evicts the rotation if it becomes too long.
     pub(super) fn insert(&mut self, leg: &RotationLeg) {
-        let Some(legs) = self.by_rotation.get_mut(&leg.rotation) else { return };
+        let Some(legs) = self.by_rotation.get_mut(&leg.rotation) else {
+            self.mark_uncached(leg.rotation);
+            return;
+        };
         let (Ok(at) | Err(at)) = find(legs, leg);
         if legs.len() < ROTATION_LEGS_MAX {
             legs.insert(at, *leg);
             self.legs += 1;
         } else {
-            self.legs -= legs.len();
-            self.by_rotation.remove(&leg.rotation);
+            self.forget(leg.rotation);
         }
     }
 

@@ -1,18 +1,14 @@
 //! Maintains the order of legs within each rotation, and the continuity and ground time violations between consecutive
 //! legs.
 
-use rotabase_engine::schedule::{
-    AirportCode, Leg, LegId, MinimumGroundTime, Registration, RotationId,
-};
+use rotabase_engine::schedule::{Leg, MinimumGroundTime, Registration, RotationId};
 
 use super::super::count::Count;
 use super::super::key::{Key, table};
 use super::super::neighbours::{Neighbours, neighbours_of};
 use super::super::row::{Fields, RotationLeg};
 use super::super::rows::{Direction, Range, Result, WriteRows};
-use super::super::violation::{
-    ContinuityViolation, GroundTimeViolation, check_continuity, check_ground_time,
-};
+use super::super::violation::{GroundTimeViolation, check_continuity, check_ground_time};
 use super::order::{self, ROTATION_LEGS_MAX};
 use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
 
@@ -121,75 +117,6 @@ impl<R: WriteRows> Fold<R> {
         Ok(())
     }
 
-    /// Rechecks the ground times at an airport whose minimum changed, for each pair of consecutive legs whose first leg
-    /// arrives there. Usually the second leg departs from that airport, so the departures index finds the pair.
-    /// Otherwise the pair is a continuity violation and is found in the table of those violations. This avoids an index
-    /// of arrivals, which would cost one row for every leg in a rotation.
-    pub(super) fn airport_changed(
-        &mut self,
-        code: AirportCode,
-        before: Option<MinimumGroundTime>,
-        after: Option<MinimumGroundTime>,
-    ) -> Result<()> {
-        let mut departures = Range::prefix(Key::departures_from(code));
-        while !departures.is_empty() {
-            let legs = self.rows.chunk(&mut departures, CHUNK_ROWS_MAX, |key, _| {
-                Ok(LegId(Fields(&key[12..]).uuid()?))
-            })?;
-            for id in legs {
-                let Some(row) = self.leg(id)? else { continue };
-                let Some(rotation) = row.rotation() else { continue };
-                let next = RotationLeg::of(rotation, &row.leg);
-                match self.previous(&next)? {
-                    Some(leg) if leg.arrival_airport == code => {
-                        self.check_ground(&leg, &next, before, after)?;
-                    }
-                    Some(_) => {}
-                    None => self.step_may_change(&next)?,
-                }
-            }
-        }
-        let mut broken = Range::prefix(Key::table(table::CONTINUITY));
-        while !broken.is_empty() {
-            // After the table prefix, a violation's key starts with rotation, departure and leg. These fields also form
-            // the leg's key in `ROTATION_LEGS`.
-            let legs = self.rows.chunk(&mut broken, CHUNK_ROWS_MAX, |key, value| {
-                let violation = ContinuityViolation::decode(key, value)?;
-                let leg = Key::table(table::ROTATION_LEGS).bytes(&key[1..41]);
-                let is_here = violation.arrival_airport == code;
-                Ok(is_here.then_some((leg, violation.registration)))
-            })?;
-            for (key, registration) in legs.into_iter().flatten() {
-                if let Some(registration) = registration {
-                    self.mark_airplane_due(registration);
-                    continue;
-                }
-                let leg = self.rows.get(&key, |value| RotationLeg::decode(&key, value))?;
-                let Some(leg) = leg else { continue };
-                if let Some(next) = self.next(&leg)? {
-                    self.check_ground(&leg, &next, before, after)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Rechecks the ground time between two legs after the airport's minimum changed.
-    fn check_ground(
-        &mut self,
-        leg: &RotationLeg,
-        next: &RotationLeg,
-        before: Option<MinimumGroundTime>,
-        after: Option<MinimumGroundTime>,
-    ) -> Result<()> {
-        for airplane in self.checked_airplanes(leg.rotation)? {
-            let was = check_ground_time(leg, next, before, airplane);
-            let is = check_ground_time(leg, next, after, airplane);
-            self.set_ground_time(leg, airplane.map(|it| it.0), was, is);
-        }
-        Ok(())
-    }
-
     /// Rechecks a rotation's ground times after an airplane was assigned (`before` is `None`), was unassigned (`after`
     /// is `None`) or changed its minimum. `others` is whether the rotation has other airplanes.
     pub(super) fn rotation_airplane_changed(
@@ -252,7 +179,8 @@ impl<R: WriteRows> Fold<R> {
         Ok(())
     }
 
-    fn set_ground_time(
+    /// Replaces the violation `was` of the ground time after `leg` with `is`.
+    pub(super) fn set_ground_time(
         &mut self,
         leg: &RotationLeg,
         registration: Option<Registration>,
@@ -271,7 +199,7 @@ impl<R: WriteRows> Fold<R> {
     }
 
     /// Returns the legs before and after `leg`, which need not be in the rotation yet.
-    fn neighbours(&mut self, leg: &RotationLeg) -> Result<Neighbours> {
+    pub(super) fn neighbours(&mut self, leg: &RotationLeg) -> Result<Neighbours> {
         if self.orders.get(leg.rotation).is_none() && self.is_worth_remembering(leg.rotation)? {
             self.remember_order(leg.rotation)?;
         }
@@ -304,17 +232,6 @@ impl<R: WriteRows> Fold<R> {
             self.orders.remember(rotation, legs);
         }
         Ok(())
-    }
-
-    fn previous(&self, leg: &RotationLeg) -> Result<Option<RotationLeg>> {
-        let before = Range { from: Key::legs_of(leg.rotation), to: Some(leg.key()) };
-        self.rows.first(&before, Direction::Backward, RotationLeg::decode)
-    }
-
-    fn next(&self, leg: &RotationLeg) -> Result<Option<RotationLeg>> {
-        let after =
-            Range { from: leg.key().just_after(), to: Key::legs_of(leg.rotation).successor() };
-        self.rows.first(&after, Direction::Forward, RotationLeg::decode)
     }
 
     /// Returns the airplanes to check a rotation's ground times against. For an unassigned rotation, this is a single

@@ -82,10 +82,10 @@ impl<R: WriteRows> Fold<R> {
         Ok(())
     }
 
-    /// Marks the airplanes of the rotation that starts with `next`. Called when the minimum ground time of that leg's
-    /// departure airport changes.
-    pub(super) fn step_may_change(&mut self, next: &RotationLeg) -> Result<()> {
-        for (registration, _) in self.airplanes_of(next.rotation)? {
+    /// Marks the airplanes of a rotation. Called when the minimum ground time changes at an airport where the rotation
+    /// starts or ends.
+    pub(super) fn steps_may_change(&mut self, rotation: RotationId) -> Result<()> {
+        for (registration, _) in self.airplanes_of(rotation)? {
             self.mark_airplane_due(registration);
         }
         Ok(())

@@ -7,7 +7,7 @@ use rotabase_engine::schedule::{AggregateId, Schedule};
 use super::super::overlay::Overlay;
 use super::super::recompute::{maintained, recomputed};
 use super::super::rows::{MemoryRows, WriteRows};
-use super::super::testing::{Action, Happened, Model, actions};
+use super::super::testing::{Action, Happened, Model, actions, rotation};
 use super::super::verify::check;
 use super::Fold;
 
@@ -65,6 +65,25 @@ proptest! {
             let report = check(&fold.rows).unwrap();
             prop_assert!(report.is_clean(), "{:?}", report.findings);
         }
+    }
+
+    #[test]
+    fn a_caching_fold_maintains_violations_across_changed_minimums(
+        rounds in prop::collection::vec((actions(0..8), 0u8..3, 0u8..40), 1..24),
+    ) {
+        let mut all: Vec<_> = (0..3).map(|airport| Action::RegisterAirport(airport, 0)).collect();
+        for (others, airport, minimum) in rounds {
+            all.extend(others);
+            all.push(Action::ChangeAirport(airport, minimum));
+        }
+        let mut fold = Fold::remembering(MemoryRows::new());
+        for happened in &Model::of(&all).happened {
+            apply(&mut fold, happened);
+            fold.settle().unwrap();
+            prop_assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
+        }
+        let report = check(&fold.rows).unwrap();
+        prop_assert!(report.is_clean(), "{:?}", report.findings);
     }
 
     #[test]
@@ -219,4 +238,36 @@ fn only_changes_to_the_first_or_last_leg_recompute_the_airplane() {
         apply(&mut fold, &happened[before]);
         assert_eq!(fold.due.is_empty(), !is_due, "leg {changed}");
     }
+}
+
+#[test]
+fn a_scan_for_a_changed_minimum_caches_all_rotations() {
+    use Action as A;
+    // The legs depart from FRA and return there, with ground times of 5 minutes.
+    let leg = |leg, departure| {
+        let (flight, day, from, to, minutes) = (0, leg, 0, 0, 20);
+        let scheduled = A::Schedule { leg, flight, day, from, to, departure, minutes };
+        [scheduled, A::Move(leg, [Some(0), Some(0)])]
+    };
+    let mut model = Model::of(&[A::CreateRotation(0, 1), A::RegisterAirport(0, 0)]);
+    for action in [leg(0, 0), leg(1, 5), leg(2, 10), leg(3, 15)].concat() {
+        model.act(action);
+    }
+    let mut fold = Fold::remembering(folded(&model.happened));
+    assert!(!fold.orders.is_complete());
+    // The first change looks up the departures, which costs as much as the scan that the second change then makes.
+    for (minimum, violations) in [(1, 0), (2, 3), (3, 3), (1, 0), (2, 3)] {
+        model.happened.clear();
+        model.act(A::ChangeAirport(0, minimum));
+        apply(&mut fold, &model.happened[0]);
+        fold.settle().unwrap();
+        let found = maintained(&fold.rows).unwrap();
+        assert_eq!(found.ground_time.len(), violations);
+        assert_eq!(found, recomputed(&fold.rows).unwrap());
+        assert!(minimum == 1 || fold.orders.is_complete());
+    }
+    let legs = fold.orders.forget(rotation(0)).unwrap();
+    assert!(!fold.orders.is_complete());
+    fold.orders.take(rotation(0), legs);
+    assert!(fold.orders.is_complete());
 }

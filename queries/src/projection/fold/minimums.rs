@@ -1,0 +1,243 @@
+//! Rechecks the ground times at an airport after its minimum has changed.
+//!
+//! No index lists the pairs of consecutive legs by airport, because it would cost one row for every leg in a rotation.
+//! The fold instead chooses the cheapest of three ways to find the affected pairs:
+//!
+//! - It looks up the predecessor of each leg that departs from the airport.
+//! - It scans the legs of all rotations, in memory if all of them are cached.
+//! - If the minimum has not increased, no violation can appear, so it scans only the stored violations.
+//!
+//! Costs are estimated as numbers of stored rows that a scan reads in the same time.
+
+use rotabase_engine::schedule::{AirportCode, LegId, MinimumGroundTime};
+
+use super::super::count::Count;
+use super::super::key::{Key, is_step, table};
+use super::super::row::{Fields, RotationLeg};
+use super::super::rows::{Range, Result, WriteRows};
+use super::super::violation::{ContinuityViolation, GroundTimeViolation, check_ground_time};
+use super::order::{CACHED_LEGS_MAX, ROTATION_LEGS_MAX};
+use super::{CHUNK_ROWS_MAX, Fold};
+
+/// The number of stored rows that a scan reads in the time of looking up one departure and its predecessor.
+const ROWS_PER_DEPARTURE: usize = if cfg!(test) { 1 } else { 128 };
+
+/// The number of cached legs that a scan reads in the time of one stored row.
+const CACHED_LEGS_PER_ROW: usize = if cfg!(test) { 2 } else { 64 };
+
+/// A change to an airport's minimum ground time. `None` means that the airport is not registered.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct MinimumChange {
+    pub(super) airport: AirportCode,
+    pub(super) before: Option<MinimumGroundTime>,
+    pub(super) after: Option<MinimumGroundTime>,
+}
+
+impl MinimumChange {
+    /// Returns the old and the new minimum in microseconds.
+    fn microseconds(&self) -> (i64, i64) {
+        let of = |minimum: Option<MinimumGroundTime>| minimum.unwrap_or_default().microseconds();
+        (of(self.before), of(self.after))
+    }
+
+    /// Returns whether two consecutive legs have a ground time at the airport that is below one of the two minimums.
+    fn affects(&self, leg: &RotationLeg, next: &RotationLeg) -> bool {
+        leg.arrival_airport == self.airport && {
+            let (before, after) = self.microseconds();
+            next.departure.0.saturating_sub(leg.arrival.0) < before.max(after)
+        }
+    }
+}
+
+impl<R: WriteRows> Fold<R> {
+    /// Updates the ground time violations at an airport, and marks the airplanes whose steps it may affect.
+    pub(super) fn minimum_changed(&mut self, change: &MinimumChange) -> Result<()> {
+        let (legs, is_cached) = (self.current_count(Count::Legs)?, self.orders.is_complete());
+        // A long-lived fold caches the legs that it scans, so earlier lookups count towards the cost of that scan.
+        let scan_cost = if is_cached {
+            legs / CACHED_LEGS_PER_ROW
+        } else {
+            legs.saturating_sub(self.departure_lookups.saturating_mul(ROWS_PER_DEPARTURE))
+        };
+        let (before, after) = change.microseconds();
+        let violations = self.current_count(Count::GroundTimeViolations)?;
+        let scans_violations = after <= before && violations <= scan_cost;
+        let cost = if scans_violations { violations } else { scan_cost };
+
+        let mut range = Range::prefix(Key::departures_from(change.airport));
+        let departures = self.rows.chunk(&mut range, cost / ROWS_PER_DEPARTURE + 1, |key, _| {
+            Ok(LegId(Fields(&key[12..]).uuid()?))
+        })?;
+        if range.is_empty() {
+            if !is_cached && self.can_cache_all(legs) {
+                self.departure_lookups += departures.len();
+            }
+            self.recheck_departures(change, departures)?;
+            self.recheck_discontinuities(change)
+        } else if scans_violations {
+            self.recheck_violations(change)
+        } else if is_cached {
+            self.recheck_cached_rotations(change)
+        } else {
+            self.departure_lookups = 0;
+            self.recheck_stored_rotations(change, self.can_cache_all(legs))
+        }
+    }
+
+    /// Returns a row count, including the changes that are not written yet.
+    fn current_count(&self, count: Count) -> Result<usize> {
+        let rows = count.read(&self.rows)?.saturating_add_signed(self.counts[count.place()]);
+        Ok(usize::try_from(rows).unwrap_or(usize::MAX))
+    }
+
+    fn can_cache_all(&self, legs: usize) -> bool {
+        self.remembers_orders && legs < CACHED_LEGS_MAX
+    }
+
+    /// Rechecks the pairs whose second leg is one of the airport's `departures`.
+    fn recheck_departures(&mut self, change: &MinimumChange, departures: Vec<LegId>) -> Result<()> {
+        for id in departures {
+            let Some(row) = self.leg(id)? else { continue };
+            let Some(rotation) = row.rotation() else { continue };
+            let next = RotationLeg::of(rotation, &row.leg);
+            match self.neighbours(&next)?.0 {
+                Some(leg) => self.recheck_pair(change, &leg, &next)?,
+                None => self.steps_may_change(rotation)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Rechecks the pairs whose first leg arrives at the airport, and whose second leg departs from another one.
+    fn recheck_discontinuities(&mut self, change: &MinimumChange) -> Result<()> {
+        let mut range = Range::prefix(Key::table(table::CONTINUITY));
+        while !range.is_empty() {
+            // After the table prefix, a violation's key starts with rotation, departure and leg. These fields also form
+            // the leg's key in `ROTATION_LEGS`.
+            let legs = self.rows.chunk(&mut range, CHUNK_ROWS_MAX, |key, value| {
+                let violation = ContinuityViolation::decode(key, value)?;
+                let leg = Key::table(table::ROTATION_LEGS).bytes(&key[1..41]);
+                let is_here = violation.arrival_airport == change.airport;
+                Ok(is_here.then_some((leg, violation.registration)))
+            })?;
+            for (key, registration) in legs.into_iter().flatten() {
+                if let Some(registration) = registration {
+                    self.mark_airplane_due(registration);
+                    continue;
+                }
+                let leg = self.rows.get(&key, |value| RotationLeg::decode(&key, value))?;
+                let Some(leg) = leg else { continue };
+                if let Some(next) = self.neighbours(&leg)?.1 {
+                    self.recheck_pair(change, &leg, &next)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Rechecks the stored violations at the airport. The minimum must not have increased.
+    fn recheck_violations(&mut self, change: &MinimumChange) -> Result<()> {
+        let mut range = Range::prefix(Key::table(table::GROUND_TIME));
+        while !range.is_empty() {
+            let violations = self.rows.chunk(&mut range, CHUNK_ROWS_MAX, |key, value| {
+                let violation = GroundTimeViolation::decode(key, value)?;
+                Ok((violation.airport == change.airport).then(|| (Key::from(key), violation)))
+            })?;
+            for (key, was) in violations.into_iter().flatten() {
+                if let Some(registration) = was.registration.filter(|_| is_step(&key)) {
+                    self.mark_airplane_due(registration);
+                    continue;
+                }
+                let airplanes = self.airplanes_of(was.rotation)?;
+                let airplane = airplanes.into_iter().find(|it| Some(it.0) == was.registration);
+                match was.rechecked(change.after, airplane) {
+                    Some(is) if is == was => {}
+                    Some(is) => self.rows.put(key, &is.encode()),
+                    None => {
+                        self.rows.delete(key);
+                        self.count(Count::GroundTimeViolations, -1);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Rechecks all rotations, which must be cached.
+    fn recheck_cached_rotations(&mut self, change: &MinimumChange) -> Result<()> {
+        // The checks do not use the cache, but need the rest of the fold mutably.
+        let orders = std::mem::take(&mut self.orders);
+        let result = orders.all().try_for_each(|legs| self.recheck_rotation(change, legs));
+        self.orders = orders;
+        result
+    }
+
+    /// Rechecks all rotations in one scan of the store. With `caches`, also caches their legs.
+    fn recheck_stored_rotations(&mut self, change: &MinimumChange, caches: bool) -> Result<()> {
+        let mut range = Range::prefix(Key::table(table::ROTATION_LEGS));
+        let (mut last, mut are_all_cached) = (None::<RotationLeg>, caches);
+        // The legs of the current rotation, up to the number at which the cache rejects it.
+        let mut order = Vec::new();
+        while !range.is_empty() {
+            for next in self.rows.chunk(&mut range, CHUNK_ROWS_MAX, RotationLeg::decode)? {
+                match last.replace(next) {
+                    Some(leg) if leg.rotation == next.rotation => {
+                        self.recheck_pair(change, &leg, &next)?;
+                    }
+                    Some(leg) => {
+                        self.recheck_last_leg(change, &leg)?;
+                        are_all_cached &= caches && self.orders.include(leg.rotation, &order);
+                        order.clear();
+                    }
+                    None => {}
+                }
+                if order.len() < ROTATION_LEGS_MAX {
+                    order.push(next);
+                }
+            }
+        }
+        if let Some(leg) = last {
+            self.recheck_last_leg(change, &leg)?;
+            are_all_cached &= caches && self.orders.include(leg.rotation, &order);
+        }
+        if are_all_cached {
+            self.orders.mark_complete();
+        }
+        Ok(())
+    }
+
+    /// Rechecks one rotation, given all of its legs in order.
+    fn recheck_rotation(&mut self, change: &MinimumChange, legs: &[RotationLeg]) -> Result<()> {
+        let pairs = legs.iter().zip(legs.iter().skip(1));
+        for (leg, next) in pairs.filter(|(leg, next)| change.affects(leg, next)) {
+            self.recheck_pair(change, leg, next)?;
+        }
+        legs.last().map_or(Ok(()), |last| self.recheck_last_leg(change, last))
+    }
+
+    /// Marks the airplanes of a rotation that ends with `leg`, if that leg arrives at the airport.
+    fn recheck_last_leg(&mut self, change: &MinimumChange, leg: &RotationLeg) -> Result<()> {
+        if leg.arrival_airport == change.airport {
+            self.steps_may_change(leg.rotation)?;
+        }
+        Ok(())
+    }
+
+    /// Rechecks the ground time between two consecutive legs, if the change affects it.
+    fn recheck_pair(
+        &mut self,
+        change: &MinimumChange,
+        leg: &RotationLeg,
+        next: &RotationLeg,
+    ) -> Result<()> {
+        if !change.affects(leg, next) {
+            return Ok(());
+        }
+        for airplane in self.checked_airplanes(leg.rotation)? {
+            let was = check_ground_time(leg, next, change.before, airplane);
+            let is = check_ground_time(leg, next, change.after, airplane);
+            self.set_ground_time(leg, airplane.map(|it| it.0), was, is);
+        }
+        Ok(())
+    }
+}
