@@ -181,7 +181,8 @@ fn changed_rows(
         is_behind |= expected.is_some_and(|expected| expected > read);
         changes.rows.push(work.row(target, &row, expected, (context, &time_zones))?);
     }
-    if target == Target::Legs {
+    // Removals cannot make legs overlap, so a DELETE keeps the order of its rows.
+    if target == Target::Legs && matches!(work, UpdateOrDelete::Update(_)) {
         changes.arrange();
     }
     Ok((changes, is_behind))

@@ -9,7 +9,7 @@ use super::super::super::count::Count;
 use super::super::super::key::{DESIGNATOR_BYTES, Key, designator_bytes, in_order, table};
 use super::super::super::parallel::{pieces, threads_for};
 use super::super::super::row::Fields;
-use super::super::super::rows::{ReadRows, Result};
+use super::super::super::rows::{Range, ReadRows, Result};
 use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
 use super::super::designators::Sharing;
@@ -124,12 +124,24 @@ struct DesignatorRows<'s> {
 
 impl<'s> DesignatorRows<'s> {
     fn of(rows: &impl ReadRows, sharers: &'s [DesignatorChange]) -> Result<Self> {
-        let keys: Vec<DesignatorKey> =
-            sharers.chunk_by(|a, b| a.key == b.key).map(|shared| shared[0].key).collect();
+        let violated = violated_designators(rows, sharers)?;
+        // Removals sort first. A leg that loses a designator without violations was its only leg.
+        let is_sole_leg = |first: &DesignatorChange| {
+            !first.has_it
+                && violated.as_ref().is_some_and(|keys| keys.binary_search(&first.key).is_err())
+        };
+        let by_designator = || sharers.chunk_by(|a, b| a.key == b.key);
+        let unknown = by_designator().filter(|changes| !is_sole_leg(&changes[0]));
+        let keys: Vec<DesignatorKey> = unknown.map(|changes| changes[0].key).collect();
         let mut stored = sharing_of(rows, &keys)?.into_iter().peekable();
         let mut shared = Self::default();
-        for (number, changes) in sharers.chunk_by(|a, b| a.key == b.key).enumerate() {
-            let sharing = stored.next_if(|(of, _)| *of == number).map(|(_, sharing)| sharing);
+        for changes in by_designator() {
+            let first = &changes[0];
+            let sharing = if is_sole_leg(first) {
+                Some(Sharing::One(first.leg))
+            } else {
+                stored.next_if(|(of, _)| keys[*of] == first.key).map(|(_, sharing)| sharing)
+            };
             shared.change(sharing, changes);
         }
         Ok(shared)
@@ -170,6 +182,26 @@ impl<'s> DesignatorRows<'s> {
         }
         alone.map(put);
     }
+}
+
+/// Returns the sorted designators that have violations, from the first to the last removal in the sorted `changes`.
+/// Returns `None` if there are no removals, or so many violations that reading the designator index is cheaper.
+fn violated_designators(
+    rows: &impl ReadRows,
+    changes: &[DesignatorChange],
+) -> Result<Option<Vec<DesignatorKey>>> {
+    let removals = || changes.iter().filter(|change| !change.has_it);
+    let (Some(first), Some(last)) = (removals().next(), removals().next_back()) else {
+        return Ok(None);
+    };
+    let prefix = |key: &DesignatorKey| Key::table(table::DESIGNATOR).bytes(&key[1..]);
+    let mut range = Range { from: prefix(&first.key), to: prefix(&last.key).successor() };
+    let violated = rows.chunk(&mut range, removals().count(), |key, _| {
+        let mut designator = [table::DESIGNATORS; DESIGNATOR_BYTES + 1];
+        designator[1..].copy_from_slice(Fields(&key[1..]).bytes(DESIGNATOR_BYTES)?);
+        Ok(designator)
+    })?;
+    Ok(range.is_empty().then_some(violated))
 }
 
 /// Reads the stored rows of the sorted `designators`, each with its position in that slice. Unused designators are
