@@ -5,7 +5,6 @@ use rotabase_engine::schedule::RotationId;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::super::row::RotationLeg;
-use super::CACHED_ROTATIONS_MAX;
 
 /// The total number of cached legs at which no further rotation is cached: 64 MB. Rotations that are already cached can
 /// still grow.
@@ -13,6 +12,9 @@ pub(super) const CACHED_LEGS_MAX: usize = 1 << 20;
 
 /// The maximum number of legs in a cached rotation. Longer ones are too expensive to keep sorted.
 pub(super) const ROTATION_LEGS_MAX: usize = 4096;
+
+/// The maximum number of rotations that are tracked as missing from an otherwise complete cache.
+const UNCACHED_ROTATIONS_MAX: usize = 1 << 16;
 
 /// A full cache is cleared after this many misses per cached rotation. That keeps reloading whole rotations rare.
 const MISSES_MAX: usize = 16;
@@ -50,7 +52,7 @@ impl LegOrderCache {
 
     /// Records that a rotation may have legs but is not cached.
     fn mark_uncached(&mut self, rotation: RotationId) {
-        self.uncached.take_if(|uncached| uncached.len() >= CACHED_ROTATIONS_MAX);
+        self.uncached.take_if(|uncached| uncached.len() >= UNCACHED_ROTATIONS_MAX);
         if let Some(uncached) = &mut self.uncached {
             uncached.insert(rotation);
         }

@@ -185,7 +185,7 @@ impl<'s> DesignatorRows<'s> {
 }
 
 /// Returns the sorted designators that have violations, from the first to the last removal in the sorted `changes`.
-/// Returns `None` if there are no removals, or so many violations that reading the designator index is cheaper.
+/// Returns `None` if there are no removals, or if the violations reach their number and make the scan too costly.
 fn violated_designators(
     rows: &impl ReadRows,
     changes: &[DesignatorChange],
