@@ -40,6 +40,7 @@ const PLACES: &[&str] = &[
     "SELECT 1 FROM airports ?, legs",
     "SELECT 1 FROM airports ? JOIN legs ON true",
     "SELECT 1 FROM airports a JOIN legs ? ON ?.carrier = a.code",
+    "SELECT 1 FROM airports a LEFT JOIN (legs ? JOIN airports b ON ?.carrier = b.code) ON true",
     "SELECT 1 FROM (SELECT 1) ?",
     "SELECT 1 FROM (SELECT 1) AS ?, legs",
     "SELECT * FROM airports AS a (?)",

@@ -170,8 +170,8 @@ impl<'a> NameScanner<'a> {
         match word {
             "lateral" | "only" => {}
             "rows" if self.word(1) == Some("from") => self.at += 1,
-            // `JOIN` or `OUTER` after the join type is not a table name.
-            _ if !called && is_join(word) && self.word_before(1).is_some_and(is_kind) => {}
+            // `JOIN` or `OUTER` after the join type is neither a table nor a function, even before a parenthesis.
+            _ if is_join(word) && self.word_before(1).is_some_and(is_kind) => {}
             _ if called => self.top().operand = true,
             _ => self.name()?,
         }
