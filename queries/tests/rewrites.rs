@@ -317,3 +317,22 @@ fn conditions_derived_from_an_or_omit_guarded_values() {
     let (rows, _) = compare(&catalog(), query, &common::context());
     assert_eq!(rows, 8);
 }
+
+#[test]
+fn conditions_derived_from_an_or_omit_values_that_the_row_guards() {
+    check(&[
+        (
+            "SELECT id FROM items WHERE (value < 0 AND parent = (SELECT kind FROM kinds)) OR (value >= 0 AND parent = 1)",
+            &[],
+        ),
+        (
+            "SELECT (SELECT count(*) FROM items WHERE (value < 0 AND parent = 100 / (k.kind - 2)) \
+             OR (value >= 0 AND parent = 1)) FROM kinds k",
+            &[],
+        ),
+        (
+            "SELECT id FROM items WHERE (value < 0 AND parent = 1 + 1) OR (value >= 0 AND parent = 1)",
+            &["!Seq Scan"],
+        ),
+    ]);
+}

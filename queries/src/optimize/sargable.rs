@@ -221,7 +221,12 @@ fn of_branches(branches: &[Expr]) -> Vec<Expr> {
         let conjuncts = walk::conjuncts_of(branch);
         // A conjunct such as `$1 <> 0` may guard a value against an error, and the derived condition lacks that guard.
         let is_guarded = conjuncts.iter().any(|it| !references::uses_row(it));
-        let mut found = restrictions(conjuncts);
+        let mut found = Vec::new();
+        for (position, conjunct) in conjuncts.into_iter().enumerate() {
+            // Each later conjunct is evaluated only for the rows that pass the earlier ones, possibly for none.
+            let is_safe = |it: &Expr| position == 0 || !may_fail_on_data(it);
+            found.extend(restrictions([conjunct]).into_iter().filter(is_safe));
+        }
         found.retain(|it| !is_guarded || cannot_fail(it));
         if found.is_empty() {
             return Vec::new();
@@ -267,6 +272,27 @@ fn cannot_fail(condition: &Expr) -> bool {
         Test::Compared(_, value) | Test::AnyOf(value) => references::is_leaf(value),
         Test::OneOf(values) => values.iter().all(references::is_leaf),
     })
+}
+
+/// Whether the values of a restriction can fail because of the data that they read: they have a subquery, or apply
+/// anything but date and time arithmetic to an outer row. A value that fails for its constants or parameters alone
+/// does not count, because PostgreSQL also evaluates it regardless of guards, while planning.
+fn may_fail_on_data(restriction: &Expr) -> bool {
+    let is_text = |it: &Expr| it.ty() == PgType::Text && !matches!(it, Expr::Literal(..));
+    let mut may_fail = false;
+    walk::parts(restriction, &mut |value| {
+        let (mut has_outer, mut has_other_call) = (false, false);
+        walk::visit(value, 0, &mut |expr, _| match expr {
+            Expr::Subquery(_) => may_fail = true,
+            Expr::Outer { .. } => has_outer = true,
+            Expr::Call(it) => {
+                has_other_call |= !is_temporal(it.ty) || it.arguments.iter().any(is_text);
+            }
+            _ => {}
+        });
+        may_fail |= has_outer && has_other_call;
+    });
+    may_fail
 }
 
 /// Returns the least or the greatest of values of one type, ignoring nulls.
