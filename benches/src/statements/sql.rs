@@ -41,7 +41,8 @@ pub(super) fn is_ordered(statement: &str) -> bool {
     })
 }
 
-/// The statements that have been sent. A server could cache the parsing or the plan of a repeated text.
+/// The statements that have been sent. A server could cache the parsing or the plan of a repeated text. Rotabase's
+/// templates ignore the added comment, as they ignore changed values.
 #[derive(Debug, Default)]
 pub(super) struct SentTexts(HashSet<String>);
 

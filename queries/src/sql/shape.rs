@@ -3,6 +3,9 @@
 //! The scan runs for every statement, so it knows nothing of comments, quoted identifiers or escape strings, and may
 //! report a literal inside them. That is harmless, because a [`Template`](super::Template) lets a literal vary only if
 //! the binder has bound a constant at exactly that place.
+//!
+//! Tracing libraries add a block comment with a request id before or after each statement. Such comments are not part of
+//! the shape.
 
 use std::ops::Range;
 
@@ -15,20 +18,30 @@ const VERBS: [&str; 5] = ["select", "insert", "update", "delete", "with"];
 /// The first byte of the key of a [verbatim](Shape::verbatim) shape. It does not occur in UTF-8.
 const VERBATIM: u8 = 0xff;
 
+/// The last byte of the key of a text whose enclosing comments were omitted. It does not occur in UTF-8.
+const COMMENTED: u8 = 0xfe;
+
 /// A statement text, split into its literals and the rest.
 #[derive(Debug)]
 pub struct Shape {
     key: Vec<u8>,
     /// The byte range of each literal in the text, including a string's quotes.
     pub(super) literals: Vec<Range<usize>>,
+    /// The result of [`between_comments`], if the key omits comments.
+    pub(super) between_comments: Option<Range<usize>>,
 }
 
 impl Shape {
     /// Returns the shape of a text, unless the text is too long or starts with neither a query nor a write.
     pub fn of(text: &str) -> Option<Self> {
-        let bytes = has_shape(text).then_some(text.as_bytes())?;
+        if text.len() > SHAPE_BYTES_MAX {
+            return None;
+        }
+        let between_comments = between_comments(text);
+        let body = between_comments.clone().unwrap_or(0..text.len());
+        let bytes = has_shape(&text[body.clone()]).then_some(&text.as_bytes()[..body.end])?;
         let (mut key, mut literals) = (Vec::with_capacity(bytes.len()), Vec::new());
-        let (mut at, mut copied) = (0, 0);
+        let (mut at, mut copied) = (body.start, body.start);
         while let Some(skipped) =
             bytes[at..].iter().position(|it| matches!(it, b'\'' | b'0'..=b'9'))
         {
@@ -43,19 +56,46 @@ impl Shape {
             }
         }
         key.extend_from_slice(&bytes[copied..]);
-        Some(Self { key, literals })
+        key.extend(between_comments.is_some().then_some(COMMENTED));
+        Some(Self { key, literals, between_comments })
     }
 
     /// Like [`Self::of`], but returns a shape without literals, which no other text has.
     pub fn verbatim(text: &str) -> Option<Self> {
         let key = || [&[VERBATIM], text.as_bytes()].concat();
-        has_shape(text).then(|| Self { key: key(), literals: Vec::new() })
+        has_shape(text).then(|| Self { key: key(), literals: Vec::new(), between_comments: None })
     }
 
     /// Returns bytes that identify the shape, such as the text with `''` for each string and `0` for each integer.
     pub fn key(&self) -> &[u8] {
         &self.key
     }
+}
+
+/// Returns the range of a text without its leading and trailing block comments, and without the spaces and semicolons
+/// beside them. Returns `None` if there is no such comment.
+///
+/// The end of a `--` comment can look like a block comment. A template therefore requires that the parser has found
+/// its statement in exactly this range.
+pub(super) fn between_comments(text: &str) -> Option<Range<usize>> {
+    let is_separator = |it: char| it.is_ascii_whitespace() || it == ';';
+    // Block comments nest, so one that contains a delimiter may end elsewhere.
+    let is_flat = |it: &str| !it.contains("/*") && !it.contains("*/") && !it.ends_with('/');
+    let (mut body, mut has_comment) = (text.trim_ascii_start(), false);
+    while let Some((comment, rest)) = body.strip_prefix("/*").and_then(|it| it.split_once("*/"))
+        && is_flat(comment)
+    {
+        (body, has_comment) = (rest.trim_ascii_start(), true);
+    }
+    let start = text.len() - body.len();
+    body = body.trim_end_matches(is_separator);
+    while let Some((rest, comment)) = body.strip_suffix("*/").and_then(|it| it.rsplit_once("/*"))
+        && is_flat(comment)
+        && rest.ends_with(is_separator)
+    {
+        (body, has_comment) = (rest.trim_end_matches(is_separator), true);
+    }
+    has_comment.then_some(start..start + body.len())
 }
 
 fn has_shape(text: &str) -> bool {

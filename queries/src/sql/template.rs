@@ -10,7 +10,7 @@ use super::bind::slots::Slot;
 use super::bind::{bind_with_slots, privileges::RequiredPrivileges};
 use super::bound::{Bound, Delete, Insert, Update};
 use super::parse::position::Positions;
-use super::shape::Shape;
+use super::shape::{Shape, between_comments};
 use super::statement::{Node, Source, Statement};
 use crate::budget::PlanningBudget;
 use crate::catalog::Catalog;
@@ -31,8 +31,9 @@ pub struct Template {
     /// The number and the spelling of each fixed literal.
     fixed: Vec<(usize, Box<str>)>,
     tag: &'static str,
-    /// The bytes of the text before and after the statement, such as a semicolon.
-    margins: (usize, usize),
+    /// The bytes of the text before and after the statement, such as a semicolon. `None` if they vary, because the shape
+    /// omits comments.
+    margins: Option<(usize, usize)>,
     bytes: usize,
 }
 
@@ -45,10 +46,14 @@ impl Template {
         (statement, shape): (&Statement, &Shape),
         budget: &PlanningBudget,
     ) -> Option<(Self, (Bound, RequiredPrivileges))> {
+        if shape.between_comments.as_ref().is_some_and(|it| *it != statement.source.range) {
+            return None;
+        }
         let (bound, slots) = bind_with_slots(catalog, settings, statement, shape, budget)?;
         let (slots, fixed) = slots.finish()?;
-        let template = Self { slots, fixed, ..Self::verbatim(statement, &bound.0)? };
-        Some((template, bound))
+        let verbatim = Self::verbatim(statement, &bound.0)?;
+        let margins = verbatim.margins.filter(|_| shape.between_comments.is_none());
+        Some((Self { slots, fixed, margins, ..verbatim }, bound))
     }
 
     /// Returns a template without slots, for the [verbatim](Shape::verbatim) shape of a text whose only statement is
@@ -68,7 +73,7 @@ impl Template {
             slots: Vec::new(),
             fixed: Vec::new(),
             tag: statement.tag(),
-            margins: (range.start, text.len() - range.end),
+            margins: Some((range.start, text.len() - range.end)),
             bytes: nodes * NODE_BYTES + text.len(),
         })
     }
@@ -83,7 +88,10 @@ impl Template {
     /// Returns the statement of a text that [fits](Self::fits), without parsing it. Binding the statement parses it.
     pub fn statement(&self, text: &str) -> Statement {
         let text: Arc<str> = Arc::from(text);
-        let range = self.margins.0..text.len() - self.margins.1;
+        let range = match self.margins {
+            Some((before, after)) => before..text.len() - after,
+            None => between_comments(&text).unwrap_or(0..text.len()),
+        };
         let source = Source { positions: Arc::new(Positions::new(&text)), text, range };
         Statement { node: Node::Unparsed(self.tag), source, database_qualified: Vec::new() }
     }

@@ -102,6 +102,28 @@ fn literals_that_affect_binding_are_fixed() {
 }
 
 #[test]
+fn only_whole_block_comments_around_a_statement_may_vary() {
+    for pattern in [
+        "SELECT a FROM t WHERE b = 'x' /* ? */",
+        "SELECT a FROM t WHERE a = 1 /*?*/;",
+        " /* ? */ /**/SELECT a FROM t WHERE a = 1; /* ? */ /* ? */\n",
+    ] {
+        assert!(varies(pattern, "1", "route='/legs', it's \u{e9}"), "{pattern}");
+    }
+    for (pattern, second) in [
+        ("SELECT a FROM t -- /* ? */", "\nWHERE false --"),
+        ("SELECT a FROM t /* ? */", "*/ WHERE false /*"),
+        ("SELECT a FROM t /* ? */", "*/"),
+        ("SELECT a FROM t /* ? */", "/*"),
+        ("SELECT a FROM t /* ?*/", "/"),
+        ("/* ? */ SELECT a FROM t", "/*"),
+        ("/* ? */ SELECT a FROM t", "*/ EXPLAIN /*"),
+    ] {
+        assert!(!varies(pattern, "x", second), "{pattern} with {second}");
+    }
+}
+
+#[test]
 fn recorded_queries_get_the_same_plans_from_templates() {
     let (catalog, mut with_slots) = (catalog(), 0);
     let settings = settings(&catalog);

@@ -65,6 +65,8 @@ async fn errors_and_activity_refer_to_the_text_that_was_sent() {
             "SELECT query FROM pg_stat_activity WHERE pid = pg_backend_pid() + 0 * {number}"
         );
         assert_eq!(client.one(&own).await, own);
+        let commented = format!("/* {} */ {own} /* {number} */", "x".repeat(number));
+        assert!(client.one(&commented).await.contains(&own), "{commented}");
     }
 }
 
