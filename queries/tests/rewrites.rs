@@ -7,6 +7,7 @@ use rotabase_queries::catalog::Catalog;
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::exec::explain::text;
 use rotabase_queries::optimize::optimize;
+use rotabase_queries::sql::suits_all_values;
 use rotabase_queries::types::datetime::{DAY, MINUTE, calendar, zone};
 use rotabase_queries::types::{Datum, PgType};
 
@@ -335,4 +336,23 @@ fn conditions_derived_from_an_or_omit_values_that_the_row_guards() {
             &["!Seq Scan"],
         ),
     ]);
+}
+
+#[test]
+fn a_scan_suits_all_values_only_if_they_cannot_change_its_plan() {
+    let catalog = catalog();
+    for (query, expected) in [
+        ("SELECT 1 FROM items WHERE value = $1 LIMIT $2", true),
+        (
+            "SELECT kind, count(*) FROM items WHERE value > $1 AND kind <> 3 GROUP BY 1 ORDER BY 2",
+            true,
+        ),
+        ("SELECT id FROM items WHERE parent = $1 AND kind = $2", false),
+        ("SELECT id FROM items WHERE $1 = 0 OR parent = $1", false),
+        ("SELECT kind FROM kinds WHERE name LIKE $1", false),
+        ("SELECT name FROM items JOIN kinds USING (kind) WHERE value = $1", false),
+    ] {
+        let plan = optimize(common::plan(&catalog, query).unwrap());
+        assert_eq!(suits_all_values(&plan), expected, "{query}");
+    }
 }

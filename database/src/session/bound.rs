@@ -77,7 +77,7 @@ impl PlannedTemplate {
         values: &[Datum],
         budget: &PlanningBudget,
     ) -> Result<Arc<BoundStatement>> {
-        if self.is_generic {
+        if self.is_generic || values.is_empty() {
             return Ok(Arc::clone(&self.bound));
         }
         let mut bound = self.bound.bound.clone();

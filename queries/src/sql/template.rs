@@ -137,7 +137,7 @@ pub fn fill_slots(bound: &mut Bound, values: &[Datum]) {
 }
 
 /// Returns whether an optimised plan is the best one for all parameter values: each of its scans looks up unique keys,
-/// or it is one index range that satisfies all conditions and the sort order.
+/// it is one index range that satisfies all conditions and the sort order, or it is one scan that no index can serve.
 pub fn suits_all_values(plan: &Plan) -> bool {
     let mut only_keys = true;
     walk::each_plan(plan, &mut |plan| match &plan.node {
@@ -153,15 +153,53 @@ pub fn suits_all_values(plan: &Plan) -> bool {
         PlanNode::RecursiveUnion { .. } => only_keys = false,
         _ => {}
     });
-    only_keys || is_exact_range(plan)
+    only_keys || is_exact_range(plan) || is_unindexed_scan(plan)
+}
+
+fn has_subquery(node: &PlanNode) -> bool {
+    let mut found = false;
+    walk::expressions(node, &mut |expr| found |= references::has_subquery(expr));
+    found
+}
+
+/// Returns whether a plan reads one table, and only compares values with columns that start no index. The optimiser
+/// then has no choice to make. A search of the packed table makes its own for each execution.
+fn is_unindexed_scan(plan: &Plan) -> bool {
+    match &plan.node {
+        node if has_subquery(node) => false,
+        PlanNode::Limit { input, .. }
+        | PlanNode::Project { input, .. }
+        | PlanNode::Sort { input, .. }
+        | PlanNode::Aggregate { input, .. } => is_unindexed_scan(input),
+        PlanNode::Scan { relation, columns, access: ScanAccess::Full, filter, .. } => {
+            let indexes = &relation.schema().indexes;
+            let is_unindexed = |condition: &Expr| {
+                compared_column(condition).is_some_and(|position| {
+                    indexes.iter().all(|index| index.columns.first() != columns.get(position))
+                })
+            };
+            filter.iter().flat_map(walk::conjuncts_of).all(is_unindexed)
+        }
+        _ => false,
+    }
+}
+
+/// Returns the column that a condition compares with a value of the same type. The optimiser derives ranges from a
+/// constant `LIKE` pattern, so that is no such comparison.
+fn compared_column(condition: &Expr) -> Option<usize> {
+    let Expr::Call(call) = condition else { return None };
+    match &*call.arguments {
+        [Expr::Column(column, left), Expr::Literal(_, right) | Expr::Parameter(_, right)]
+            if left == right && call.function.name != "textlike" =>
+        {
+            Some(*column)
+        }
+        _ => None,
+    }
 }
 
 fn is_exact_range(plan: &Plan) -> bool {
-    let mut has_subquery = false;
-    walk::expressions(&plan.node, &mut |expr| {
-        has_subquery |= references::has_subquery(expr);
-    });
-    !has_subquery
+    !has_subquery(&plan.node)
         && match &plan.node {
             PlanNode::Limit { input, .. } | PlanNode::Project { input, .. } => {
                 is_exact_range(input)
