@@ -228,3 +228,13 @@ async fn repeated_scans_of_a_small_table_show_each_change() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_join_on_a_computed_key_scans_the_legs_once() {
+    let (_server, client) = filled().await;
+    let query = "SELECT count(*) FROM (VALUES ('LH1'), ('LH3'), ('A32')) AS wanted (flight) \
+                 JOIN legs ON carrier || flight_number = flight";
+    assert_eq!(client.one(query).await, "180");
+    let plan = client.rows(&format!("EXPLAIN {query}")).await.join("\n");
+    assert!(plan.contains("Hash Join"), "{plan}");
+}

@@ -63,6 +63,7 @@ impl Scan<'_> {
                 (selectivity.best_columns * cost::COLUMNS_CANDIDATE).min(cost::COLUMNS_ROW);
             startup = cost::COLUMNS_START;
             cost = startup + all * search + rows * cost::COLUMNS_OUTPUT;
+            cost += all * selectivity.computed * (cost::COLUMNS_OUTPUT + cost::EVALUATION);
         }
         for choice in &choices {
             startup = startup.min(cost::INDEX_SEEK);

@@ -73,6 +73,8 @@ pub(super) struct Selectivity {
     pub(super) searched: f64,
     /// The fraction that satisfies the restrictions of the two most selective columns.
     pub(super) best_columns: f64,
+    /// The fraction for which a scan must compute a join key in order to compare it with the outer row.
+    pub(super) computed: f64,
 }
 
 /// Estimates a conjunction over `rows` rows, and narrows `columns` to the values that remain.
@@ -85,6 +87,7 @@ pub(super) fn restrict<'e>(
     let input = Input { rows, outer };
     let (mut sargable, mut implied) = (Vec::new(), Vec::new());
     let (mut searched, mut residual, mut keys) = (1.0, 1.0, 1.0_f64);
+    let mut computed_keys = None;
     for condition in conditions.into_iter().take(EXAMINED_MAX) {
         if let Some(restriction) = Restriction::of(condition) {
             sargable.push(restriction);
@@ -95,6 +98,9 @@ pub(super) fn restrict<'e>(
         if implied.len() == before {
             let selectivity = input.other(columns, condition);
             match Compared::of(condition).map(|it| it.comparison) {
+                Some(Comparison::Equal) if is_computed_key(condition) => {
+                    *computed_keys.get_or_insert(1.0) *= selectivity;
+                }
                 Some(Comparison::Equal) if references::uses_enclosing_row(condition) => {
                     keys *= selectivity;
                 }
@@ -120,12 +126,24 @@ pub(super) fn restrict<'e>(
         }
     }
     // The columns of a composite join key are seldom independent, but there are no more keys than rows.
-    searched *= of_times(columns, times) * keys.max(1.0 / rows.max(outer.rows));
+    let (times, keys_min) = (of_times(columns, times), 1.0 / rows.max(outer.rows));
+    let computed =
+        if computed_keys.is_some() { searched * times * keys.max(keys_min) } else { 0.0 };
+    searched *= times * (keys * computed_keys.unwrap_or(1.0)).max(keys_min);
     Selectivity {
         all: searched * residual,
         searched,
         best_columns: (best[0] * best[1]).max(searched),
+        computed,
     }
+}
+
+/// Whether an equality compares an expression over the row, other than a plain column, with the outer row.
+fn is_computed_key(condition: &Expr) -> bool {
+    let is_computed = |it: &Expr| !matches!(it, Expr::Column(..));
+    references::uses_enclosing_row(condition)
+        && references::uses_row(condition)
+        && Compared::of(condition).is_some_and(|it| is_computed(it.left) && is_computed(it.right))
 }
 
 /// Combines the selectivities of date and time columns. Those of one table are assumed to rise together, as a leg's
