@@ -238,3 +238,25 @@ async fn a_join_on_a_computed_key_scans_the_legs_once() {
     let plan = client.rows(&format!("EXPLAIN {query}")).await.join("\n");
     assert!(plan.contains("Hash Join"), "{plan}");
 }
+
+#[tokio::test]
+async fn subqueries_in_the_filter_of_an_aggregated_scan_match_row_execution() {
+    let (_server, client) = filled().await;
+    let count = |legs: &str, condition: &str| {
+        format!("SELECT carrier, count(*) FROM {legs} WHERE {condition} GROUP BY 1 ORDER BY 1")
+    };
+    for condition in [
+        "arrival_time - departure_time > (SELECT avg(arrival_time - departure_time) FROM legs)",
+        "flight_number % 10 > (SELECT 2) AND carrier = 'LH' AND flight_number % 10 < (SELECT 7)",
+        "flight_number % 10 = (SELECT 1 WHERE false) OR (EXISTS (SELECT FROM rotations) AND flight_number < 9)",
+        "flight_number + 1 > 0 OR flight_number + 1 = (SELECT flight_number FROM legs)",
+        "flight_number % 10 = (SELECT length(name) FROM rotations WHERE id = rotation_id)",
+    ] {
+        let expected =
+            client.rows(&count("(SELECT * FROM legs OFFSET 0) AS legs", condition)).await;
+        assert!(!expected.is_empty(), "{condition}");
+        assert_eq!(client.rows(&count("legs", condition)).await, expected, "{condition}");
+    }
+    let failing = "flight_number + 1 = (SELECT flight_number FROM legs)";
+    client.refused(&count("legs", failing), "21000").await;
+}

@@ -1,5 +1,6 @@
 //! The columnar scan stage, which searches the packed table, or else reads the whole table from cached chunks.
 
+mod deferred_filter;
 mod packed;
 
 use std::collections::VecDeque;

@@ -17,9 +17,12 @@ use crate::exec::environment::Env;
 use crate::exec::explain::Counters;
 use crate::exec::memory::Reservation;
 use crate::exec::operators::scan::{self, ReadPredicate};
+use crate::exec::search::terms::recognise;
 use crate::exec::search::{Demand, LegReader, Search, VERSION, ViewSource};
 use crate::plan::{Expr, Plan, PlanNode, references, walk};
 use crate::projection::packed::{KEY, Matches, Query, Sweep, View};
+
+use super::deferred_filter::DeferredFilter;
 
 /// The minimum estimated number of matches for a flow. With fewer, the row-based operators are faster.
 const FLOW_ROWS_MIN: f64 = 200.0;
@@ -40,6 +43,8 @@ pub(super) struct PackedScan {
     predicate: Option<ReadPredicate>,
     /// The conjuncts that the search does not evaluate.
     residual: Arc<Filter>,
+    /// The same conjuncts if they have subqueries. `residual` is empty until those have run.
+    deferred: Option<DeferredFilter>,
     columns: Vec<OutputColumn>,
     /// Whether the parent reads rows.
     is_root: bool,
@@ -90,7 +95,8 @@ enum Rows {
 }
 
 impl PackedScan {
-    /// Returns `None` if the scan has a subquery, or a condition that is neither searchable nor row-local.
+    /// Returns `None` if the search needs a subquery, or if another condition is neither row-local nor a
+    /// [`DeferredFilter`].
     pub(super) fn compile(
         builder: &mut Builder<'_>,
         plan: &Plan,
@@ -102,7 +108,7 @@ impl PackedScan {
         };
         let mut has_subquery = false;
         walk::expressions(&plan.node, &mut |expr| has_subquery |= references::has_subquery(expr));
-        if has_subquery {
+        if has_subquery && (is_root || searches_by_subquery(&plan.node, columns)) {
             return Ok(None);
         }
         let (filter, compile) = (filter.as_ref(), &mut |expr: &Expr| builder.expression(expr));
@@ -110,7 +116,12 @@ impl PackedScan {
             return Ok(None);
         };
         let source = scan::Source::compile(relation, columns, access, compile)?;
-        let rest = walk::conjunction(rest.into_iter().cloned().collect());
+        let (deferred, rest) = if has_subquery {
+            let Some(deferred) = DeferredFilter::new(builder, &rest)? else { return Ok(None) };
+            (Some(deferred), None)
+        } else {
+            (None, walk::conjunction(rest.into_iter().cloned().collect()))
+        };
         let Some(residual) = Filter::compile(builder, rest.as_ref(), columns.len())? else {
             return Ok(None);
         };
@@ -125,6 +136,7 @@ impl PackedScan {
             search,
             predicate: ReadPredicate::new(builder, columns, filter),
             residual: Arc::new(residual),
+            deferred,
             columns: columns.iter().zip(types).map(output).collect(),
             is_root,
             views: ViewSource::default(),
@@ -134,7 +146,8 @@ impl PackedScan {
 
     /// Specifies which output columns later stages read.
     pub(super) fn narrow(&mut self, wanted: &[bool]) {
-        let filtered = self.residual.columns();
+        let filtered =
+            self.deferred.as_ref().map_or_else(|| self.residual.columns(), DeferredFilter::columns);
         for (position, (column, wanted)) in self.columns.iter_mut().zip(wanted).enumerate() {
             column.is_read = *wanted || filtered.contains(&position);
         }
@@ -162,6 +175,9 @@ impl PackedScan {
         let Some(rows) = self.rows(&view, &query, estimate, env)? else {
             return Ok(Opened::FewRows);
         };
+        if !self.compile_deferred(env)? {
+            return Ok(Opened::FewRows);
+        }
         for access in &accesses {
             if let Some(predicate) = &mut self.predicate {
                 predicate.note(&self.source, access, env)?;
@@ -184,6 +200,18 @@ impl PackedScan {
             reader: needs_reader.then(|| Mutex::new(reader)),
             counters: self.search.counters.clone(),
         })))
+    }
+
+    /// Replaces a deferred filter with its compiled form. Returns `false` if the row-based scan must run instead.
+    fn compile_deferred(&mut self, env: &Env<'_>) -> Result<bool> {
+        let Some(deferred) = &self.deferred else { return Ok(true) };
+        let Some(filter) = deferred.compile(self.columns.len(), env)? else {
+            // A rescan would only repeat the failing subquery.
+            self.few_rows_runs = FEW_ROWS_RUNS_MAX;
+            return Ok(false);
+        };
+        (self.residual, self.deferred) = (Arc::new(filter), None);
+        Ok(true)
     }
 
     /// Finds the matches, or leaves that to the reader threads. Returns `None` if they exceed the memory budget.
@@ -213,6 +241,28 @@ impl PackedScan {
         }
         Ok(Some(Rows::Found { rows, memory }))
     }
+}
+
+/// Returns whether a subquery may supply a value for the index range or the search of a scan of `columns`. It would run
+/// a second time if the search then found too few rows for a flow.
+fn searches_by_subquery(scan: &PlanNode, columns: &[usize]) -> bool {
+    let filter = match scan {
+        PlanNode::Scan { filter, .. } => filter.as_ref(),
+        _ => None,
+    };
+    let is_searched = |conjunct: &Expr| {
+        references::has_subquery(conjunct)
+            && recognise(conjunct, &|position| Search::column(columns, position)).is_some()
+    };
+    let mut found = false;
+    walk::expressions(scan, &mut |expr| {
+        found |= if filter.is_some_and(|filter| std::ptr::eq(filter, expr)) {
+            walk::conjuncts_of(expr).into_iter().any(is_searched)
+        } else {
+            references::has_subquery(expr)
+        };
+    });
+    found
 }
 
 impl Source for PackedSource {
