@@ -27,10 +27,10 @@ const CACHED_LEGS_PER_ROW: usize = if cfg!(test) { 2 } else { 64 };
 
 /// A change to an airport's minimum ground time. `None` means that the airport is not registered.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct MinimumChange {
-    pub(super) airport: AirportCode,
-    pub(super) before: Option<MinimumGroundTime>,
-    pub(super) after: Option<MinimumGroundTime>,
+struct MinimumChange {
+    airport: AirportCode,
+    before: Option<MinimumGroundTime>,
+    after: Option<MinimumGroundTime>,
 }
 
 impl MinimumChange {
@@ -51,7 +51,13 @@ impl MinimumChange {
 
 impl<R: WriteRows> Fold<R> {
     /// Updates the ground time violations at an airport, and marks the airplanes whose steps it may affect.
-    pub(super) fn minimum_changed(&mut self, change: &MinimumChange) -> Result<()> {
+    pub(super) fn minimum_changed(
+        &mut self,
+        airport: AirportCode,
+        before: Option<MinimumGroundTime>,
+        after: Option<MinimumGroundTime>,
+    ) -> Result<()> {
+        let change = &MinimumChange { airport, before, after };
         let (legs, is_cached) = (self.current_count(Count::Legs)?, self.orders.is_complete());
         // A long-lived fold caches the legs that it scans, so earlier lookups count towards the cost of that scan.
         let scan_cost = if is_cached {
@@ -64,7 +70,7 @@ impl<R: WriteRows> Fold<R> {
         let scans_violations = after <= before && violations <= scan_cost;
         let cost = if scans_violations { violations } else { scan_cost };
 
-        let mut range = Range::prefix(Key::departures_from(change.airport));
+        let mut range = Range::prefix(Key::departures_from(airport));
         let departures = self.rows.chunk(&mut range, cost / ROWS_PER_DEPARTURE + 1, |key, _| {
             Ok(LegId(Fields(&key[12..]).uuid()?))
         })?;

@@ -41,7 +41,6 @@ use super::key::Key;
 use super::row::{AirportRow, LegOwner, RotationRow, corrupted};
 use super::rows::{Result, WriteRows};
 use flown::AssignmentCache;
-use minimums::MinimumChange;
 use order::LegOrderCache;
 use steps::PendingRecomputation;
 
@@ -247,7 +246,7 @@ impl<R: WriteRows> Fold<R> {
         if before.unwrap_or_default() == minimum.unwrap_or_default() {
             return Ok(());
         }
-        self.minimum_changed(&MinimumChange { airport: code, before, after: minimum })
+        self.minimum_changed(code, before, minimum)
     }
 
     /// Returns an airport's minimum ground time, or `None` if it is not registered.
