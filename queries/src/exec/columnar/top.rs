@@ -194,4 +194,8 @@ impl Operator for ColumnTop {
         self.bound = Some(rows);
         self.otherwise.bound(rows);
     }
+
+    fn bound_with_ties(&mut self, rows: usize, keys: usize) {
+        self.otherwise.bound_with_ties(rows, keys);
+    }
 }

@@ -25,6 +25,8 @@ struct Progress {
     /// For `WITH TIES`, the sort key of the last row within the limit. `None` before the limit is reached, and again
     /// once a row with a different key has ended the output.
     last: Option<Vec<Datum>>,
+    /// The number of rows returned beyond the limit. The next request is for as many, so batches double in size.
+    tied: usize,
 }
 
 /// Builds a limit.
@@ -71,12 +73,13 @@ impl Limit {
             evaluated(&self.offset, SqlState::INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE, "OFFSET")?
                 .unwrap_or(0);
         let give = evaluated(&self.rows, SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE, "LIMIT")?;
-        if let Some(give) = give
-            && self.ties.is_none()
-        {
-            self.input.bound(skip.saturating_add(give));
+        if let Some(rows) = give.map(|give| skip.saturating_add(give)) {
+            match &self.ties {
+                Some(keys) => self.input.bound_with_ties(rows, keys.len()),
+                None => self.input.bound(rows),
+            }
         }
-        self.progress = Some(Progress { skip, give, last: None });
+        self.progress = Some(Progress { skip, give, last: None, tied: 0 });
         Ok(())
     }
 }
@@ -93,7 +96,7 @@ impl Operator for Limit {
             }
             let wanted = progress
                 .give
-                .map_or(env.rows, |give| give.min(env.rows))
+                .map_or(env.rows, |give| give.max(progress.tied).min(env.rows))
                 .saturating_add(progress.skip.min(BATCH_ROWS));
             let Some(mut batch) = self.input.next(env.with_row_hint(wanted))? else {
                 return Ok(None);
@@ -145,6 +148,7 @@ impl Progress {
                     break;
                 }
                 kept += 1;
+                self.tied += 1;
             }
         }
         batch.values.truncate(kept * batch.width);

@@ -41,6 +41,10 @@ pub(crate) trait Operator: Send {
     /// read.
     fn bound(&mut self, _rows: usize) {}
 
+    /// Like [`Operator::bound`], but the caller also reads the rows that equal the last one in the first `keys` sort
+    /// keys.
+    fn bound_with_ties(&mut self, _rows: usize, _keys: usize) {}
+
     /// Declares that the order of the rows never matters. It is called before the first batch is read.
     fn ignore_order(&mut self) {}
 }

@@ -80,6 +80,10 @@ impl Operator for Project {
         self.input.bound(rows);
     }
 
+    fn bound_with_ties(&mut self, rows: usize, keys: usize) {
+        self.input.bound_with_ties(rows, keys);
+    }
+
     fn ignore_order(&mut self) {
         self.input.ignore_order();
     }

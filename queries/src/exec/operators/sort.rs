@@ -23,6 +23,8 @@ struct Sort {
     sorter: Sorter,
     /// The maximum number of rows that the parent will read.
     bound: Option<usize>,
+    /// Whether the parent also reads the rows that tie with the last one within `bound`.
+    keeps_ties: bool,
     output: Option<Sorted>,
 }
 
@@ -121,6 +123,7 @@ pub(crate) fn build(
         order: RowOrder::new(expressions, directions),
         sorter,
         bound: None,
+        keeps_ties: false,
         output: None,
     }))
 }
@@ -128,36 +131,49 @@ pub(crate) fn build(
 impl Sort {
     fn gather(&mut self, env: Env<'_>) -> Result<Sorted> {
         let env = env.with_full_batches();
-        // The key of the last row that the most recent `cut` kept. Rows that do not sort before it cannot be within the
-        // limit, and are skipped.
+        // The key of the last row that the most recent `cut` kept. Later rows cannot be within the limit, and are
+        // skipped. So are equal rows, unless ties are kept.
         let mut worst: Option<Vec<Datum>> = None;
         let mut key = Vec::new();
+        let mut kept = 0;
         while let Some(batch) = self.input.next(env)? {
             env.check()?;
             for row in batch.iter() {
                 if let Some(worst) = &worst {
                     key.clear();
                     self.order.key_of(row, &env, &mut key)?;
-                    if compare_rows(self.order.directions(), &key, worst).is_ge() {
+                    let order = compare_rows(self.order.directions(), &key, worst);
+                    if order.is_gt() || (order.is_eq() && !self.keeps_ties) {
                         continue;
                     }
                 }
                 self.sorter.push(row, &self.order, &env)?;
                 if let Some(bound) = self.bound
                     && self.sorter.buffer.len()
-                        >= bound.saturating_mul(2).saturating_add(SURPLUS_ROWS)
+                        >= bound.max(kept).saturating_mul(2).saturating_add(SURPLUS_ROWS)
                 {
                     worst = self.cut(bound)?;
+                    kept = self.sorter.buffer.len();
                 }
             }
         }
         self.sorter.finish(&self.order, &env)
     }
 
-    /// Keeps only the `bound` buffered rows that sort first, and returns the key of the last one, if any.
+    /// Keeps only the `bound` buffered rows that sort first, with their ties if those are wanted. Returns the key of
+    /// the last one, if any.
     fn cut(&mut self, bound: usize) -> Result<Option<Vec<Datum>>> {
         let mut rows = self.sorter.buffer.sorted(&self.order)?;
-        rows.truncate(bound);
+        let tied = match bound.checked_sub(1).and_then(|last| rows.get(last..)) {
+            Some([last, rest @ ..]) if self.keeps_ties => {
+                let (buffer, keys) = (&self.sorter.buffer, self.order.directions().len());
+                rest.partition_point(|row| {
+                    buffer.same_key(&self.order, 0..keys, index(*last), index(*row))
+                })
+            }
+            _ => 0,
+        };
+        rows.truncate(bound + tied);
         self.sorter.buffer.keep(&rows, &self.order)?;
         let Some(last) = rows.len().checked_sub(1) else { return Ok(None) };
         let keys = 0..self.order.directions().len();
@@ -192,6 +208,12 @@ impl Operator for Sort {
     }
 
     fn bound(&mut self, rows: usize) {
-        self.bound = Some(rows);
+        (self.bound, self.keeps_ties) = (Some(rows), false);
+    }
+
+    fn bound_with_ties(&mut self, rows: usize, keys: usize) {
+        if keys == self.order.directions().len() {
+            (self.bound, self.keeps_ties) = (Some(rows), true);
+        }
     }
 }

@@ -181,6 +181,10 @@ impl Operator for Sorted {
         self.scan.scan.bound(rows);
         self.otherwise.bound(rows);
     }
+
+    fn bound_with_ties(&mut self, rows: usize, keys: usize) {
+        self.otherwise.bound_with_ties(rows, keys);
+    }
 }
 
 impl Extremes {
