@@ -71,6 +71,18 @@ FROM legs WHERE departure_airport = '{hub}' AND day_of_origin BETWEEN '{day}' AN
 -- @statement the ten longest legs
 SELECT id, arrival_time - departure_time AS block_time FROM legs ORDER BY block_time DESC, id LIMIT 10;
 
+-- @statement the first 20 departures, shortest first
+SELECT id FROM legs ORDER BY departure_time, arrival_time - departure_time, id LIMIT 20;
+
+-- @statement the first day of origin, with ties
+SELECT day_of_origin FROM legs ORDER BY day_of_origin FETCH FIRST 3 ROWS WITH TIES;
+
+-- @statement the first 20 legs by the key of a joined table
+SELECT l.id FROM legs l JOIN airports p ON p.code = l.departure_airport ORDER BY p.code, l.departure_time, l.id LIMIT 20;
+
+-- @statement the first 20 legs by registration
+SELECT l.id FROM legs l JOIN airplane_rotations a USING (rotation_id) ORDER BY a.registration, l.departure_time, l.id LIMIT 20;
+
 -- @statement median block time from a hub
 SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY arrival_time - departure_time) FROM legs WHERE departure_airport = '{hub}';
 

@@ -43,7 +43,7 @@ mod operators;
 mod position;
 mod reads;
 mod row_table;
-mod search;
+pub(crate) mod search;
 mod spill;
 mod tracked;
 

@@ -22,6 +22,7 @@ mod copying;
 mod ctes;
 mod ctid;
 mod eager;
+mod equal_keys;
 pub(crate) mod estimate;
 mod grouping;
 mod index_choice;
@@ -89,6 +90,9 @@ fn apply_rules(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     if joins > 0 && !budget.is_interrupted() {
         eager::aggregate_early(&mut plan);
         join_method::choose(&mut plan, budget);
+    } else if has_limit && !budget.is_interrupted() {
+        // In a plan with joins, `join_method` applies this rule.
+        walk::each_plan_mut(&mut plan, &mut |it| ordered_join::limit_by_leading_keys(it, budget));
     }
     access::choose(&mut plan, budget);
     plan

@@ -4,15 +4,16 @@
 //! rows, so the join can stop at the limit.
 //!
 //! If that scan supplies only the leading keys, the join stops after the rows that tie with the last wanted one, and
-//! only those rows are sorted by all keys.
+//! only those rows are sorted by all keys. The same applies to a scan without a join whose later keys are computed.
 
 use std::sync::Arc;
 
 use super::estimate::{self, OuterRows, lateral_conditions};
 use super::lateral::{LOOKUP_NODES_MAX, Side};
 use super::predicate::call;
-use super::{pushdown, shape};
+use super::{equal_keys, pushdown, shape};
 use crate::budget::PlanningBudget;
+use crate::exec::search::Search;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, SortKey, references, size, walk};
 use crate::types::functions::bounds::ROWS_CONSUMED;
 
@@ -22,8 +23,11 @@ const GAIN_MIN: f64 = 4.0;
 /// The maximum number of leading keys by which a join is read in order before a sort by all keys.
 const LEADING_KEYS_MAX: usize = 2;
 
-/// If `plan` limits a sorted join of which one scan supplies only the leading keys, reduces the input of the sort to
-/// the first rows by those keys, with their ties.
+/// The maximum number of rows of a table without cached columns that is sorted to supply the order of a join.
+const SORTED_TABLE_ROWS_MAX: u64 = 10_000;
+
+/// If `plan` limits a sort of which one scan supplies only the leading keys, reduces the input of the sort to the first
+/// rows by those keys, with their ties.
 pub(super) fn limit_by_leading_keys(plan: &mut Plan, budget: &PlanningBudget) {
     let PlanNode::Limit { input, limit: Some(limit), offset, ties: None } = &mut plan.node else {
         return;
@@ -56,6 +60,25 @@ fn sort_below_projections(plan: &mut Plan) -> Option<&mut Plan> {
     sort_below_projections(input)
 }
 
+/// Whether [`ordered`] may succeed, judging by the first node below any projections.
+fn may_be_ordered(plan: &Plan) -> bool {
+    match &plan.node {
+        PlanNode::Project { input, .. } => may_be_ordered(input),
+        PlanNode::Join { .. } | PlanNode::Filter { .. } => true,
+        _ => is_cached_scan(plan),
+    }
+}
+
+fn is_cached_scan(plan: &Plan) -> bool {
+    matches!(&plan.node, PlanNode::Scan { relation, columns, .. } if relation.keeps_columns(columns))
+}
+
+/// Whether a plan scans a table without cached columns that is cheap to sort as a whole.
+fn is_small_scan(plan: &Plan) -> bool {
+    let PlanNode::Scan { relation, .. } = &plan.node else { return false };
+    !is_cached_scan(plan) && relation.estimate() <= SORTED_TABLE_ROWS_MAX
+}
+
 /// Like [`in_order`], for the order of some leading keys, which it also returns.
 fn in_order_of_leading_keys(
     sort: &Plan,
@@ -63,13 +86,9 @@ fn in_order_of_leading_keys(
     budget: &PlanningBudget,
 ) -> Option<(Plan, Vec<SortKey>)> {
     let PlanNode::Sort { input, keys } = &sort.node else { return None };
-    let below: &Plan = match &input.node {
-        PlanNode::Project { input, .. } => input,
-        _ => input,
-    };
     let nodes = size::of_plan(input);
     if keys.len() < 2
-        || !matches!(below.node, PlanNode::Join { .. } | PlanNode::Filter { .. })
+        || !may_be_ordered(input)
         || nodes > LOOKUP_NODES_MAX
         || !references::is_repeatable_plan(input)
         || !budget.allows_copy(nodes * (LEADING_KEYS_MAX + 1))
@@ -106,12 +125,17 @@ pub(super) fn in_order(sort: &Plan, wanted: f64, budget: &PlanningBudget) -> Opt
     (cost * GAIN_MIN < estimate::of(sort, OuterRows::NONE).cost).then_some(ordered)
 }
 
-/// Moves a sort down to a scan of cached columns, and turns each join on the way into lookups.
-fn ordered(plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> Option<Plan> {
+/// Moves a sort down to a scan of cached columns, or to a small table that is joined with one, and turns each join on
+/// the way into lookups.
+fn ordered(mut plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> Option<Plan> {
+    equal_keys::prefer_cached(&mut plan, &mut keys, budget);
     let columns = keys.iter().map(|key| Some(references::column_at(&key.expression, 0)?.0));
     let columns: Vec<usize> = columns.collect::<Option<_>>()?;
     match &plan.node {
-        PlanNode::Scan { relation, columns, .. } if relation.keeps_columns(columns) => {
+        PlanNode::Scan { columns: read, .. }
+            if is_cached_scan(&plan)
+                && columns.iter().all(|column| Search::column(read, *column).is_some()) =>
+        {
             return Some(shape::wrap(plan, |input| PlanNode::Sort { input, keys }));
         }
         PlanNode::Join { left, kind: JoinKind::Inner, lateral: false, .. }
@@ -138,7 +162,12 @@ fn ordered(plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> Optio
                 && columns.iter().all(|column| *column < left.columns.len()) =>
         {
             let width = left.columns.len();
-            let left = ordered(*left, keys, budget)?;
+            let left = if kind == JoinKind::Inner && is_small_scan(&left) && is_cached_scan(&right)
+            {
+                shape::wrap(*left, |input| PlanNode::Sort { input, keys })
+            } else {
+                ordered(*left, keys, budget)?
+            };
             if !lateral {
                 let conditions: Vec<Expr> = on.take().map(walk::conjuncts).unwrap_or_default();
                 let conditions = lateral_conditions(&conditions, &|it| Side::right_of(width, it));

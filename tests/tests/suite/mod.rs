@@ -87,6 +87,7 @@ mod serializable_reads;
 mod sessions;
 mod shapes;
 mod slt;
+mod sorted_limits;
 mod spreadsheets;
 mod start_stop;
 mod statistics;
