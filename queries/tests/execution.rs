@@ -312,3 +312,13 @@ fn the_deepest_statements_fit_on_the_stack() {
     };
     std::thread::Builder::new().stack_size(EXEC_STACK_BYTES).spawn(run).unwrap().join().unwrap();
 }
+
+#[test]
+fn ties_arrive_in_few_batches() {
+    let query = "SELECT n FROM numbers ORDER BY k % 4 FETCH FIRST 3 ROWS WITH TIES";
+    let mut cursor = Cursor::open(optimised(&numbers(2_000), query), common::context()).unwrap();
+    let sizes: Vec<usize> =
+        std::iter::from_fn(|| cursor.next().unwrap()).map(|batch| batch.rows).collect();
+    assert_eq!(sizes.iter().sum::<usize>(), 500);
+    assert!(sizes.len() <= 12, "{sizes:?}");
+}
