@@ -7,7 +7,8 @@
 //!    into inner joins where a predicate allows it. On the way, it derives further conditions ([`transitive`],
 //!    [`sargable`]) and orders inner joins ([`join_order`]).
 //! 5. [`prune`] removes unused columns and left joins.
-//! 6. [`limits`] and [`eager`] move limits and aggregations below joins.
+//! 6. [`limits`] and [`eager`] move limits and aggregations below joins. [`first_rows`] reduces the input of groupings
+//!    and windows of which only the first rows are returned.
 //! 7. [`join_method`] chooses between hash joins and lookups.
 //! 8. [`access`] chooses indexes, removes sorts that an index satisfies, and uses maintained row counts.
 //!
@@ -24,6 +25,7 @@ mod ctid;
 mod eager;
 mod equal_keys;
 pub(crate) mod estimate;
+mod first_rows;
 mod grouping;
 mod index_choice;
 mod join_method;
@@ -77,15 +79,19 @@ pub fn optimize_within(plan: Plan, budget: &PlanningBudget) -> Result<Plan> {
 fn apply_rules(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     grouping::lower(&mut plan);
     let mut plan = rewrite(plan, budget);
-    // Most statements have neither a join nor a limit.
-    let (mut joins, mut has_limit) = (0, false);
+    // Most statements have no join, limit or window.
+    let (mut joins, mut has_limit, mut has_window) = (0, false, false);
     walk::each_plan(&plan, &mut |plan| {
         joins += usize::from(matches!(plan.node, PlanNode::Join { .. }));
         has_limit |= matches!(plan.node, PlanNode::Limit { .. });
+        has_window |= matches!(plan.node, PlanNode::Window { .. });
     });
     budget.note_work(joins * JOIN_WORK);
     if has_limit && !budget.is_interrupted() {
         limits::push_down(&mut plan);
+    }
+    if (has_limit || has_window) && !budget.is_interrupted() {
+        first_rows::reduce_inputs(&mut plan, budget);
     }
     if joins > 0 && !budget.is_interrupted() {
         eager::aggregate_early(&mut plan);

@@ -27,6 +27,7 @@ mod drivers;
 mod dump;
 mod exact_verdicts;
 mod file_faults;
+mod first_rows;
 mod flight_series;
 mod foreign_tables;
 mod hidden_apis;

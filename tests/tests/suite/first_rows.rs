@@ -1,0 +1,81 @@
+//! Tests of groupings and window functions of which only the first rows of an order are returned.
+
+use rotabase_tests::server::Server;
+
+use super::transactions::TestClient;
+
+/// 4,000 legs. Each departure time has four legs, and a fifth of the legs have no rotation.
+const FILL: &str = "
+    INSERT INTO rotations (id, name) SELECT md5(n::text)::uuid, 'R' || n FROM generate_series(0, 79) AS n;
+    INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+        departure_time, arrival_time)
+    SELECT md5('leg' || n)::uuid, CASE WHEN n % 100 < 80 THEN md5((n % 100)::text)::uuid END, 'LH', n % 100 + 1,
+        date '2026-01-01' + n / 100, 'FRA', 'MUC', off, off + interval '1 hour'
+    FROM (SELECT n, timestamptz '2026-01-01 00:00Z' + interval '1 day' * (n / 100) + interval '10 minutes' * (n % 25) AS off
+          FROM generate_series(0, 3999) AS n) AS flown";
+
+/// Queries that need few legs. `@` is replaced by the table.
+const REDUCED: [&str; 6] = [
+    "SELECT l.id, count(r.name) FROM @ l LEFT JOIN rotations r ON r.id = l.rotation_id
+     GROUP BY l.id ORDER BY l.id LIMIT 5 OFFSET 2",
+    "SELECT carrier, flight_number, suffix, departure_airport, day_of_origin, count(*) FROM @ l
+     GROUP BY 1, 2, 3, 4, 5 ORDER BY 1, 2, 3, 4, 5 LIMIT 5",
+    "SELECT DISTINCT departure_time FROM @ l ORDER BY 1 DESC LIMIT 2",
+    "SELECT * FROM (SELECT departure_time, row_number() OVER (ORDER BY departure_time) n FROM @ l) x WHERE n <= 10",
+    "SELECT * FROM (SELECT id, rank() OVER w n, count(*) OVER w FROM @ l WINDOW w AS (ORDER BY departure_time DESC)) x
+     WHERE 6 > n ORDER BY id",
+    "SELECT rotation_id, departure_time, lead(departure_time) OVER w, count(*) OVER (PARTITION BY rotation_id)
+     FROM @ l WINDOW w AS (PARTITION BY rotation_id ORDER BY departure_time) ORDER BY 1, 2 LIMIT 10 OFFSET 35",
+];
+
+/// Queries whose results a careless reduction would change.
+const OTHERS: [&str; 15] = [
+    "SELECT departure_time, count(*) FROM @ l WHERE departure_time > '2026-01-03' GROUP BY 1 ORDER BY 1 LIMIT 3",
+    "SELECT departure_time, flight_number, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1, 3, 2 DESC LIMIT 6",
+    "SELECT departure_time, count(*) FROM @ l GROUP BY 1 HAVING min(flight_number) > 20 ORDER BY 1 LIMIT 2",
+    "SELECT departure_time, count(*) FROM @ l GROUP BY ROLLUP (1) ORDER BY 1 DESC LIMIT 2",
+    "SELECT id, count(*) FROM @ l GROUP BY id ORDER BY id LIMIT 0",
+    "SELECT departure_time, id FROM @ l GROUP BY 1, 2 ORDER BY 1, 2 FETCH FIRST 3 ROWS WITH TIES",
+    "SELECT rotation_id, day_of_origin, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1 DESC, 2 LIMIT 3",
+    "SELECT l.id, count(*) FROM @ l JOIN rotations r ON r.id = l.rotation_id WHERE r.name < 'R5'
+     GROUP BY l.id ORDER BY l.id DESC LIMIT 4",
+    "SELECT l.id, count(*) FROM rotations r LEFT JOIN @ l ON r.id = l.rotation_id AND flight_number > 9
+     GROUP BY l.id ORDER BY l.id DESC LIMIT 3",
+    "SELECT n, ARRAY(SELECT departure_time FROM @ l WHERE flight_number > n GROUP BY 1 ORDER BY 1 LIMIT 2)
+     FROM generate_series(75, 77) n",
+    "SELECT * FROM (SELECT row_number() OVER (ORDER BY id) n, count(*) OVER () FROM @ l) x WHERE n <= 3",
+    "SELECT * FROM (SELECT row_number() OVER w n, lead(id) OVER w, lag(id, -1) OVER w FROM @ l
+     WINDOW w AS (ORDER BY id)) x WHERE n <= 3",
+    "SELECT count(*) FROM (SELECT dense_rank() OVER (ORDER BY departure_time) n FROM @ l) x WHERE n <= 3",
+    "SELECT * FROM (SELECT row_number() OVER (ORDER BY id) n FROM @ l) x WHERE n <= -1",
+    "SELECT rotation_id, count(*) OVER (PARTITION BY rotation_id) FROM @ l ORDER BY 1 DESC LIMIT 2",
+];
+
+/// Compares each query with a version in which `OFFSET` hides the scan from the optimiser.
+async fn assert_results(client: &TestClient) {
+    for query in REDUCED.iter().chain(&OTHERS) {
+        let expected = client.rows(&query.replace('@', "(SELECT * FROM legs OFFSET 0)")).await;
+        assert_eq!(client.rows(&query.replace('@', "legs")).await, expected, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn first_groups_and_partitions_are_complete_and_read_few_rows() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    client.run(FILL).await;
+    client.run("SET timezone = 'UTC'; SELECT count(aircraft_type) FROM legs").await;
+    assert_results(&client).await;
+    for query in REDUCED {
+        let plan = client.rows(&format!("EXPLAIN ANALYZE {}", query.replace('@', "legs"))).await;
+        let rows = plan.iter().filter_map(|line| {
+            let (_, actual) = line.split_once("(actual")?.1.split_once("rows=")?;
+            actual.split(' ').next()?.parse::<usize>().ok()
+        });
+        assert!(rows.max().is_some_and(|most| most < 200), "{plan:#?}");
+    }
+    let change =
+        "DELETE FROM legs WHERE flight_number = 1 OR id < '01000000-0000-0000-0000-000000000000'";
+    client.run_all(&["BEGIN", change]).await;
+    assert_results(&client).await;
+}
