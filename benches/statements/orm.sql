@@ -164,3 +164,19 @@ UPDATE legs SET service_type = CASE {cases} ELSE NULL END WHERE id IN ({ids});
 SELECT service_type FROM legs WHERE id = '{leg}';
 -- @restore
 UPDATE legs SET service_type = 'J' WHERE day_of_origin = '{day}' AND service_type = 'C';
+
+-- @statement page of legs with a count of airplanes
+SELECT l.id, count(a.registration) FROM legs l LEFT JOIN airplane_rotations a USING (rotation_id)
+GROUP BY l.id ORDER BY l.id LIMIT 20 OFFSET {round};
+
+-- @statement page of distinct departure times
+SELECT DISTINCT departure_time FROM legs WHERE departure_time > '{day}' ORDER BY 1 LIMIT 10;
+
+-- @statement page of legs by row number
+SELECT * FROM (SELECT id, row_number() OVER (ORDER BY departure_time, id) AS n FROM legs
+               WHERE departure_time > '{day}') numbered
+WHERE n <= 20 ORDER BY n;
+
+-- @statement page of legs with the next departure of their rotation
+SELECT rotation_id, departure_time, lead(departure_time) OVER (PARTITION BY rotation_id ORDER BY departure_time)
+FROM legs ORDER BY rotation_id, departure_time LIMIT 20 OFFSET {round};
