@@ -23,9 +23,9 @@ use crate::plan::{
     Expr, FrameBound, JoinKind, Plan, PlanNode, SortKey, WindowCall, WindowCallee, references,
     size, walk,
 };
-use crate::types::PgType;
 use crate::types::functions::WindowKind;
 use crate::types::functions::bounds::{End, ROWS_CONSUMED};
+use crate::types::{Datum, PgType};
 
 /// The least factor by which the input of a grouping must shrink. The remaining rows are read twice and one at a time,
 /// whereas the whole input would be aggregated on columns.
@@ -71,6 +71,7 @@ fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p m
     let (operator, keys) = below_projections(input, keys.clone())?;
     let keys = keys_of_input(operator, &keys);
     if keys.is_empty()
+        || matches!(limit, Expr::Literal(Datum::Null, _))
         || !std::iter::once(&*limit).chain(&*offset).all(references::is_row_independent)
         || !references::is_repeatable_plan(operator)
     {

@@ -285,6 +285,8 @@ fn may_fail_on_data(restriction: &Expr) -> bool {
         walk::visit(value, 0, &mut |expr, _| match expr {
             Expr::Subquery(_) => may_fail = true,
             Expr::Outer { .. } => has_outer = true,
+            Expr::Call(it)
+                if [NEAREST_INTEGER.name, NEAREST_INTEGERS.name].contains(&it.function.name) => {}
             Expr::Call(it) => {
                 has_other_call |= !is_temporal(it.ty) || it.arguments.iter().any(is_text);
             }

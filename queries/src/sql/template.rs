@@ -162,11 +162,21 @@ fn has_subquery(node: &PlanNode) -> bool {
     found
 }
 
+fn has_grouping(plan: &Plan) -> bool {
+    let mut found = false;
+    walk::each_plan(plan, &mut |it| {
+        found |= matches!(&it.node, PlanNode::Aggregate { group, .. } if !group.is_empty());
+    });
+    found
+}
+
 /// Returns whether a plan reads one table, and only compares values with columns that start no index. The optimiser
 /// then has no choice to make. A search of the packed table makes its own for each execution.
 fn is_unindexed_scan(plan: &Plan) -> bool {
     match &plan.node {
         node if has_subquery(node) => false,
+        // For these, the size of the limit decides whether reading in order pays off.
+        PlanNode::Limit { input, ties, .. } if ties.is_some() || has_grouping(input) => false,
         PlanNode::Limit { input, .. }
         | PlanNode::Project { input, .. }
         | PlanNode::Sort { input, .. }

@@ -29,12 +29,13 @@ const REDUCED: [&str; 6] = [
 ];
 
 /// Queries whose results a careless reduction would change.
-const OTHERS: [&str; 15] = [
+const OTHERS: [&str; 16] = [
     "SELECT departure_time, count(*) FROM @ l WHERE departure_time > '2026-01-03' GROUP BY 1 ORDER BY 1 LIMIT 3",
     "SELECT departure_time, flight_number, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1, 3, 2 DESC LIMIT 6",
     "SELECT departure_time, count(*) FROM @ l GROUP BY 1 HAVING min(flight_number) > 20 ORDER BY 1 LIMIT 2",
     "SELECT departure_time, count(*) FROM @ l GROUP BY ROLLUP (1) ORDER BY 1 DESC LIMIT 2",
     "SELECT id, count(*) FROM @ l GROUP BY id ORDER BY id LIMIT 0",
+    "SELECT departure_time, count(*) FROM @ l GROUP BY 1 ORDER BY 1 LIMIT NULL",
     "SELECT departure_time, id FROM @ l GROUP BY 1, 2 ORDER BY 1, 2 FETCH FIRST 3 ROWS WITH TIES",
     "SELECT rotation_id, day_of_origin, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1 DESC, 2 LIMIT 3",
     "SELECT l.id, count(*) FROM @ l JOIN rotations r ON r.id = l.rotation_id WHERE r.name < 'R5'

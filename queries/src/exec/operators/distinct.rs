@@ -126,8 +126,11 @@ impl Operator for Distinct {
 impl Operator for DistinctOn {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
         let mut key = Vec::with_capacity(self.on.len());
-        while let Some(batch) = self.input.next(env)? {
+        let mut requested = env.rows;
+        while let Some(batch) = self.input.next(env.with_row_hint(requested))? {
             env.check()?;
+            // A key can repeat many times, so each batch without a new key doubles the next request.
+            requested = requested.saturating_mul(2);
             let mut output = Output::new(batch.width, &env);
             for row in batch.iter() {
                 key.clear();
