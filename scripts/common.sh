@@ -136,9 +136,9 @@ build_server() {
     if [ -x "$target/debug/rotabase" ]; then
         step "Compiling the changes since the last build"
     elif [ -n "$compiles_rocksdb" ]; then
-        step "Compiling Rotabase and RocksDB, because the system offers no RocksDB $rocksdb_oldest or newer (40 minutes on two cores, once)"
+        step "Compiling Rotabase and RocksDB, because the system offers no RocksDB $rocksdb_oldest or newer (50 minutes on two 2 GHz cores, once)"
     else
-        step "Compiling Rotabase (11 minutes on two cores, once)"
+        step "Compiling Rotabase (25 minutes on two 2 GHz cores, once)"
     fi
     cargo build --bin rotabase
 }
