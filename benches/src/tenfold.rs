@@ -63,6 +63,8 @@ fn on_season(options: &Options, rounds: Rounds, legs: u32) -> [Vec<f64>; 4] {
     let server = options.start_server();
     Season::with_weekly_rotations(legs).load(&server);
     let client = Connection::open(&options.conninfo(&server));
+    // Otherwise the first export would wait for the projections of the load.
+    client.query(READ);
     let export = |condition: &str| {
         rounds.repeat(|round| {
             // The generator's flight numbers start at 100.
