@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use super::estimate::{self, OuterRows, lateral_conditions};
+use super::estimate::{self, Estimate, OuterRows, lateral_conditions};
 use super::lateral::{LOOKUP_NODES_MAX, Side};
 use super::predicate::call;
 use super::{equal_keys, pushdown, shape};
@@ -102,11 +102,10 @@ fn in_order_of_leading_keys(
     let mut counts = (1..=LEADING_KEYS_MAX.min(keys.len() - 1)).rev();
     let (ordered, count) = counts.find_map(|count| Some((ordered_by(count)?, count)))?;
     let leading: Vec<Expr> = keys[..count].iter().map(|key| key.expression.clone()).collect();
-    let all = estimate::of(&ordered, OuterRows::NONE);
+    let [all, sorted] = estimates(&ordered, sort);
     let ties = all.rows / estimate::distinct_values(all.clone(), &leading).rows.max(1.0);
     let cost = all.cost_of(wanted + ties);
-    (cost * GAIN_MIN < estimate::of(sort, OuterRows::NONE).cost)
-        .then(|| (ordered, keys[..count].to_vec()))
+    (cost * GAIN_MIN < sorted.cost).then(|| (ordered, keys[..count].to_vec()))
 }
 
 /// Returns a plan that produces the rows of a sorted join in order, if its first `wanted` rows are much cheaper.
@@ -121,8 +120,16 @@ pub(super) fn in_order(sort: &Plan, wanted: f64, budget: &PlanningBudget) -> Opt
         return None;
     }
     let ordered = ordered((**input).clone(), keys.clone(), budget)?;
-    let cost = estimate::of(&ordered, OuterRows::NONE).cost_of(wanted);
-    (cost * GAIN_MIN < estimate::of(sort, OuterRows::NONE).cost).then_some(ordered)
+    let [all, sorted] = estimates(&ordered, sort);
+    (all.cost_of(wanted) * GAIN_MIN < sorted.cost).then_some(ordered)
+}
+
+/// Estimates two plans with the same result. The estimate of `ordered` gets the smaller row count, because a lookup
+/// that rarely matches is overestimated, and the limit would then seem to be reached early.
+fn estimates(ordered: &Plan, sort: &Plan) -> [Estimate; 2] {
+    let [mut all, sorted] = [ordered, sort].map(|plan| estimate::of(plan, OuterRows::NONE));
+    all.rows = all.rows.min(sorted.rows);
+    [all, sorted]
 }
 
 /// Moves a sort down to a scan of cached columns, or to a small table that is joined with one, and turns each join on

@@ -64,6 +64,22 @@ async fn a_limited_sort_reads_only_the_first_legs() {
 }
 
 #[tokio::test]
+async fn a_selective_subquery_is_not_tested_for_every_leg_in_order() {
+    let (_server, client) = filled().await;
+    let airplanes = "INSERT INTO airplanes (registration, rotation_id) \
+                     SELECT 'DAB' || n, md5(n::text)::uuid FROM generate_series(0, 79) AS n";
+    client.run(airplanes).await;
+    let query = "SELECT id FROM $ l \
+                 WHERE rotation_id IN (SELECT rotation_id FROM airplanes WHERE registration = 'DAB79') \
+                 ORDER BY flight_number, id LIMIT 3";
+    let expected = client.rows(&query.replace('$', UNORDERED_LEGS)).await;
+    let query = query.replace('$', "legs");
+    assert_eq!(client.rows(&query).await, expected);
+    let plan = client.rows(&format!("EXPLAIN ANALYZE {query}")).await;
+    assert!(legs_read(&plan).is_some_and(|rows| rows <= 600), "{plan:#?}");
+}
+
+#[tokio::test]
 async fn a_bounded_sort_keeps_all_ties_of_the_last_row() {
     let server = Server::start();
     let client = TestClient::to(&server).await;
