@@ -199,7 +199,8 @@ impl<D: Domain> LeaderTask<D> {
             let Ok(leader) = replica.as_leader() else { return Readiness::NotLeader };
             let leader = leader.to_committed_leader_id();
             // The timeout is needed because the replica may be deposed or closed during the read.
-            let read = replica.ensure_linearizable(ReadPolicy::ReadIndex);
+            let read =
+                shard.pending_reads.track(replica.ensure_linearizable(ReadPolicy::ReadIndex));
             match tokio::time::timeout(CATCH_UP_TIMEOUT, read).await {
                 Ok(Ok(_))
                     if replica

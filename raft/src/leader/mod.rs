@@ -483,8 +483,9 @@ impl<D: Domain> LeaderTask<D> {
             // No entry is in flight, or the responses would have joined the newest proposal.
             Group::SoleVoter(status) => return proposal.end_read(Ok(status.committed())),
         };
+        let pending_reads = self.shard.pending_reads.clone();
         crate::runtime::spawn(async move {
-            let read = replica.get_read_log_id(ReadPolicy::ReadIndex).await;
+            let read = pending_reads.track(replica.get_read_log_id(ReadPolicy::ReadIndex)).await;
             let ending = read.map(|(read, _)| LogIndex(read.index()));
             proposal.end_read(ending.map_err(|error| {
                 error.forward_to_leader().and_then(|forward| forward.leader_node.clone())

@@ -127,6 +127,16 @@ fn malformed(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
+/// Flushes an outbox when it is dropped. The heartbeats of one frame share it, so their responses leave together as
+/// soon as the last one is ready. A read on the leader may be waiting for any of them.
+struct FlushOnDrop(Arc<Outbox>);
+
+impl Drop for FlushOnDrop {
+    fn drop(&mut self) {
+        self.0.flush();
+    }
+}
+
 /// The state of one incoming peer connection.
 struct IncomingConnection {
     shared: Arc<NetworkState>,
@@ -149,14 +159,22 @@ impl IncomingConnection {
             if let Some(rollback) = self.shared.rollback.detected() {
                 return Err(io::Error::other(rollback.to_string()));
             }
+            let mut batch = None;
             for message in frame::messages(&body)? {
-                self.take(&message, &body).map_err(|error| malformed(&error.to_string()))?;
+                let taken = self.take(&message, &body, &mut batch);
+                taken.map_err(|error| malformed(&error.to_string()))?;
             }
             while self.tasks.try_join_next().is_some() {}
         }
     }
 
-    fn take(&mut self, message: &ReceivedMessage<'_>, body: &Bytes) -> Result<(), DecodeError> {
+    /// Dispatches one message of the frame `body`. The frame's first heartbeat creates `batch`.
+    fn take(
+        &mut self,
+        message: &ReceivedMessage<'_>,
+        body: &Bytes,
+        batch: &mut Option<Arc<FlushOnDrop>>,
+    ) -> Result<(), DecodeError> {
         let ReceivedMessage { kind, id, payload } = *message;
         let mut from = Reader::new("a message", payload);
         match kind {
@@ -184,15 +202,16 @@ impl IncomingConnection {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
                 let answer = append(Arc::clone(&self.shared), self.from, to, request);
-                // Responses to heartbeats may be batched.
-                self.run(id, Box::pin(answer), false);
+                let batch =
+                    batch.get_or_insert_with(|| Arc::new(FlushOnDrop(Arc::clone(&self.outbox))));
+                self.run(id, Box::pin(answer), Some(Arc::clone(batch)));
                 Ok(())
             }
             kind::VOTE | kind::PRE_VOTE | kind::TRANSFER => {
                 let replica = self.shared.replica(Address::get(&mut from)?);
                 let message = from.take(from.remaining())?;
                 let answer = answer(kind, replica, message)?;
-                self.run(id, answer, true);
+                self.run(id, answer, None);
                 Ok(())
             }
             kind => Err(from.error(format!("unknown message type {kind}"))),
@@ -204,14 +223,21 @@ impl IncomingConnection {
         let _ = self.outbox.push(Message::new(kind, id, payload), true);
     }
 
-    /// Spawns a task that awaits a response and sends it. `None` is sent as a failure.
-    fn run(&mut self, id: u64, answer: BoxFuture<'static, Option<Bytes>>, urgent: bool) {
+    /// Spawns a task that awaits a response and sends it. `None` is sent as a failure. A response that belongs to a
+    /// `batch` waits for the others, at most for [`HEARTBEAT_WINDOW`].
+    fn run(
+        &mut self,
+        id: u64,
+        answer: BoxFuture<'static, Option<Bytes>>,
+        batch: Option<Arc<FlushOnDrop>>,
+    ) {
         let Ok(place) = Arc::clone(&self.calls).try_acquire_owned() else {
             return self.push(kind::FAILED, id, Bytes::new());
         };
         let outbox = Arc::clone(&self.outbox);
         self.tasks.spawn(async move {
             let _place: OwnedSemaphorePermit = place;
+            let urgent = batch.is_none();
             let (kind, payload) =
                 answer.await.map_or((kind::FAILED, Bytes::new()), |it| (kind::ANSWER, it));
             if outbox.push(Message::new(kind, id, payload), urgent).is_err() {
@@ -219,6 +245,7 @@ impl IncomingConnection {
                 // waiting.
                 let _ = outbox.push(Message::new(kind::FAILED, id, Bytes::new()), urgent);
             }
+            drop(batch);
         });
     }
 
@@ -233,7 +260,7 @@ impl IncomingConnection {
             }
         };
         let answer = session.call(question);
-        self.run(id, Box::pin(async move { Some(answer.await) }), true);
+        self.run(id, Box::pin(async move { Some(answer.await) }), None);
     }
 
     fn stream(&mut self, to: Address, id: u64, request: Request) {

@@ -44,7 +44,7 @@ const SILENCE_SUSPECT: Duration = Duration::from_millis(750);
 /// The interval at which to check whether a silent peer still leads any shard.
 const SILENCE_LOOK: Duration = Duration::from_millis(50);
 
-/// The maximum delay of a heartbeat, so that those of many shards share a frame.
+/// The maximum delay of a heartbeat or its response, so that those of many shards share a frame.
 pub(super) const HEARTBEAT_WINDOW: Duration = Duration::from_millis(20);
 
 /// The maximum number of in-flight append requests per stream.
@@ -236,11 +236,13 @@ impl Link {
         traffic: Arc<Traffic>,
         shared: &Weak<NetworkState>,
     ) -> io::Error {
-        if let Some(shared) = shared.upgrade() {
+        let pending_reads = {
+            let Some(shared) = shared.upgrade() else { return io::ErrorKind::Interrupted.into() };
             shared.spoken.note(self.target, version);
-        }
+            shared.pending_reads.clone()
+        };
         let live = Arc::new(OpenConnection {
-            outbox: Outbox::default(),
+            outbox: Outbox::new(pending_reads),
             traffic,
             waiting: Mutex::default(),
             room: Arc::new(Semaphore::new(

@@ -64,7 +64,7 @@ use crate::remote::codec::{Codec, unpack};
 use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
 use crate::storage::shard_log::ShardLog;
 use crate::transport::{AppendAnswers, CallError, Replica, Route, Transport, unreachable};
-use crate::transport::{CallFailure, Service};
+use crate::transport::{CallFailure, PendingReads, Service};
 
 /// The advertised address of each cluster member.
 pub type Members = BTreeMap<MachineId, String>;
@@ -163,6 +163,7 @@ struct NetworkState {
     reserve: OnceLock<Arc<DiskReserve>>,
     links: Mutex<BTreeMap<(MachineId, Purpose), Arc<Link>>>,
     traffic: Arc<Traffic>,
+    pending_reads: PendingReads,
     /// The highest node id known to have been assigned.
     last: AtomicU32,
     /// Whether a peer has reported that this node was removed.
@@ -209,6 +210,7 @@ impl Network {
             reserve: OnceLock::new(),
             links: Mutex::default(),
             traffic: Arc::default(),
+            pending_reads: PendingReads::default(),
             last: AtomicU32::new(0),
             removal_notice: watch::Sender::new(false),
             claim: watch::Sender::new(None),
@@ -509,6 +511,10 @@ impl Transport for Space {
         self.shared.level()
     }
 
+    fn pending_reads(&self) -> PendingReads {
+        self.shared.pending_reads.clone()
+    }
+
     fn call(
         &self,
         machine: MachineId,
@@ -534,7 +540,7 @@ impl Transport for Space {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<AppendEntriesResponse<TypeConfig>, CallError>> {
-        // Only heartbeats may be delayed for batching.
+        // Only heartbeats may be delayed for batching, and the outbox does not delay them while a read is pending.
         let urgent = !request.entries.is_empty();
         self.ask((kind::APPEND, RPCTypes::AppendEntries), &route, &request, &option, urgent)
     }

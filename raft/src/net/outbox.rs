@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 use super::frame::{self, FRAME_BYTES_FULL, PAYLOAD_BYTES_MAX};
+use crate::transport::PendingReads;
 
 /// The maximum size of the messages queued on one connection. Streamed appends have a separate limit.
 pub const OUTBOX_BYTES_MAX: usize = 64 << 20;
@@ -41,6 +42,8 @@ pub(super) struct Outbox {
     state: Mutex<OutboxState>,
     filled: Notify,
     send_now: Notify,
+    /// No message is delayed while one of these reads is pending.
+    pending_reads: PendingReads,
 }
 
 #[derive(Debug, Default)]
@@ -53,6 +56,10 @@ struct OutboxState {
 }
 
 impl Outbox {
+    pub(super) fn new(pending_reads: PendingReads) -> Self {
+        Self { pending_reads, ..Self::default() }
+    }
+
     /// Queues a message. Unless it is `urgent`, it may be delayed briefly for batching.
     pub(super) fn push(&self, message: Message, urgent: bool) -> Result<(), NotSent> {
         let mut state = self.state.lock();
@@ -72,6 +79,14 @@ impl Outbox {
         Ok(())
     }
 
+    /// Ends the batching delay of the queued messages.
+    pub(super) fn flush(&self) {
+        let mut state = self.state.lock();
+        state.urgent = !state.messages.is_empty();
+        drop(state);
+        self.send_now.notify_one();
+    }
+
     /// Discards the queued messages and rejects new ones.
     pub(super) fn close(&self) {
         let messages = {
@@ -80,29 +95,30 @@ impl Outbox {
             std::mem::take(&mut state.messages)
         };
         drop(messages);
-        self.filled.notify_one();
-        self.send_now.notify_one();
     }
 
-    /// Waits for messages, and then for up to `linger` unless one is urgent. Returns a frame and its number of
-    /// messages. This method is cancel safe.
+    /// Waits for messages, and then for up to `linger` unless one is urgent or a read is pending. Returns a frame and
+    /// its number of messages. This method is cancel safe.
     pub(super) async fn next_frame(&self, linger: Duration) -> (Vec<u8>, usize) {
-        loop {
-            let (waiting, urgent) = {
-                let state = self.state.lock();
-                (!state.messages.is_empty(), state.urgent)
-            };
-            if waiting && !urgent && !linger.is_zero() {
-                // Send after either an urgent message or the timeout.
-                let _ = tokio::time::timeout(linger, self.send_now.notified()).await;
-            }
-            if waiting {
-                if linger.is_zero() {
-                    self.let_runnable_tasks_push().await;
-                }
-                return self.take();
-            }
+        while self.state.lock().messages.is_empty() {
             self.filled.notified().await;
+        }
+        if !linger.is_zero() {
+            tokio::select! {
+                biased;
+                () = self.wait_until_urgent() => {}
+                () = self.pending_reads.wait_for_any() => {}
+                () = tokio::time::sleep(linger) => return self.take(),
+            }
+        }
+        self.let_runnable_tasks_push().await;
+        self.take()
+    }
+
+    async fn wait_until_urgent(&self) {
+        // `send_now` may hold a permit from a message that has already left.
+        while !self.state.lock().urgent {
+            self.send_now.notified().await;
         }
     }
 

@@ -160,7 +160,7 @@ async fn read_index<D: Domain>(shard: &Shard<D>) -> Result<LogIndex, WriteError<
         Group::SoleVoter(status) if status.has_ended() => return Err(shard.closed()),
         Group::SoleVoter(status) => return Ok(status.committed()),
     };
-    match replica.get_read_log_id(ReadPolicy::ReadIndex).await {
+    match shard.pending_reads.track(replica.get_read_log_id(ReadPolicy::ReadIndex)).await {
         Ok((read, _)) => Ok(LogIndex(read.index())),
         Err(error) if error.fatal().is_some() => Err(shard.closed()),
         Err(error) => {

@@ -8,7 +8,8 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use openraft::Config;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{InitializeError, RaftError};
+use openraft::base::BoxFuture;
+use openraft::errors::{Fatal, InitializeError, RaftError};
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::env::Random;
@@ -42,7 +43,7 @@ use crate::replica::log::ReplicaLog;
 use crate::replica::placed::PlacedRecords;
 use crate::replica::sole_voter::{Opened, SoleVoter, SoleVoterSetup};
 use crate::replica::state_machine::StateMachine;
-use crate::replica::type_config::{Machine, ReplicaId};
+use crate::replica::type_config::{Machine, ReplicaId, TypeConfig};
 use crate::row_locks::RowLocks;
 use crate::runtime::with_seed;
 use crate::shard::{Group, Shard};
@@ -217,6 +218,7 @@ impl<D: Domain> Common<D> {
         };
         let (queue, jobs) = JobQueue::new();
         let shard = Arc::new(Shard {
+            pending_reads: self.transport.pending_reads(),
             id: shard,
             replica_id,
             group,
@@ -285,7 +287,7 @@ impl<D: Domain> Common<D> {
             pacing: pacing.clone(),
             log: replica_log.clone(),
         };
-        let opened = Replica::new(
+        let opened = start_raft(
             replica,
             Arc::clone(&self.raft_config),
             network,
@@ -392,4 +394,16 @@ async fn wait_until_leading<D: Domain>(node: &Node<D>) -> Result<(), NodeError> 
         }
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
+}
+
+/// Starts an openraft replica. This function is not generic and boxes its future, so that openraft's core is compiled
+/// in this crate, and not again in every crate that opens a node.
+fn start_raft(
+    id: ReplicaId,
+    config: Arc<Config>,
+    network: ReplicaNetwork,
+    log: ReplicaLog,
+    machine: StateMachine,
+) -> BoxFuture<'static, Result<Replica, Fatal<TypeConfig>>> {
+    Box::pin(Replica::new(id, config, network, log, machine))
 }

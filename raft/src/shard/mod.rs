@@ -30,7 +30,7 @@ use crate::row_locks::{Locked, RowLock, RowLocks};
 use crate::storage::shard_log::{ShardLog, read_row};
 use crate::transactions::orders::{CommitDecision, Order, PartOrders};
 use crate::transactions::reservation::{Reservations, Reserved, WriteId};
-use crate::transport::Replica;
+use crate::transport::{PendingReads, Replica};
 
 /// The maximum lag, in log entries, of a replica that counts as caught up.
 pub(crate) const CAUGHT_UP_ENTRIES: u64 = 64;
@@ -80,6 +80,8 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) id: ShardId,
     pub(crate) replica_id: ReplicaId,
     pub(crate) group: Group,
+    /// Must track every `ReadIndex` request of the replica, or the transport delays its heartbeats.
+    pub(crate) pending_reads: PendingReads,
     pub(crate) replica_log: ReplicaLog,
     pub(crate) log: Arc<dyn ShardLog>,
     /// The replica's apply progress.

@@ -5,6 +5,7 @@
 //! implementation.
 
 mod archived;
+mod pending_reads;
 pub mod router;
 pub mod simulated;
 
@@ -24,6 +25,7 @@ use openraft::raft::{
 use openraft::{AnyError, OptionalSend, Raft, RaftNetworkFactory, RaftNetworkV2, alias};
 use rotabase_engine::position::ShardId;
 
+pub use self::pending_reads::PendingReads;
 use crate::net::handshake::PROTOCOL_VERSION;
 use crate::pacing::stream::ReplicaPacing;
 use crate::replica::log::ReplicaLog;
@@ -107,6 +109,11 @@ pub trait Transport: Debug + Send + Sync + 'static {
     /// [`Network::level`](crate::net::Network::level).
     fn level(&self) -> u16 {
         PROTOCOL_VERSION
+    }
+
+    /// Returns the counter of the reads that wait for heartbeats. Only a transport that delays heartbeats watches it.
+    fn pending_reads(&self) -> PendingReads {
+        PendingReads::default()
     }
 
     /// Sends a request to another node's service. Requests are delivered in call order.

@@ -117,6 +117,33 @@ async fn nodes_replicate_over_tcp_and_tolerate_one_failure() {
     cluster.stop().await;
 }
 
+/// The clock is paused during the reads, so they would never end if a heartbeat or its response waited for a timer.
+#[tokio::test]
+async fn leaderships_are_confirmed_without_a_batching_delay() {
+    let cluster = Cluster::start().await;
+    for (tag, account) in (1..).zip(one_in_each_shard(&cluster.nodes[0], SHARDS)) {
+        execute(&cluster.nodes[0], vec![deposit(account, 1, tag)]).await.unwrap();
+    }
+    cluster.settle().await;
+    // tokio advances a paused clock when the runtime is idle, unless a blocking task is running.
+    let (done, is_done) = std::sync::mpsc::channel::<()>();
+    let blocking = tokio::task::spawn_blocking(move || is_done.recv_timeout(PATIENCE));
+    tokio::time::pause();
+    for round in 0..30 {
+        // The step makes periodic heartbeats due, so some reads find one queued before their own.
+        tokio::time::advance(Duration::from_millis(10)).await;
+        let began = tokio::time::Instant::now();
+        let node = &cluster.nodes[round % 3];
+        node.read_barrier(DEADLINE).await.unwrap();
+        node.settled_barrier(DEADLINE).await.unwrap();
+        assert_eq!(began.elapsed(), Duration::ZERO, "round {round} waited for a timer");
+    }
+    tokio::time::resume();
+    drop(done);
+    blocking.await.unwrap().unwrap_err();
+    cluster.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_is_far_behind_catches_up() {
     let cluster = Cluster::start().await;
