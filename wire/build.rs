@@ -1,6 +1,6 @@
 //! Embeds the commit hash in the executable. It comes from `ROTABASE_COMMIT`, for container or archive builds without a
 //! repository, or else from git. It is empty if neither is available.
-//! Also embeds the optimisation level, so that `--version` can mark a slow build.
+//! Also embeds the optimisation level, so that `--version` and the startup log can mark a slow build.
 
 use std::path::Path;
 use std::process::Command;

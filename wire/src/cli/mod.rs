@@ -3,6 +3,7 @@
 //! Each subcommand resolves its raw arguments into a [`Config`](crate::config::Config).
 
 mod backup;
+mod build_info;
 mod cluster;
 mod demo;
 mod demo_schedule;
@@ -30,7 +31,6 @@ use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
 pub use error::CliError;
-use rotabase_engine::db::ROCKSDB_VERSION;
 use rotabase_raft::net::Security;
 
 use crate::config::LISTEN_PORT;
@@ -39,7 +39,7 @@ use crate::{address, descriptors};
 
 /// A flight schedule database that speaks the PostgreSQL protocol.
 #[derive(Debug, Parser)]
-#[command(name = "rotabase", version, long_version = long_version(), about, max_term_width = 100)]
+#[command(name = "rotabase", version, long_version = build_info::long_version(), about, max_term_width = 100)]
 #[command(
     after_help = "Start with `rotabase demo`, or `rotabase start` and the psql command that it prints."
 )]
@@ -227,22 +227,6 @@ impl ServerArguments {
 fn parse_assignment(text: &str) -> Result<(String, String), String> {
     let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
-}
-
-/// Returns the text for `--version`. It includes the RocksDB version, which affects a build's speed and test coverage,
-/// and the commit on a second line if it is known.
-fn long_version() -> &'static str {
-    let commit = match env!("ROTABASE_COMMIT") {
-        "" => String::new(),
-        commit => format!("\ncommit {commit}"),
-    };
-    // The benchmarks look for this line.
-    let build = match (env!("BUILD_OPT_LEVEL"), cfg!(debug_assertions)) {
-        ("0" | "1", _) => "\ndevelopment build without optimisation",
-        (_, true) => "\ndevelopment build with debug assertions",
-        _ => "",
-    };
-    format!("{} (RocksDB {ROCKSDB_VERSION}){commit}{build}", env!("CARGO_PKG_VERSION")).leak()
 }
 
 /// Runs the subcommand that the arguments select.

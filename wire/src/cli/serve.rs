@@ -14,7 +14,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::error::CliError;
 use super::reload::{Reloader, Source};
-use super::{exposure, notify};
+use super::{build_info, exposure, notify};
 use crate::cluster::NodeType;
 use crate::config::Config;
 use crate::database::Database;
@@ -117,6 +117,7 @@ impl Serving {
             .map_err(|error| CliError::io(format!("write \"{}\"", port_file.display()), error))?;
         let (address, http_address) = (server.address(), http.address());
         tracing::info!(%address, http = %http_address, version = env!("CARGO_PKG_VERSION"), "accepting connections");
+        build_info::warn_if_slow();
         exposure::warn(config, address, &database);
         Ok(Self { server, http, database, database_health, reloader, port_file, console })
     }

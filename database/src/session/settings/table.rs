@@ -150,6 +150,13 @@ pub(super) const SETTINGS: &[Setting] = &[
     ),
     setting("data_directory", "", SettingKind::Fixed, false, "Data directory of the server."),
     setting("deadlock_timeout", "1s", SettingKind::Milliseconds(1), false, COMPATIBILITY),
+    setting(
+        "debug_assertions",
+        if cfg!(debug_assertions) { "on" } else { "off" },
+        SettingKind::Fixed,
+        false,
+        "Whether the server is a development build, which checks internal assertions and is slow.",
+    ),
     setting("default_statistics_target", "100", SettingKind::Int(1, 10_000), false, COMPATIBILITY),
     setting("default_table_access_method", "heap", SettingKind::Text, false, COMPATIBILITY),
     setting("default_tablespace", "", SettingKind::Text, false, COMPATIBILITY),

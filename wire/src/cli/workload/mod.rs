@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand, value_parser};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
+use super::build_info::RELEASE_HINT;
 use super::error::CliError;
 use super::generator::files;
 use super::generator::season::{LEGS_MAX, LEGS_MIN, Season};
@@ -95,6 +96,7 @@ async fn init(arguments: &InitArguments) -> Result<(), CliError> {
     let conninfo = arguments.conninfo.as_deref().unwrap_or_default();
     let environment = |name: &str| std::env::var(name).ok();
     let client = Client::connect(conninfo, "rotabase workload", environment).await?;
+    warn_if_development_build(&client).await?;
     // In a cluster, the counts must include the writes that other nodes acknowledged.
     client.execute("SET rotabase.consistency = 'strong'").await?;
     let has_legs = load::check_existing_legs(&client, &season).await?;
@@ -107,6 +109,18 @@ async fn init(arguments: &InitArguments) -> Result<(), CliError> {
         season.legs, extent.rotations, extent.airplanes
     ))?;
     print(&scripts::commands(&arguments.scripts, client.conninfo()))
+}
+
+/// Prints a warning if the server is too slow for a load test. An older server lacks the setting, and gets no warning.
+#[expect(clippy::print_stderr, reason = "standard output has the pgbench commands")]
+async fn warn_if_development_build(client: &Client) -> Result<(), CliError> {
+    let sql = "SELECT count(*) WHERE current_setting('debug_assertions', true) = 'on'";
+    if client.query_integer(sql).await? > 0 {
+        eprintln!(
+            "WARNING: the server is an unoptimised development build, and several times slower; {RELEASE_HINT}"
+        );
+    }
+    Ok(())
 }
 
 fn generate(arguments: &GenerateArguments) -> Result<(), CliError> {
