@@ -1,13 +1,15 @@
 //! Runs a cluster of Rotabase processes on the loopback interface.
 
 use std::collections::BTreeMap;
+use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
+use crate::binary::is_development_build;
 use crate::server::{DEADLINE, Server, binary};
 use crate::tool::{self, ProgramOutput};
 
@@ -20,20 +22,30 @@ pub struct Cluster {
     more: Vec<String>,
 }
 
+/// Doubles Raft's heartbeat interval and election timeouts. With the defaults, unoptimised nodes that share two cores
+/// with other tests lose their leaders.
+const SLOW_TIMING: [&str; 2] = ["--set", "peer_round_trip_ms=60"];
+
 /// The first test port and the number of ports. The range lies below the ephemeral ports (from 32,768 on Linux, from
 /// 49,152 elsewhere). Otherwise another test's connection could take a node's port before it starts or while it
 /// restarts.
 const PORTS: (u16, u16) = (12_000, 20_000);
 
-/// Returns an unused port that this process has not handed out before. Each process starts at a different offset.
+/// Returns an unused TCP port, and reserves it until this process exits. The reservation is a UDP socket on the same
+/// port, so test processes that run at the same time never get the same one.
 pub fn free_port() -> u16 {
-    static GIVEN: AtomicU32 = AtomicU32::new(0);
+    static RESERVED: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
+    let mut reserved = RESERVED.lock().expect("no thread panics with the lock");
     let (first, count) = PORTS;
-    for _ in 0..count {
-        let next = std::process::id().wrapping_mul(97) + GIVEN.fetch_add(1, Ordering::Relaxed);
-        let offset = u16::try_from(next % u32::from(count)).expect("below the count");
-        if std::net::TcpListener::bind(("127.0.0.1", first + offset)).is_ok() {
-            return first + offset;
+    // Each process starts at a different offset, so that a port is rarely reused soon.
+    let start =
+        usize::try_from(std::process::id()).expect("a process id") * 97 % usize::from(count);
+    for port in (first..first + count).cycle().skip(start + reserved.len()).take(count.into()) {
+        if let Ok(socket) = UdpSocket::bind(("127.0.0.1", port))
+            && TcpListener::bind(("127.0.0.1", port)).is_ok()
+        {
+            reserved.push(socket);
+            return port;
         }
     }
     panic!("no port is free");
@@ -108,6 +120,9 @@ impl Cluster {
         if number > 1 {
             let seed = self.nodes.keys().next().map_or(0, |node| node - 1);
             arguments.extend(["--join", &self.peers[seed]]);
+        }
+        if is_development_build() {
+            arguments.extend(SLOW_TIMING);
         }
         arguments.extend(self.more.iter().map(String::as_str));
         arguments.extend(extra);

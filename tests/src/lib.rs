@@ -3,6 +3,7 @@
 //! Tests use Rotabase as a user does, through a process, a port and a driver. This crate does not link the crates under
 //! test. If a required tool is missing, the test fails and names the packages to install.
 
+pub mod binary;
 pub mod browser;
 pub mod certificates;
 pub mod cluster;

@@ -1,11 +1,11 @@
 //! Runs a temporary PostgreSQL 15 server as the reference for comparison tests.
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::cluster::free_port;
 use crate::tool::{self, ProgramOutput};
 
 /// A running PostgreSQL with an empty database.
@@ -44,10 +44,7 @@ impl Postgres {
 
     fn start_with(settings: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let port = TcpListener::bind("127.0.0.1:0")
-            .and_then(|it| it.local_addr())
-            .expect("a free port")
-            .port();
+        let port = free_port();
         if is_root() {
             run("chown", &["postgres", path(directory.path())]);
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
+pub use crate::binary::binary;
 use crate::tool::{self, ProgramOutput};
 
 /// The timeout for a server to start and for a client to finish.
@@ -286,17 +287,6 @@ impl Drop for Server {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
-}
-
-/// Returns the path of the workspace's `rotabase` binary, found relative to the current executable.
-pub fn binary() -> PathBuf {
-    let own = std::env::current_exe().expect("a program knows its path");
-    let directories = own.ancestors().skip(1).take(2); // target/<profile>[/deps]
-    let mut binaries = directories.map(|directory| directory.join("rotabase"));
-    binaries.find(|binary| binary.is_file()).unwrap_or_else(|| {
-        let own = own.display();
-        panic!("no rotabase near {own}: run `cargo build`")
-    })
 }
 
 /// Returns the output line with the connection parameters, or `None` on exit or timeout. Collects all standard output

@@ -8,8 +8,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::binary::search_path;
 use crate::cluster::free_port;
-use crate::server::binary;
 use crate::tool::{self, ProgramOutput};
 
 /// The time limit of a walkthrough, in seconds.
@@ -41,13 +41,11 @@ pub fn walk(page: &str, section: &str) -> WalkthroughOutput {
     let is_isolated = can_create_network_namespace();
     let script = if is_isolated { script } else { for_shared_network(&script) };
     let directory = working_directory();
-    let binaries = binary().parent().expect("a directory").to_owned();
-    let paths = std::env::var_os("PATH").unwrap_or_default();
-    let paths = std::iter::once(binaries).chain(std::env::split_paths(&paths));
+    let binaries = tempfile::tempdir().expect("a temporary directory");
     let mut shell = Command::new("timeout");
     shell.arg(SECONDS_MAX).args(if is_isolated { &IN_NETWORK_NAMESPACE[..] } else { &[] });
     shell.arg("sh").current_dir(directory.path());
-    shell.env_clear().env("PATH", std::env::join_paths(paths).expect("plain paths"));
+    shell.env_clear().env("PATH", search_path(binaries.path()));
     let printed = tool::run(&mut shell, &script);
     for pid in files(directory.path(), "pid") {
         let pid = std::fs::read_to_string(pid).unwrap_or_default();

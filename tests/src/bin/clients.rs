@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
+use rotabase_tests::binary::target_directory;
 use rotabase_tests::postgres::Postgres;
-use rotabase_tests::server::{Server, binary};
+use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, ProgramOutput};
 
 const USAGE: &str = "usage: clients [--install] [--record] [NAME...]";
@@ -214,8 +215,7 @@ fn scripts() -> PathBuf {
 
 /// Returns the directory for npm and Cargo packages, inside Cargo's target directory.
 fn packages_directory() -> PathBuf {
-    let target = binary().ancestors().nth(2).expect("target/<profile>/rotabase").to_owned();
-    target.join("clients")
+    target_directory().join("clients")
 }
 
 fn is_of_libpq(name: &std::ffi::OsStr) -> bool {

@@ -3,7 +3,7 @@
 //!
 //! Each node in turn is restarted with the workspace's binary, so the cluster runs mixed versions for a while. Then write
 //! nodes join, and the full nodes are drained. The released binary is built once from its commit, which takes as long as
-//! building the current one.
+//! building the current one with `--release`.
 //!
 //! By default the released binary creates a cluster of three nodes. `--cluster` instead starts a copy of a stopped
 //! cluster, whose data directories are `DIRECTORY/node1` and so on, at the given peer addresses.
@@ -13,6 +13,7 @@ use std::process::{Command, ExitCode};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rotabase_tests::binary::target_directory;
 use rotabase_tests::cluster::{eventually, free_port};
 use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{Server, binary};
@@ -78,11 +79,10 @@ fn must(command: &mut Command) {
     assert!(status.success(), "{command:?}: {status}");
 }
 
-/// Returns the released binary, building it first if needed. The build reuses the workspace's compiled dependencies.
+/// Returns the released binary, building it first if needed.
 fn released() -> PathBuf {
-    let current = binary();
-    let built = current.parent().and_then(Path::parent).expect("a directory of a profile");
-    let program = built.join(format!("rotabase-{RELEASED}"));
+    let target = target_directory().join(format!("released-{RELEASED}"));
+    let program = target.join("release/rotabase");
     if program.is_file() {
         return program;
     }
@@ -91,20 +91,14 @@ fn released() -> PathBuf {
         git.arg("-C").arg(workspace()).arg("worktree");
         git
     };
-    // Inside this workspace, its Cargo configuration would apply too and force a rebuild of all dependencies.
+    // Inside this workspace, its Cargo configuration would apply too.
     let directory = tempfile::tempdir().expect("a temporary directory");
     let sources = directory.path().join("released");
     must(git().args(["add", "--detach"]).arg(&sources).arg(RELEASED));
-    let build = |directory: &Path| {
-        let mut cargo = Command::new("cargo");
-        cargo.args(["build", "--bin", "rotabase", "--target-dir"]).arg(built);
-        must(cargo.current_dir(directory));
-    };
-    build(&sources);
-    std::fs::copy(&current, &program).expect("it was built");
+    let mut cargo = Command::new("cargo");
+    cargo.args(["build", "--release", "--bin", "rotabase", "--target-dir"]).arg(&target);
+    must(cargo.current_dir(&sources));
     must(git().args(["remove", "--force"]).arg(&sources));
-    // The build overwrote the workspace's binary, so rebuild it.
-    build(&workspace());
     program
 }
 

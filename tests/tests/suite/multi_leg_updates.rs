@@ -166,6 +166,10 @@ async fn deleting_a_rotation_reports_its_open_legs() {
 async fn move_at_once(talks: Vec<TestClient>) {
     const MOVES: i32 = 12;
     fill(&talks[0], 20).await;
+    // A strong read waits until the session's node has applied the last leg.
+    for talk in &talks {
+        talk.run("SET rotabase.consistency = 'strong'; SELECT count(*) FROM legs; RESET rotabase.consistency").await;
+    }
     let first = "SELECT extract(epoch FROM min(departure_time) - '2026-03-01Z')::int / 60 FROM legs WHERE flight_number < 100";
     let watching = &talks[0];
     let sessions = i32::try_from(talks.len()).unwrap() - 1;

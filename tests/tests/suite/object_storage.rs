@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
+use rotabase_tests::binary::target_directory;
 use rotabase_tests::cluster::free_port;
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool::{self, ProgramOutput};
@@ -24,7 +25,7 @@ impl Drop for Storage {
 
 /// Returns the path of `moto_server`, installing it on first use.
 fn program() -> PathBuf {
-    let home = binary().parent().expect("a directory").join("object-storage");
+    let home = target_directory().join("object-storage");
     let program = home.join("bin/moto_server");
     if !program.exists() {
         tool::run(Command::new("python3").args(["-m", "venv"]).arg(&home), "").expect_success();

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use rotabase_tests::binary::search_path;
 use rotabase_tests::cluster::free_port;
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool;
@@ -122,12 +123,9 @@ impl Drop for Contained {
 
 /// Returns a command for one of the image's scripts, with the container's environment variables.
 fn script(name: &str, directory: &Path, ports: (u16, u16)) -> Command {
-    let binaries = binary().parent().expect("a directory").to_owned();
-    let paths = std::env::var_os("PATH").unwrap_or_default();
-    let paths = std::iter::once(binaries).chain(std::env::split_paths(&paths));
     let mut script = Command::new(package("container").join(name));
     script
-        .env("PATH", std::env::join_paths(paths).expect("plain paths"))
+        .env("PATH", search_path(directory))
         .env("ROTABASE_DATA", directory.join("volume/data"))
         .env("ROTABASE_LISTEN", format!("127.0.0.1:{}", ports.0))
         .env("ROTABASE_HTTP", format!("127.0.0.1:{}", ports.1))

@@ -188,7 +188,9 @@ fn minute(browser: &Browser) -> f64 {
     browser.run(&format!("return {BOARD}.x(6e7) - {BOARD}.x(0)")).as_f64().unwrap()
 }
 
-/// Waits until the status line below the board contains `text`.
+/// Waits until the status line below the board contains `text`. The board reports a saved change before it has reloaded
+/// the legs, and rejects a drag of them until then, so this function also waits for the reload.
 fn said(browser: &Browser, text: &str) {
     browser.wait(&format!("{BOARD}.parts.said.textContent.includes('{text}')"));
+    browser.wait(&format!("{BOARD}.planning.draft.isRead"));
 }
