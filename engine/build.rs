@@ -88,10 +88,10 @@ fn complete_interface() {
 fn compile(reason: &str) {
     println!("cargo:warning=RocksDB was compiled from the bundled sources, because {reason}");
     let own = PathBuf::from(variable("OUT_DIR").expect("cargo sets this variable"));
-    // Each test configuration has its own `OUT_DIR`. They share this directory, so RocksDB is compiled only once.
-    let out = own.ancestors().nth(2).unwrap_or(&own).join("rotabase-rocksdb");
+    // `OUT_DIR` is `TARGET/PROFILE/build/PACKAGE/out`. All profiles share this directory, so RocksDB is compiled once.
+    let out = own.ancestors().nth(4).unwrap_or(&own).join("rotabase-rocksdb");
     let built = Command::new(variable("CARGO").expect("cargo sets this variable"))
-        .args(["build", "--quiet", "--package", "librocksdb-sys", "--target-dir"])
+        .args(["build", "--release", "--quiet", "--package", "librocksdb-sys", "--target-dir"])
         .arg(&out)
         // The outer cargo holds the lock of its own build directory.
         .env("CARGO_BUILD_BUILD_DIR", &out)
@@ -101,7 +101,8 @@ fn compile(reason: &str) {
         eprintln!("could not compile the bundled RocksDB, which is needed because {reason}");
         exit(1);
     }
-    let outputs = std::fs::read_dir(out.join("debug/build")).expect("cargo created the directory");
+    let outputs =
+        std::fs::read_dir(out.join("release/build")).expect("cargo created the directory");
     let library = outputs
         .filter_map(|entry| Some(entry.ok()?.path().join("out/librocksdb.a")))
         .find(|path| path.exists())

@@ -131,14 +131,20 @@ report_missing() {
     echo "Steps that need them will fail. Install their equivalents, and repeat the command." >&2
 }
 
-# Builds the optimised server, which is also the one that is packaged.
+# Builds the default server, or the optimised one if $1 is --release. Sets `server_binary` to its path.
 build_server() {
-    if [ -x "$target/debug/rotabase" ]; then
-        step "Compiling the changes since the last build"
-    elif [ -n "$compiles_rocksdb" ]; then
-        step "Compiling Rotabase and RocksDB, because the system offers no RocksDB $rocksdb_oldest or newer (50 minutes on two 2 GHz cores, once)"
-    else
-        step "Compiling Rotabase (25 minutes on two 2 GHz cores, once)"
+    local kind="unoptimised server" minutes=10
+    server_binary=$target/debug/rotabase
+    if [ "${1:-}" = --release ]; then
+        kind="optimised server" minutes=25
+        server_binary=$target/release/rotabase
     fi
-    cargo build --bin rotabase
+    if [ -x "$server_binary" ]; then
+        step "Compiling the changes to the $kind"
+    elif [ -n "$compiles_rocksdb" ] && [ ! -d "$target/rotabase-rocksdb" ]; then
+        step "Compiling the $kind and RocksDB, because the system offers no RocksDB $rocksdb_oldest or newer (up to $((minutes + 25)) minutes on two 2 GHz cores, once)"
+    else
+        step "Compiling the $kind (up to $minutes minutes on two 2 GHz cores, once)"
+    fi
+    cargo build "$@" --bin rotabase
 }

@@ -1,22 +1,31 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds and starts a server, loads an SSIM file and shows its violations.
 # The server runs until Enter is pressed, or stops at once without a terminal. Its data is then deleted.
+# `--release` builds the optimised server, which takes longer.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/common.sh
 steps=4
 
+case $* in
+    '' | --release) ;;
+    *)
+        echo "usage: scripts/run.sh [--release]" >&2
+        exit 2
+        ;;
+esac
+
 require_cargo
 step "Checking packages"
 install_build_packages postgresql-client
 report_missing
-build_server
+build_server "$@"
 
 step "Starting a server"
 data=$(mktemp -d)
 ready=$data/ready
 touch "$ready"
-"$target/debug/rotabase" start --data "$data/schedule" --listen 127.0.0.1:0 --http 127.0.0.1:0 > "$ready" &
+"$server_binary" start --data "$data/schedule" --listen 127.0.0.1:0 --http 127.0.0.1:0 > "$ready" &
 server=$!
 trap 'kill -TERM $server 2> /dev/null && wait $server; rm -rf "$data"' EXIT
 until grep -q port= "$ready"; do

@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
-# Installs missing packages, builds the server and runs the three test suites. A failing suite does not stop the others.
+# Installs missing packages, builds the server and runs the tests, except the slow ones. Arguments go to
+# `cargo nextest run`, and ROTABASE selects another server binary for the black-box tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/common.sh
-steps=5
+steps=4
+
+# The version of the test runner that is installed if the host has none.
+NEXTEST=0.9.143
 
 # The tests compare results with PostgreSQL 15, which only Debian 12 ships. On other releases, this function adds the
 # PostgreSQL project's apt repository with the script that the distribution provides for that purpose.
@@ -42,47 +46,26 @@ install_test_packages() {
     PATH=/usr/lib/postgresql/15/bin:$PATH
 }
 
-# Runs a suite and records its result.
-suite() { # title, command …
-    local title=$1 began=$SECONDS result=passed
-    shift
-    "$@" || result=FAILED
-    echo "$result: $title ($((SECONDS - began)) s)" >> "$scratch/results"
-}
-
-# The other suites often wait for servers, so the simulation compiles and runs beside them at the lowest priority.
-# Its time is simulated, so a delay cannot change its result.
-simulate_in_idle_time() {
-    # Cargo locks the build directory while it compiles. The black-box tests get that lock first.
-    until [ -s "$scratch/results" ] || grep -qs '^running ' "$scratch/black-box"; do sleep 0.2; done
-    suite "the simulation" nice -n 19 cargo checked --test simulation
+# Debian has no package of the test runner, so it is compiled into the target directory.
+provide_nextest() {
+    PATH=$PATH:$target/tools/bin
+    has_program cargo-nextest || cargo install --locked --root "$target/tools" "cargo-nextest@$NEXTEST"
 }
 
 require_cargo
 step "Checking packages"
 install_test_packages
+provide_nextest
 report_missing
 build_server
+export ROTABASE=${ROTABASE:-$server_binary}
+# Most black-box tests wait for servers much of the time, so each core runs several tests.
+export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}
 
-scratch=$(mktemp -d)
-simulation=
-trap '[ -z "$simulation" ] || kill -- "-$simulation"; rm -rf "$scratch"' EXIT
-# Job control gives the simulation its own process group, which the trap stops if this script is interrupted.
-set -m
-simulate_in_idle_time < /dev/null > "$scratch/simulation" 2>&1 &
-simulation=$!
-set +m
-
-step "Running the black-box tests"
-suite "the black-box tests" cargo test -p rotabase-tests 2>&1 | tee "$scratch/black-box"
-step "Running the crates' tests"
-suite "the crates' tests" scripts/quick.sh --workspace --exclude rotabase-tests --exclude rotabase-simulation
-step "Waiting for the simulation"
-wait "$simulation"
-simulation=
-cat "$scratch/simulation"
-
-echo
-cat "$scratch/results"
+status=0
+step "Compiling and running the tests"
+cargo nextest run "$@" || status=$?
+step "Running the documentation's examples"
+if [ $# = 0 ]; then cargo test --doc || status=$?; else echo "Skipped, because tests were selected."; fi
 report_missing
-[ "$(grep -c '^passed: ' "$scratch/results")" = 3 ]
+exit "$status"

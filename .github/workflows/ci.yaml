@@ -23,6 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy rustfmt
+      - uses: taiki-e/install-action@nextest
       - run: .ci/run
 
   dependencies:

@@ -1,9 +1,8 @@
 //! Microbenchmarks of single operations, without a server or a client, to measure the effect of a code change.
 //!
-//! Run them with `cargo bench --profile dev -p rotabase-benches [-- FILTER]`. The `dev` profile reuses the compiled
-//! dependencies, including RocksDB.
+//! Run them with `cargo bench --bench micro [-- FILTER]`.
 //!
-//! `cargo run -p rotabase-benches` runs the end-to-end benchmarks.
+//! `cargo run --release -p rotabase-benches` runs the end-to-end benchmarks.
 
 mod engine;
 mod sql;

@@ -15,7 +15,7 @@ pub(crate) fn warn_if_unoptimised(baseline: Option<&Path>, report: &mut Report) 
         let version = tool::run(Command::new(program).arg("--version"), "").expect_success();
         if let Some(line) = version.lines().find(|line| line.starts_with("development build")) {
             let warning = format!(
-                "{} is a {line}, so its figures are too low; run `cargo build --bin rotabase`",
+                "{} is a {line}, so its figures are too low; build it with `--release`",
                 program.display()
             );
             eprintln!("WARNING: {warning}");

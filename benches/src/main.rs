@@ -1,7 +1,7 @@
 //! Compares Rotabase with PostgreSQL 15 on the same workloads, in one run on one host, with durable writes on both.
 //!
 //! ```text
-//! cargo run -p rotabase-benches -- [--seconds 5] [--rounds 5] [--legs 1500000] [--only commands,copy,…] [--json FILE]
+//! cargo run --release -p rotabase-benches -- [--seconds 5] [--rounds 5] [--only commands,copy,…] [--json FILE]
 //! ```
 //!
 //! PostgreSQL is measured if it is installed. DuckDB is measured for the scans if the Python given by `--duckdb` has

@@ -149,8 +149,7 @@ pub fn plant(bug: Option<Bug>) {
 #[doc(hidden)]
 pub fn plant(_: Option<Bug>) {
     panic!(
-        "the simulation requires a build with debug assertions: run `cargo checked -p rotabase-simulation` or \
-         `cargo simulate`"
+        "the simulation requires a build with debug assertions: use the profile `dev` or `simulation`"
     );
 }
 

@@ -38,3 +38,8 @@ async fn main() -> Result<()> {
     std::fs::remove_dir_all(&directory).ok();
     Ok(())
 }
+
+#[test]
+fn the_released_example_runs() {
+    main().expect("the example succeeds");
+}

@@ -51,6 +51,24 @@ fn run_all(count: u64, options: Options) -> Vec<(u64, Report)> {
     reports
 }
 
+/// The only test of this file that `.ci/run` includes, because an unoptimised seed takes seconds.
+#[test]
+fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
+    let seed = |seed| Options { seed, ..Options::default() };
+    let single_node =
+        (0..SEEDS).map(seed).find(|it| it.is_single_node()).expect("one seed in four");
+    let runs = [
+        Options { write_nodes: true, ..seed(1) },
+        Options { contention: true, ..seed(1) },
+        seed(1),
+        single_node,
+        Options { planted: Some(Bug::HalfShown), ..seed(0) },
+    ];
+    for (options, report) in runs.iter().zip(for_all(&runs, |options| run(*options))) {
+        assert_eq!(report.wrong.is_empty(), options.planted.is_none(), "{options:?}: {report}");
+    }
+}
+
 /// Replay a failure with `cargo simulate --seed N --contention yes`.
 #[test]
 fn keys_references_and_row_locks_hold_under_faults() {

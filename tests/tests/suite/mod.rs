@@ -10,6 +10,7 @@ mod backup_sources;
 mod backups;
 mod bad_input;
 mod budgets;
+mod builds;
 mod changes;
 mod clocks;
 mod cluster;

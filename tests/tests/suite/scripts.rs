@@ -8,7 +8,7 @@ use rotabase_tests::server::binary;
 use rotabase_tests::tool::{self, ProgramOutput};
 
 /// The stubs by name. The user is not root, so every privileged command goes to `sudo`, which only records it.
-const STUBS: [(&str, &str); 6] = [
+const STUBS: [(&str, &str); 7] = [
     ("id", "echo 1000"),
     ("sudo", r#"shift 2; echo "$*" >> "$CALLS""#),
     ("apt-get", "exit 1"),
@@ -17,16 +17,17 @@ const STUBS: [(&str, &str); 6] = [
         "apt-cache",
         r#"case " $UNAVAILABLE " in *" $2 "*) echo "  Candidate: (none)";; *) echo "  Candidate: $VERSION";; esac"#,
     ),
-    ("cargo", r#"echo "cargo $* $CARGO_BUILD_BUILD_DIR" >> "$CALLS"; [ "$*" != "$FAILING" ]"#),
+    ("cargo", r#"echo "cargo $* [$ROTABASE]" >> "$CALLS"; [ "$*" != "$FAILING" ]"#),
+    ("cargo-nextest", "exit 1"),
 ];
 
 fn root() -> PathBuf {
     Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("..")
 }
 
-/// Runs the command below a marker of the README. Returns its output and the recorded calls, in which `TARGET` replaces
-/// the target directory.
-fn run(marker: &str, variables: &[(&str, &str)]) -> (ProgramOutput, String) {
+/// Runs the command below a marker of the README, with more arguments. Returns its output and the recorded calls, in
+/// which `TARGET` replaces the target directory.
+fn run(marker: &str, arguments: &str, variables: &[(&str, &str)]) -> (ProgramOutput, String) {
     let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
     let (_, rest) = readme.split_once(&format!("<!-- {marker} command -->\n```sh\n")).unwrap();
     let (line, _) = rest.split_once("\n```").unwrap();
@@ -42,10 +43,11 @@ fn run(marker: &str, variables: &[(&str, &str)]) -> (ProgramOutput, String) {
         tool::run(&mut write, &format!("#!/bin/sh\n{script}\n")).expect_success();
     }
     let target = stubs.join("target");
-    std::fs::create_dir_all(target.join("debug")).unwrap();
-    symlink(binary(), target.join("debug/rotabase")).unwrap();
+    let profile = target.join(if arguments == "--release" { "release" } else { "debug" });
+    std::fs::create_dir_all(&profile).unwrap();
+    symlink(binary(), profile.join("rotabase")).unwrap();
     let mut shell = Command::new("sh");
-    shell.args(["-c", line]).current_dir(root()).env_clear();
+    shell.args(["-c", &format!("{line} {arguments}")]).current_dir(root()).env_clear();
     shell.env("PATH", format!("{}:/usr/bin:/bin", stubs.display())).env("VERSION", "7.8.3-2");
     shell.env("CARGO_TARGET_DIR", &target).env("CALLS", &calls).envs(variables.iter().copied());
     let printed = tool::run(&mut shell, "");
@@ -55,16 +57,26 @@ fn run(marker: &str, variables: &[(&str, &str)]) -> (ProgramOutput, String) {
 
 #[test]
 fn the_run_command_installs_only_missing_packages_and_shows_violations() {
-    let (printed, calls) = run("run", &[("ABSENT", "clang librocksdb-dev")]);
+    let (printed, calls) = run("run", "", &[("ABSENT", "clang librocksdb-dev")]);
     let output = printed.expect_success();
     assert!(output.contains("[4 of 4, ") && output.contains("COPY 17"), "{output}");
     assert!(calls.contains("apt-get install -y -q clang librocksdb-dev\ncargo build"), "{calls}");
 }
 
 #[test]
+fn the_run_command_builds_and_starts_the_optimised_server_on_request() {
+    let (printed, calls) = run("run", "--release", &[]);
+    assert!(printed.expect_success().contains("COPY 17"));
+    assert_eq!(calls, "cargo build --release --bin rotabase []\n");
+    let (printed, calls) = run("run", "--relaese", &[]);
+    assert!(!printed.success && printed.err.starts_with("usage: "), "{printed:?}");
+    assert_eq!(calls, "");
+}
+
+#[test]
 fn a_rocksdb_that_is_too_old_is_not_installed() {
     let (printed, calls) =
-        run("run", &[("ABSENT", "clang librocksdb-dev"), ("VERSION", "6.11.4-3")]);
+        run("run", "", &[("ABSENT", "clang librocksdb-dev"), ("VERSION", "6.11.4-3")]);
     printed.expect_success();
     assert!(calls.contains("apt-get install -y -q clang\n"), "{calls}");
 }
@@ -73,32 +85,35 @@ fn a_rocksdb_that_is_too_old_is_not_installed() {
 fn the_test_command_reports_missing_packages_and_continues() {
     let absent = "postgresql-15 pgbouncer chromium chromium-browser";
     let variables = [("ABSENT", absent), ("UNAVAILABLE", "postgresql-15 pgbouncer chromium")];
-    let (printed, calls) = run("test", &variables);
+    let (printed, calls) = run("test", "", &variables);
     assert!(printed.err.contains("names: postgresql-15 pgbouncer\n"), "{printed:?}");
     assert!(calls.contains("apt.postgresql.org.sh\n"), "{calls}");
     assert!(calls.contains("apt-get install -y -q chromium-browser\n"), "{calls}");
-    assert_eq!(printed.out.matches("passed: ").count(), 3, "{printed:?}");
+    assert!(printed.success && calls.contains("cargo nextest run "), "{calls}");
 }
 
 #[test]
-fn a_failing_suite_fails_the_test_command_after_the_other_suites() {
-    let (printed, calls) = run("test", &[("FAILING", "test -p rotabase-tests")]);
-    assert!(!printed.success && printed.out.contains("FAILED: the black-box"), "{printed:?}");
-    assert!(!calls.contains("apt"), "all packages are installed: {calls}");
-    let unoptimised = calls.lines().find(|call| call.contains("quick.toml")).unwrap();
-    assert!(unoptimised.contains("quick.toml --target-dir TARGET/quick "), "{calls}");
-    assert!(unoptimised.ends_with(" TARGET"), "dependencies are shared: {calls}");
+fn each_failing_suite_fails_the_test_command_and_stops_no_other() {
+    for failing in ["nextest run", "test --doc"] {
+        let (printed, calls) = run("test", "", &[("FAILING", failing)]);
+        assert!(!printed.success, "{printed:?}");
+        let expected = "cargo build --bin rotabase []\n\
+            cargo nextest run [TARGET/debug/rotabase]\n\
+            cargo test --doc [TARGET/debug/rotabase]\n";
+        assert_eq!(calls, expected);
+    }
 }
 
 #[test]
-fn a_failing_simulation_fails_the_test_command() {
-    let (printed, _) = run("test", &[("FAILING", "checked --test simulation")]);
-    assert!(!printed.success && printed.out.contains("FAILED: the simulation"), "{printed:?}");
-    assert_eq!(printed.out.matches("passed: ").count(), 2, "{printed:?}");
+fn the_test_command_runs_selected_tests_on_another_server() {
+    let (printed, calls) = run("test", "--test main undo", &[("ROTABASE", "other")]);
+    printed.expect_success();
+    assert!(calls.ends_with("cargo nextest run --test main undo [other]\n"), "{calls}");
 }
 
 #[test]
-fn the_image_is_built_with_the_tested_profile() {
+fn the_image_contains_the_optimised_server() {
     let file = std::fs::read_to_string(root().join("packaging/container/Containerfile")).unwrap();
-    assert!(file.contains("RUN cargo build --locked --bin rotabase "), "{file}");
+    assert!(file.contains("RUN cargo build --release --locked --bin rotabase "), "{file}");
+    assert!(file.contains("COPY --from=build /rotabase/target/release/rotabase "), "{file}");
 }

@@ -48,6 +48,7 @@ const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
             "rotabase-tests",
         ],
     ),
+    ("tests/unify", &[]),
     ("benches", &["rotabase-tests"]),
 ];
 

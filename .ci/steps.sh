@@ -1,0 +1,40 @@
+# The setup and the timed steps that .ci/run and .ci/release share. This file is sourced from the repository root.
+# shellcheck shell=bash
+
+if [ -n "${CI:-}" ]; then
+    # A CI job starts from a new clone, and compiles each crate once. A host that is reused keeps the dependencies.
+    export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$HOME/.cache/rotabase/target}
+    export CARGO_INCREMENTAL=0
+fi
+target=${CARGO_TARGET_DIR:-$PWD/target}
+export CARGO_TERM_COLOR=never
+
+summary=()
+failures=0
+
+# Runs a step, and records its result and duration. A failing step does not stop the later ones.
+step() { # title, command …
+    local title=$1 began=$SECONDS result=passed
+    shift
+    echo "== $title"
+    "$@" || { result=FAILED; failures=$((failures + 1)); }
+    summary+=("$(printf '%6d s  %s  %s' $((SECONDS - began)) "$result" "$title")")
+    echo "== ${summary[-1]}"
+}
+
+# Prints the slowest tests in the JUnit report of a nextest profile.
+slowest_tests() {
+    local report=$target/nextest/$1/junit.xml
+    [ -f "$report" ] || return 0
+    echo "== the slowest tests in $report"
+    sed -n 's/.*<testcase name="\([^"]*\)" classname="\([^"]*\)".* time="\([0-9]*\)\..*/\3 s  \2 \1/p' "$report" |
+        sort -rn | sed -n '1,15s/^/    /p'
+}
+
+# Prints the summary of all steps, and fails if one of them failed.
+finish() {
+    echo "== steps"
+    printf '%s\n' "${summary[@]}"
+    printf '%6d s  in total\n' "$SECONDS"
+    [ "$failures" = 0 ] && echo "all checks passed"
+}

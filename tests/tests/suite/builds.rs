@@ -1,0 +1,53 @@
+//! Tests of the Cargo configuration, and of the ways in which a development build identifies itself.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use rotabase_tests::binary::is_development_build;
+use rotabase_tests::server::{Server, binary};
+use rotabase_tests::tool;
+
+/// Returns each package that `cargo build` compiles for a selection, with its features.
+fn packages_with_features(selection: &[&str]) -> BTreeSet<String> {
+    let mut cargo = Command::new(std::env::var_os("CARGO").expect("cargo sets this variable"));
+    cargo.args(["tree", "--locked", "--prefix", "none", "--format", "{p} {f}"]).args(selection);
+    let printed = tool::run(cargo.args(["--edges", "no-dev"]), "").expect_success();
+    printed.lines().map(|line| line.trim_end_matches("(*)").trim().to_owned()).collect()
+}
+
+#[test]
+fn selecting_a_package_recompiles_no_dependency() {
+    let workspace = packages_with_features(&["--workspace"]);
+    let members = workspace.iter().filter(|line| line.starts_with("rotabase"));
+    let members: Vec<&str> = members.filter_map(|line| line.split(' ').next()).collect();
+    assert!(members.contains(&"rotabase-queries"), "{members:?}");
+    for member in members {
+        let selected = packages_with_features(&["--package", member]);
+        let different: Vec<_> = selected.difference(&workspace).collect();
+        assert!(
+            different.is_empty(),
+            "`-p {member}` resolves other features. Complete tests/unify/Cargo.toml, and make that crate a \
+             dev-dependency of {member}: {different:#?}"
+        );
+    }
+}
+
+#[test]
+fn only_a_development_build_warns_about_its_speed() {
+    let is_development = is_development_build();
+    let warnings = |text: &str| text.lines().filter(|line| line.contains("--release")).count();
+
+    let (mut server, scripts) = (Server::start(), tempfile::tempdir().unwrap());
+    let setting = server.psql("SHOW debug_assertions").expect_success();
+    assert_eq!(setting.trim(), if is_development { "on" } else { "off" });
+
+    let mut init = Command::new(binary());
+    init.args(["workload", "init", "--legs", "1000", "--scripts"]).arg(scripts.path());
+    let printed = tool::run(init.arg(server.conninfo()), "");
+    assert_eq!(warnings(&printed.err), usize::from(is_development), "{printed:?}");
+    assert_eq!(warnings(&printed.expect_success()), 0);
+
+    assert!(server.terminate().success());
+    let log = server.wait_for_log("stopped");
+    assert_eq!(warnings(&log), usize::from(is_development), "{log}");
+}
