@@ -22,9 +22,9 @@ step() { # title, command …
     echo "== ${summary[-1]}"
 }
 
-# Prints the slowest tests in the JUnit report of a nextest profile.
+# Prints the slowest tests in the JUnit report of a nextest profile. nextest ignores CARGO_TARGET_DIR for its reports.
 slowest_tests() {
-    local report=$target/nextest/$1/junit.xml
+    local report=target/nextest/$1/junit.xml
     [ -f "$report" ] || return 0
     echo "== the slowest tests in $report"
     sed -n 's/.*<testcase name="\([^"]*\)" classname="\([^"]*\)".* time="\([0-9]*\)\..*/\3 s  \2 \1/p' "$report" |

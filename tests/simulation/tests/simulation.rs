@@ -55,8 +55,7 @@ fn run_all(count: u64, options: Options) -> Vec<(u64, Report)> {
 #[test]
 fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
     let seed = |seed| Options { seed, ..Options::default() };
-    let single_node =
-        (0..SEEDS).map(seed).find(|it| it.is_single_node()).expect("one seed in four");
+    let single_node = (0..SEEDS).map(seed).find(Options::is_single_node).expect("one seed in four");
     let runs = [
         Options { write_nodes: true, ..seed(1) },
         Options { contention: true, ..seed(1) },
