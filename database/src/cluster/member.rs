@@ -81,7 +81,7 @@ pub(crate) async fn open(
     let cluster = Cluster::open(options, Arc::new(network), control, clock, random).await;
     let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     if store.began_empty().map_err(SqlError::from)? {
-        // A node that began with an empty directory may be a member of another cluster that was started without its
+        // A node that began without events may be a member of another cluster that was started without its
         // disk mounted. Watch for that cluster's attempts to reach it.
         cluster.watch_foreign_claims().await;
     }
@@ -128,7 +128,10 @@ async fn open_data(
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
             .with_hint("Use an empty data directory to join a cluster."));
     }
-    if store.is_new().map_err(SqlError::from)? {
+    // `rotabase init` and a start without a peer address leave log entries, but only events make a directory a database
+    // that is worth serving at another member's address.
+    let bootstraps = machine == BOOTSTRAP_NODE && !is_member(&config.path);
+    if bootstraps && store.log_store().newest_event_time()?.is_none() {
         store.record_bootstrap().await.map_err(SqlError::from)?;
     }
     let Identity { cluster, shards } = store.log_store().identity();

@@ -1,9 +1,11 @@
 //! Tests nodes that start on an empty directory at a member's address, because its disk is lost or not mounted.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::server::Server;
+use rotabase_tests::server::{Server, binary};
+use rotabase_tests::tool;
 
 const VERBOSE: [&str; 5] = ["-At", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"];
 
@@ -49,6 +51,28 @@ fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     cluster.wait_for_voters(&[1, 2, 4]);
     let codes = "SELECT code FROM airports;";
     assert_eq!(cluster.node(3).psql(codes).expect_success(), "FRA\n");
+}
+
+/// The container's entrypoint runs `rotabase init`, and the Debian package first starts a server without a peer address.
+#[test]
+fn prepared_directory_without_events_rejects_statements_at_a_members_address() {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    std::fs::write(path("password"), "secret\n").unwrap();
+    let mut init = Command::new(binary());
+    init.args(["init", "--password-file"]).arg(path("password"));
+    tool::run(init.arg("--data").arg(path("initialised")), "").expect_success();
+    assert!(Server::start_on(&path("started"), &[]).terminate().success());
+    cluster.kill(1);
+    // The safeguard must also hold after a restart.
+    for name in ["initialised", "started", "initialised"] {
+        let misplaced = Server::start_on(&path(name), &["--peer", cluster.peer(1)])
+            .reached_at("127.0.0.1", " password=secret");
+        let printed = misplaced.psql_with(&VERBOSE, "INSERT INTO airports (code) VALUES ('MUC');");
+        let is_rejected = printed.err.contains("57P03") && printed.err.contains("expects node 1");
+        assert!(is_rejected, "{name}: {printed:?}");
+    }
 }
 
 #[test]
