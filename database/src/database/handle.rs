@@ -369,6 +369,17 @@ impl Database {
         }
     }
 
+    /// Returns whether new changes reach this node in every shard. Unlike [`Self::is_cut_off`], this also detects a
+    /// leader that has lost its quorum, and an upstream that is connected but receives no changes itself.
+    pub(crate) fn receives_changes(&self) -> bool {
+        let node = &self.shared.node;
+        match self.replica() {
+            Some(replica) => replica.is_advancing(),
+            None if self.shared.is_alone() => true,
+            None => node.reaches_leaders() && node.leaderless().next().is_none(),
+        }
+    }
+
     /// Returns the replication state, or `None` on a writable node.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
         self.shared.replica()
@@ -420,7 +431,7 @@ impl Database {
             Some(replica) => replica.heard(),
             // A partitioned member sends no heartbeat, because it does not know the current positions. Other nodes read
             // the clock before the positions, so that a commit between the two reads is harmless.
-            None if self.shared.membership.is_some() && !self.shared.node.reaches_leaders() => None,
+            None if !self.receives_changes() => None,
             None => {
                 let now = self.shared.config.clock.now_microseconds();
                 Some((now, self.shared.node.applied()))

@@ -2,7 +2,7 @@
 //! the connection breaks.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
@@ -131,6 +131,8 @@ async fn follow_node(
     let had = database.node().newest();
     let mut entries = upstream.entries(&database.node().resume()).await?;
     let begun = tokio::time::Instant::now();
+    let progress = || (database.node().newest(), replica.heard().map(|(at, _)| at));
+    let mut before = progress();
     loop {
         let mut rows = EntryBatch::default();
         for message in entries.next(READ_TIMEOUT).await? {
@@ -165,6 +167,11 @@ async fn follow_node(
             }
         }
         rows.store(database).await?;
+        let after = progress();
+        if after != before {
+            replica.upstreams.lock().updated_at = Some(Instant::now());
+            before = after;
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The state of a read replica that the rest of the node uses: its upstream, its lag and its read barriers.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rotabase_engine::env::Clock;
@@ -13,6 +13,9 @@ use tokio::sync::watch;
 use super::freshness::Freshness;
 use super::options::ReplicaOptions;
 use super::upstream::{BARRIER, INSTANT_BARRIER, Upstream};
+
+/// How long a replica counts as advancing after its last update. A writable node sends heartbeats far more often.
+const UPDATE_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// The replication state that the replication task shares with sessions and health checks.
 #[derive(Debug)]
@@ -37,6 +40,8 @@ pub(super) struct Upstreams {
     pub(super) writer: Option<String>,
     /// The error from the last upstream whose history diverges from this replica's log. Cleared by a valid heartbeat.
     pub(super) refused: Option<String>,
+    /// When the last new entry or new heartbeat arrived. A replica that has lost its own upstream repeats old ones.
+    pub(super) updated_at: Option<Instant>,
     pub(super) freshness: Freshness,
 }
 
@@ -110,6 +115,13 @@ impl Replica {
     /// Whether an upstream is connected.
     pub(crate) fn is_connected(&self) -> bool {
         self.upstreams.lock().connected.is_some()
+    }
+
+    /// Whether an upstream is connected and has recently sent something new.
+    pub(crate) fn is_advancing(&self) -> bool {
+        let upstreams = self.upstreams.lock();
+        upstreams.connected.is_some()
+            && upstreams.updated_at.is_some_and(|at| at.elapsed() < UPDATE_AGE_MAX)
     }
 
     /// Returns the address of the connected upstream, or else all configured addresses.

@@ -4,7 +4,8 @@
 //! entries and use shard -1: a greeting that identifies the sender, the roles and views whenever they change, and
 //! heartbeats. A heartbeat carries the log positions of the primary at a point in time, and is sent after all entries
 //! up to those positions. A read replica forwards the heartbeats that it receives, so cascading replicas measure their
-//! lag against the same primary.
+//! lag against the same primary. The stream ends on a node that is [cut off](super::cut_off), so that the receiver
+//! tries its next upstream.
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::RowSubscription;
 use tokio::time::Instant;
 
+use super::cut_off::CutOffTimer;
 use super::start::parse_token;
 use crate::copy::output::Encoder;
 use crate::database::Database;
@@ -69,6 +71,7 @@ pub(crate) fn copy_entries(
         catalog: None,
         mark: None,
         mark_at: Instant::now(),
+        cut_off: CutOffTimer::default(),
         statement,
     };
     Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
@@ -88,6 +91,7 @@ struct ReplicationStream {
     mark: Option<(i64, Positions)>,
     /// When to sample the next heartbeat.
     mark_at: Instant,
+    cut_off: CutOffTimer,
     statement: running::Statement,
 }
 
@@ -109,6 +113,7 @@ impl ReplicationStream {
             let Self { subscription, statement, .. } = self;
             let (shard, rows) = statement.wait(subscription.read()).await?.map_err(failed)?;
             if rows.is_empty() {
+                self.cut_off.check(&self.database)?;
                 let until = self.mark_at;
                 let Self { subscription, statement, .. } = self;
                 let changed = tokio::time::timeout_at(until, subscription.changed());

@@ -7,7 +7,8 @@
 //!
 //! A heartbeat is a row that carries a position. All events up to that position have been sent, so a subscription that
 //! resumes after it misses nothing. A heartbeat is sent when the subscription has caught up and no event has arrived
-//! for [`CAUGHT_UP_PAUSE`], and after every [`HEARTBEAT_INTERVAL`] without a row.
+//! for [`CAUGHT_UP_PAUSE`], and after every [`HEARTBEAT_INTERVAL`] without a row, unless the node is
+//! [cut off](super::cut_off).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use rotabase_queries::subscription::EventRows;
 use rotabase_raft::Subscription;
 use tokio::time::Instant;
 
+use super::cut_off::{CutOffTimer, RECHECK_INTERVAL};
 use super::start::{RequiredSelect, resume_token};
 use crate::copy::output::Encoder;
 use crate::copy::progress::Entry;
@@ -81,6 +83,7 @@ pub(crate) async fn copy_subscription(
         begun: false,
         heartbeat_at: Instant::now(),
         told: None,
+        cut_off: CutOffTimer::default(),
         statement,
     };
     Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
@@ -108,6 +111,7 @@ struct EventStream {
     heartbeat_at: Instant,
     /// The position of the last heartbeat.
     told: Option<Positions>,
+    cut_off: CutOffTimer,
     statement: running::Statement,
 }
 
@@ -137,11 +141,16 @@ impl EventStream {
                 continue;
             }
             if Instant::now() >= self.heartbeat_at {
-                return self.heartbeat().map(CopyStep::Rows);
+                if self.cut_off.check(&self.database)? {
+                    return self.heartbeat().map(CopyStep::Rows);
+                }
+                self.heartbeat_at = Instant::now() + RECHECK_INTERVAL;
             }
             let Self { subscription, statement, .. } = self;
             let entries = statement.wait(subscription.read()).await?.map_err(failed)?;
             if entries.is_empty() {
+                // No heartbeat becomes due while other shards keep delivering events.
+                self.cut_off.check(&self.database)?;
                 self.wait().await?;
             } else {
                 self.waiting = entries.into();

@@ -13,6 +13,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::position::{Position, Positions};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 
+use super::cut_off::CutOffTimer;
 use crate::database::Database;
 
 /// The timeout of a read barrier.
@@ -63,7 +64,8 @@ pub(super) async fn reach_barrier(database: &Database) -> Result<Option<Position
     Ok(Some(barrier))
 }
 
-/// Waits until the projections cover `positions` or the node is partitioned.
+/// Waits until the projections cover `positions` or the node is partitioned. Fails if the node stays connected but
+/// receives no changes.
 async fn wait_for_projections(database: &Database, positions: &Positions) -> Result<()> {
     let projections = database.projections();
     if projections.reached(positions) {
@@ -74,6 +76,7 @@ async fn wait_for_projections(database: &Database, positions: &Positions) -> Res
     let _registered = projections.wait_for(positions, ready).map_err(|error| {
         SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, error.to_string())
     })?;
+    let mut cut_off = CutOffTimer::default();
     loop {
         match tokio::time::timeout(PARTITION_CHECK_INTERVAL, &mut waiting).await {
             Ok(Ok(result)) => return result.map_err(super::events::failed),
@@ -84,7 +87,7 @@ async fn wait_for_projections(database: &Database, positions: &Positions) -> Res
                 ));
             }
             Err(_) if database.is_cut_off() => return Ok(()),
-            Err(_) => {}
+            Err(_) => cut_off.check(database).map(drop)?,
         }
     }
 }

@@ -18,6 +18,7 @@ use rotabase_raft::Subscription;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
+use super::cut_off::{CutOffTimer, RECHECK_INTERVAL};
 use super::events::{CAUGHT_UP_PAUSE, HEARTBEAT_INTERVAL, failed, lost};
 use super::horizon::{next_horizon, reach_barrier};
 use super::start::{RequiredSelect, resume_token};
@@ -81,6 +82,7 @@ pub(crate) async fn copy_leg_changes(
         round_started: Instant::now(),
         last_heartbeat: None,
         has_sent_changes: false,
+        cut_off: CutOffTimer::default(),
         entry,
         count: 0,
         statement,
@@ -114,6 +116,7 @@ struct LegStream {
     last_heartbeat: Option<Instant>,
     /// Whether other rows have followed the last heartbeat.
     has_sent_changes: bool,
+    cut_off: CutOffTimer,
     entry: Arc<Entry>,
     count: u64,
     statement: running::Statement,
@@ -135,7 +138,10 @@ impl LegStream {
                     return Ok(CopyStep::Rows(rows));
                 }
             } else if self.is_heartbeat_due() || !self.wait(began).await? {
-                return self.heartbeat().map(CopyStep::Rows);
+                if self.cut_off.check(&self.database)? {
+                    return self.heartbeat().map(CopyStep::Rows);
+                }
+                self.statement.wait(tokio::time::sleep(RECHECK_INTERVAL)).await?;
             }
         }
     }

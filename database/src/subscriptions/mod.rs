@@ -3,6 +3,7 @@
 //! [`events`] decodes the log for applications, and [`legs`] sends the net changes of legs. [`entries`] is the
 //! replication stream, which sends log entries in their stored form to read replicas and backups. All use COPY TO STDOUT as their transport.
 
+mod cut_off;
 pub(crate) mod entries;
 pub(crate) mod events;
 mod horizon;

@@ -1,6 +1,7 @@
 //! Tests of `COPY (SUBSCRIBE TO leg_changes …) TO STDOUT`, and of positions from another history.
 
 mod consumer;
+mod cut_off;
 mod foreign_positions;
 mod killed_consumers;
 mod rows;
