@@ -100,7 +100,8 @@ pub async fn take(
 ) -> Result<()> {
     let mut run = Run::default();
     loop {
-        let Err(ended) = follow(source, place, &mut run, follows, &mut report).await else {
+        let Err(ended) = follow_any_host(source, place, &mut run, follows, &mut report).await
+        else {
             return Ok(());
         };
         if !run.prepare_retry(&ended, follows) {
@@ -154,6 +155,39 @@ fn database_changed() -> StreamError {
     let message = "the node now belongs to another database";
     let error = SqlError::new(SqlState::CANNOT_CONNECT_NOW, message);
     StreamError::Other(error.with_hint("Start the backup again to back up the new database."))
+}
+
+/// Streams from the host that the client selects, and after a failure from each host in turn. A host can accept the
+/// connection and still be unable to serve the log, such as a write node or a node without a quorum.
+async fn follow_any_host(
+    source: &Source,
+    place: &Location,
+    run: &mut Run,
+    follows: bool,
+    report: &mut impl FnMut(&BackupState),
+) -> std::result::Result<(), StreamError> {
+    let mut failure = match follow(source, place, run, follows, report).await {
+        Err(StreamError::Source(error)) => error,
+        ended => return ended,
+    };
+    let mut latest = failure.to_string();
+    for host in source.single_hosts() {
+        tracing::warn!(error = latest, "could not stream the log; trying the next host");
+        let error = match follow(&host, place, run, follows, report).await {
+            Err(StreamError::Source(error)) => error,
+            ended => return ended,
+        };
+        latest = error.to_string();
+        if relevance(&error) > relevance(&failure) {
+            failure = error;
+        }
+    }
+    Err(failure.into())
+}
+
+/// Ranks the errors of several hosts. A temporary one ranks highest, because a retry may succeed on that host.
+fn relevance(error: &UpstreamError) -> (bool, bool) {
+    (!is_misconfigured(error), error.write_node_refusal("back up").is_none())
 }
 
 async fn follow(

@@ -64,6 +64,13 @@ impl Source {
         Ok(Self { config, hosts, certificates, tries_direct_tls })
     }
 
+    /// Returns a source for each single host, or nothing if there is only one host.
+    pub(super) fn single_hosts(&self) -> impl Iterator<Item = Self> {
+        let single =
+            |host: &Config| Self { config: host.clone(), hosts: Vec::new(), ..self.clone() };
+        self.hosts.iter().map(single)
+    }
+
     /// Connects to the node.
     pub(super) async fn connect(&self) -> std::result::Result<Upstream, UpstreamError> {
         let mut connected = self.negotiate(&self.config).await;

@@ -2,6 +2,7 @@
 //! file.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -11,7 +12,10 @@ use rotabase_raft::cluster::control::Refusal;
 use tokio::sync::watch;
 
 use crate::database::{Database, schedule_resolve_pending};
-use crate::roles::Publisher;
+use crate::roles::{self, Objects, Publisher};
+
+/// The delay before the publication of the origins is retried.
+const ORIGINS_RETRY: Duration = Duration::from_secs(1);
 
 impl Publisher for Cluster {
     fn newest(&self) -> (u64, Option<Bytes>) {
@@ -74,9 +78,41 @@ pub(crate) async fn publish_initial_catalog(database: &Database, cluster: &Clust
     if !founder || state.catalog.is_some() || state.members.len() != 1 {
         return Ok(());
     }
-    let catalog = serde_json::to_vec(&*database.shared().objects.current());
+    publish(cluster, 0, &database.shared().objects.current()).await
+}
+
+/// Adds this node's origins to the cluster's catalog, which lacks them if an earlier release wrote it.
+pub(crate) async fn publish_origins(database: Database, mut stop: watch::Receiver<bool>) {
+    let origins = database.origins();
+    let Some(cluster) = database.shared().membership().filter(|_| !origins.is_empty()) else {
+        return;
+    };
+    let publishing = async {
+        while let Err(error) = add_origins(cluster, &origins).await {
+            tracing::debug!(%error, "could not publish the database's former cluster IDs");
+            tokio::time::sleep(ORIGINS_RETRY).await;
+        }
+    };
+    tokio::select! {
+        () = publishing => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+}
+
+async fn add_origins(cluster: &Cluster, origins: &[String]) -> Result<()> {
+    let (revision, Some(catalog)) = cluster.newest() else { return Ok(()) };
+    let mut objects = roles::parse(&catalog)?;
+    if !objects.add_origins(origins) {
+        return Ok(());
+    }
+    publish(cluster, revision, &objects).await
+}
+
+/// Replaces the cluster's catalog if it is still at `revision`.
+async fn publish(cluster: &Cluster, revision: u64, objects: &Objects) -> Result<()> {
+    let catalog = serde_json::to_vec(objects);
     let catalog = catalog.map_err(|error| SqlError::internal(error.to_string()))?;
-    let replaced = cluster.replace_catalog(0, Bytes::from(catalog)).await;
+    let replaced = cluster.replace_catalog(revision, Bytes::from(catalog)).await;
     replaced.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))
 }
 

@@ -83,7 +83,7 @@ pub(crate) struct DatabaseState {
     pub(crate) backed_up: AtomicI64,
     /// The source of this node's report. An embedded database has none.
     pub(crate) reporter: std::sync::OnceLock<crate::node::report::Reporter>,
-    /// The cluster IDs of the databases that this one was derived from, most recent first.
+    /// The cluster IDs of the databases that this one was derived from, as far as this node's log records them.
     pub(super) origins: Vec<String>,
     pub(super) log: Arc<LogStore>,
     /// The archive of old log entries, if one is configured.
@@ -393,7 +393,11 @@ impl Database {
     /// Returns the cluster IDs of the databases that this one was derived from, most recent first. Empty for a database
     /// that was created from scratch.
     pub(crate) fn origins(&self) -> Vec<String> {
-        self.shared.origins.clone()
+        let mut origins = self.shared.origins.clone();
+        let objects = self.shared.objects.current();
+        let from_catalog = objects.origins.iter().filter(|it| !self.shared.origins.contains(it));
+        origins.extend(from_catalog.cloned());
+        origins
     }
 
     /// Returns the time since the last backup taken from this node, if there has been one since startup.

@@ -24,6 +24,7 @@ use rotabase_raft::router::Router;
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeError, NodeType};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot, watch};
+use uuid::Uuid;
 
 use super::config::{DatabaseConfig, QUERIES_MAX};
 use super::files::{
@@ -248,6 +249,7 @@ impl Database {
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
         let watcher = Watcher::start(&reserve, &config.clock, config.clock_offset_max)?;
+        let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
         let shared = DatabaseState {
             _watcher: watcher,
             runtime: Handle::current(),
@@ -259,7 +261,8 @@ impl Database {
             cluster: log.identity().cluster,
             backed_up: AtomicI64::new(0),
             reporter: std::sync::OnceLock::new(),
-            origins: rotabase_raft::origins(&log)?.iter().map(ToString::to_string).collect(),
+            objects: ObjectStore::open(&config.path)?.with_origins(&origins),
+            origins,
             log,
             archive,
             replica,
@@ -288,7 +291,6 @@ impl Database {
             base,
             generation: AtomicU64::new(0),
             private_generation: AtomicU64::new(1 << 63),
-            objects: ObjectStore::open(&config.path)?,
             defaults: RwLock::new(Arc::new(config.session_defaults())),
             defaults_revision: AtomicU64::new(0),
             config,
@@ -336,6 +338,7 @@ impl Database {
         membership.reconcile(&self.shared.node);
         crate::cluster::publish_initial_catalog(self, &membership).await?;
         crate::cluster::attach(self, &membership);
+        self.spawn_task(crate::cluster::publish_origins);
         time_zones::start(self);
         crate::idempotency::lookup::serve_write_nodes(self);
         let following =

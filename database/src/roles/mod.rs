@@ -51,6 +51,10 @@ pub struct Objects {
     /// The prepared changes to roles and views of transactions that are still committing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) pending: Vec<Pending>,
+    /// The cluster IDs of the databases that this one was derived from. Only the log of the restored, promoted or
+    /// recovered node records them, so joining nodes and read replicas receive them with the catalog.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) origins: Vec<String>,
 }
 
 /// The stored definition of a user-defined view.
@@ -125,6 +129,7 @@ impl Default for Objects {
             roles: BTreeMap::from([(BOOTSTRAP_ROLE.to_owned(), role)]),
             views: BTreeMap::new(),
             pending: Vec::new(),
+            origins: Vec::new(),
         }
     }
 }
@@ -155,6 +160,15 @@ impl Objects {
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         Ok(())
+    }
+
+    /// Puts the cluster IDs that the catalog lacks before its own `origins`. Returns whether it lacked any.
+    pub(crate) fn add_origins(&mut self, origins: &[String]) -> bool {
+        let missing: Vec<String> =
+            origins.iter().filter(|it| !self.origins.contains(it)).cloned().collect();
+        let is_changed = !missing.is_empty();
+        self.origins.splice(..0, missing);
+        is_changed
     }
 
     /// Returns the role `name` for modification, or error 42704 if it does not exist.
@@ -210,6 +224,12 @@ impl ObjectStore {
             writing: Mutex::new(()),
             publisher: OnceLock::new(),
         })
+    }
+
+    /// Adds the origins that the node's log records. The file gets them with the next change.
+    pub(crate) fn with_origins(mut self, origins: &[String]) -> Self {
+        Arc::make_mut(self.current.get_mut()).add_origins(origins);
+        self
     }
 
     /// Returns a snapshot of the current roles and views.
@@ -281,7 +301,8 @@ impl ObjectStore {
     }
 }
 
-fn parse(catalog: &[u8]) -> Result<Objects> {
+/// Parses a serialized catalog.
+pub(crate) fn parse(catalog: &[u8]) -> Result<Objects> {
     serde_json::from_slice(catalog).map_err(|error| {
         let message = format!("could not read roles and views: {error}");
         SqlError::new(SqlState::DATA_CORRUPTED, message)
