@@ -429,7 +429,7 @@ impl Config {
     pub fn archive_of(&self, data: &Path) -> Result<Option<ArchiveOptions>, LocationError> {
         let Some(name) = &self.log_archive else { return Ok(None) };
         let keep = units::duration(&self.log_keep).expect("the value was validated");
-        ArchiveOptions::open(name, data, keep, std::env::vars()).map(Some)
+        ArchiveOptions::open(name, data, keep, crate::environment::storage(name)?).map(Some)
     }
 
     /// The log archive, with a relative path resolved against the working directory.
@@ -510,16 +510,18 @@ fn parse_file(path: &Path, text: &str) -> Result<toml::Table, ConfigError> {
     text.parse().map_err(|error: toml::de::Error| invalid(error.to_string()))
 }
 
+/// Returns whether the environment variable `name` overrides a setting.
+pub(crate) fn is_setting_variable(name: &str) -> bool {
+    name.starts_with(ENVIRONMENT_PREFIX) && !NON_SETTING_VARIABLES.contains(&name)
+}
+
 fn apply_environment(
     table: &mut toml::Table,
     environment: impl Iterator<Item = (String, String)>,
 ) -> Result<(), ConfigError> {
     // Sort by name, so that the same environment always produces the same error.
-    let variables: BTreeMap<String, String> = environment
-        .filter(|(name, _)| {
-            name.starts_with(ENVIRONMENT_PREFIX) && !NON_SETTING_VARIABLES.contains(&name.as_str())
-        })
-        .collect();
+    let variables: BTreeMap<String, String> =
+        environment.filter(|(name, _)| is_setting_variable(name)).collect();
     for (name, text) in variables {
         let setting = name[ENVIRONMENT_PREFIX.len()..].to_ascii_lowercase();
         set(table, &setting, &text).map_err(|reason| ConfigError::Environment { name, reason })?;

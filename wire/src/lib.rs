@@ -15,6 +15,7 @@ pub mod cli;
 pub mod cluster;
 pub mod config;
 mod descriptors;
+mod environment;
 pub mod http;
 mod http_connections;
 mod log_filter;

@@ -46,8 +46,10 @@ pub(super) fn parse(
     let url = text.strip_prefix("postgresql://").or_else(|| text.strip_prefix("postgres://"));
     let mut options = url.map_or_else(|| parse_pairs(text), parse_url)?;
     for (keyword, variable) in VARIABLES {
-        if let Some(value) = environment(variable) {
-            options.entry(keyword.to_owned()).or_insert(value);
+        if !options.contains_key(keyword)
+            && let Some(value) = environment(variable)
+        {
+            options.insert(keyword.to_owned(), value);
         }
     }
     // An empty value would otherwise hide a stricter PGSSLMODE.

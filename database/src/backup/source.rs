@@ -55,7 +55,7 @@ impl Source {
     pub fn parse(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Self> {
         let mut options = conninfo::parse(text, &environment).map_err(|reason| invalid(&reason))?;
         add_defaults(&mut options);
-        let certificates = take_certificates(&mut options, environment("HOME"))?;
+        let certificates = take_certificates(&mut options, || environment("HOME"))?;
         let tries_direct_tls = certificates.certificate.is_some()
             && !options.contains_key("sslnegotiation")
             && options.get("sslmode").is_none_or(|mode| mode != "disable");
@@ -192,7 +192,10 @@ fn split_hosts(options: &Options) -> Vec<Options> {
 }
 
 /// Removes the options about certificates, which the PostgreSQL client leaves to its TLS connector.
-fn take_certificates(options: &mut Options, home: Option<String>) -> Result<Certificates> {
+fn take_certificates(
+    options: &mut Options,
+    home: impl FnOnce() -> Option<String>,
+) -> Result<Certificates> {
     let mut file = |keyword| options.remove(keyword).map(PathBuf::from);
     let (authority, certificate, key) = (file("sslrootcert"), file("sslcert"), file("sslkey"));
     let mode = options.entry("sslmode".to_owned()).or_default();
@@ -206,8 +209,10 @@ fn take_certificates(options: &mut Options, home: Option<String>) -> Result<Cert
     if certificate.is_some() != key.is_some() {
         return Err(invalid("sslcert and sslkey must be set together"));
     }
-    let default = home.map(|home| Path::new(&home).join(".postgresql/root.crt"));
-    let authority = authority.or(default.filter(|file| mode == "require" && file.exists()));
+    let authority = authority.or_else(|| {
+        let home = (mode == "require").then(home).flatten()?;
+        Some(Path::new(&home).join(".postgresql/root.crt")).filter(|file| file.exists())
+    });
     Ok(Certificates { authority, certificate, key, verifies })
 }
 

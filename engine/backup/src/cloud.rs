@@ -7,9 +7,7 @@ use object_store::prefix::PrefixStore;
 use object_store::{ObjectStore, ObjectStoreScheme, parse_url_opts};
 use tokio_rustls::rustls::crypto::ring;
 
-/// The prefixes of the environment variables that configure object storage, and the variable that Azure sets for
-/// managed identities. The client would also accept unprefixed names such as `TOKEN`, which belong to other programs.
-const STORAGE_VARIABLES: [&str; 4] = ["AWS_", "AZURE_", "GOOGLE_", "IDENTITY_ENDPOINT"];
+use crate::location::is_storage_variable;
 
 /// Creates the client for a URL. Returns `None` if `name` is not the URL of a supported service.
 pub(crate) fn open(
@@ -38,5 +36,5 @@ fn storage_options(
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> BTreeMap<String, String> {
     let variables = environment.into_iter().map(|(name, value)| (name.to_ascii_uppercase(), value));
-    variables.filter(|(name, _)| STORAGE_VARIABLES.iter().any(|it| name.starts_with(it))).collect()
+    variables.filter(|(name, _)| is_storage_variable(name)).collect()
 }

@@ -13,6 +13,10 @@ use crate::error::BackupError;
 /// The file that a writer locks to get exclusive access to a directory.
 const LOCK_FILE: &str = "lock";
 
+/// The prefixes of the environment variables that configure object storage, and the variable that Azure sets for
+/// managed identities. The client would also accept unprefixed names such as `TOKEN`, which belong to other programs.
+const STORAGE_VARIABLES: [&str; 4] = ["AWS_", "AZURE_", "GOOGLE_", "IDENTITY_ENDPOINT"];
+
 /// A directory or object store that holds backups.
 #[derive(Clone, Debug)]
 pub struct Location {
@@ -62,6 +66,11 @@ impl Location {
             return Ok(Self { directory, ..Self::new(name, Arc::new(store)) });
         }
         Ok(Self::new(name, open_cloud(name, environment)?))
+    }
+
+    /// Whether opening the location `name` uses an environment variable.
+    pub fn uses_variable(name: &str, variable: &str) -> bool {
+        directory(name).is_none() && is_storage_variable(variable)
     }
 
     /// The directory that `name` denotes, or `None` for the URL of an object storage.
@@ -127,6 +136,12 @@ fn open_cloud(
     let reason = "this build supports only directories; for S3, Google Cloud Storage or Azure, enable the cargo \
                   feature \"cloud\"";
     Err(LocationError::Refused { name: name.to_owned(), reason: reason.to_owned() })
+}
+
+/// Returns whether an environment variable configures object storage.
+pub(crate) fn is_storage_variable(name: &str) -> bool {
+    let name = name.to_ascii_uppercase();
+    STORAGE_VARIABLES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Returns the directory that `name` denotes, or `None` for a URL with a scheme other than `file`.

@@ -26,6 +26,7 @@ mod disk_full;
 mod diverged_histories;
 mod drivers;
 mod dump;
+mod environment;
 mod exact_verdicts;
 mod file_faults;
 mod first_rows;

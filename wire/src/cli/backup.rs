@@ -16,6 +16,7 @@ use crate::backup::{
 };
 use crate::config::Config;
 use crate::env::{SystemClock, SystemRandom};
+use crate::environment;
 use crate::units::{self, count, size};
 
 #[derive(Args, Debug)]
@@ -61,7 +62,7 @@ pub(super) struct RestoreArguments {
 }
 
 fn open(place: &str) -> Result<Location, CliError> {
-    Ok(Location::open(place, std::env::vars())?)
+    Ok(Location::open(place, environment::storage(place)?)?)
 }
 
 /// Opens a backup location that must already exist, without creating a missing directory.
@@ -78,9 +79,7 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
         if arguments.from.is_some() { open(&arguments.to) } else { open_existing(&arguments.to) }?;
     // Validate the arguments before starting work that can take hours.
     let keep = arguments.keep.as_deref().map(units::duration).transpose()?;
-    let source = arguments.from.as_deref();
-    let source =
-        source.map(|from| Source::parse(from, |name| std::env::var(name).ok())).transpose()?;
+    let source = arguments.from.as_deref().map(environment::source).transpose()?;
     runtime::new()?.block_on(async {
         if let Some(source) = &source {
             take(source, &place, arguments.follow).await?;

@@ -17,7 +17,7 @@ use crate::database::{Database, SessionDefaults};
 use crate::descriptors::DescriptorBudget;
 use crate::http::HttpTls;
 use crate::protocol::{ServerControl, Tls};
-use crate::setting_table;
+use crate::{environment, setting_table};
 
 /// The sources of a configuration, kept for reloading.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ pub(crate) struct Source {
 impl Source {
     /// Loads the configuration from the file, the environment and the flags.
     pub(crate) fn load(&self) -> Result<Config, ConfigError> {
-        Config::load(&self.data, self.file.as_deref(), std::env::vars(), &self.flags)
+        Config::load(&self.data, self.file.as_deref(), environment::settings()?, &self.flags)
     }
 }
 

@@ -94,6 +94,8 @@ pub(super) fn run(arguments: &WorkloadArguments) -> Result<(), CliError> {
 async fn init(arguments: &InitArguments) -> Result<(), CliError> {
     let season = arguments.season.season(ROTATION_DAYS);
     let conninfo = arguments.conninfo.as_deref().unwrap_or_default();
+    // Reject an invalid variable, which the lookup below would treat as unset.
+    crate::environment::source(conninfo)?;
     let environment = |name: &str| std::env::var(name).ok();
     let client = Client::connect(conninfo, "rotabase workload", environment).await?;
     warn_if_development_build(&client).await?;
