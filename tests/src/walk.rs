@@ -34,8 +34,9 @@ pub struct WalkthroughOutput {
 /// Runs one section of a page in a temporary directory, then kills its servers. `page` is relative to the repository
 /// root.
 ///
-/// The shell's environment contains only `PATH`. The commands run unchanged in a network namespace of their own. Without
-/// the privilege to create one, free ports replace the printed ones and a loopback address replaces the wildcard address.
+/// The shell's environment contains only `PATH`. The commands run unchanged and without pauses, as if they were pasted, in
+/// a network namespace of their own. Without the privilege to create one, free ports replace the printed ones and a
+/// loopback address replaces the wildcard address.
 pub fn walk(page: &str, section: &str) -> WalkthroughOutput {
     let script = script(&section_of_page(page, section));
     let is_isolated = can_create_network_namespace();
@@ -112,20 +113,8 @@ fn with_free_ports(script: &str) -> String {
 }
 
 fn script(text: &str) -> String {
-    let mut script = String::from("set -e\n");
-    let lines = text.lines();
-    for line in lines.filter_map(|line| line.strip_prefix("$ ").or(line.strip_prefix("> "))) {
-        if line.contains("rotabase start") {
-            // A reader waits for the server to start before typing the next command. The log is emptied first, because
-            // the background job may do so only after `grep` has found the line of an earlier start.
-            let log = line.split("> ").nth(1).and_then(|it| it.split(' ').next()).expect("a log");
-            script.extend([": > ", log, "\n", line, "\n"]);
-            script.extend(["until grep -q port= ", log, "; do kill -0 $!; sleep 0.1; done\n"]);
-        } else {
-            script.extend([line, "\n"]);
-        }
-    }
-    script
+    let lines = text.lines().filter_map(|line| line.strip_prefix("$ ").or(line.strip_prefix("> ")));
+    std::iter::once("set -e").chain(lines).flat_map(|line| [line, "\n"]).collect()
 }
 
 fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
