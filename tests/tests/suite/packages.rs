@@ -60,7 +60,7 @@ exec chroot "$1/machine" sh -eu -c '
     stop() { kill -TERM $!; wait $!; }
 
     dpkg --no-triggers --install /rotabase.deb
-    stat -c "%n %U %a" /var/lib/rotabase
+    stat -c "%n %U %a" /var/lib/rotabase /etc/default/rotabase
     start
     readlink /var/lib/rotabase/rotabase.toml
     ask "INSERT INTO airports (code) VALUES (\$\$FRA\$\$)"
@@ -98,6 +98,7 @@ fn the_debian_package_installs_serves_and_leaves_the_data() {
     let told = tool::run(&mut shell, "").expect_success();
     for line in [
         "/var/lib/rotabase rotabase 700",
+        "/etc/default/rotabase root 600",
         "/etc/rotabase/rotabase.toml",
         "INSERT 0 1",
         "rotabase.toml",
