@@ -1,15 +1,20 @@
-# Alerts for Prometheus: `rule_files: [alerts.yaml]`. The scrape job of all nodes and replicas is called rotabase.
+# Alerts for Prometheus: `rule_files: [alerts.yaml]`.
+#
+# The rules find the servers by the job name rotabase, or by the pod label app.kubernetes.io/name that the Helm chart
+# sets. The usual scrape job for annotated pods copies that label to app_kubernetes_io_name.
 groups:
   - name: rotabase
     rules:
       - alert: RotabaseDown
-        expr: up{job="rotabase"} == 0
+        expr: (up{job="rotabase"} or up{app_kubernetes_io_name="rotabase"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is down"
       - alert: RotabaseRestarts
-        expr: changes(process_start_time_seconds{job="rotabase"}[1h]) > 2
+        expr: |
+          changes(process_start_time_seconds{job="rotabase"}[1h]) > 2
+          or changes(process_start_time_seconds{app_kubernetes_io_name="rotabase"}[1h]) > 2
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has started {{ $value }} times within an hour"
@@ -62,6 +67,7 @@ groups:
           (
             group by (job) (rotabase_backup_age_seconds > 26 * 3600)
             or group by (job) (present_over_time(up{job="rotabase"}[1d] offset 26h))
+            or group by (job) (present_over_time(up{app_kubernetes_io_name="rotabase"}[1d] offset 26h))
           )
           unless
           time() - max by (job) (max_over_time((time() - rotabase_backup_age_seconds)[26h:1m])) <= 26 * 3600
@@ -77,7 +83,8 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off"
       - alert: RotabaseTransactionsInDoubt
-        expr: min_over_time(rotabase_open_prepares[10m]) > 0
+        expr: rotabase_open_prepares > 0
+        for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has in-doubt transactions"

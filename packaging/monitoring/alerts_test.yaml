@@ -95,3 +95,25 @@ tests:
       - { series: 'rotabase_backup_age_seconds{job="rotabase", instance="b"}', values: "0+60x60 stale" }
     promql_expr_test:
       - { expr: *firing, eval_time: 3h, exp_samples: [] }
+
+  - name: A node starts while a transaction commits
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_open_prepares{job="rotabase", instance="a"}', values: "1 1 0x10" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+
+  - name: The chart's pods share a job with other programs
+    interval: 1m
+    input_series:
+      - { series: 'up{job="pods", app_kubernetes_io_name="rotabase", instance="a"}', values: "0x1620" }
+      - { series: 'up{job="pods", app_kubernetes_io_name="other", instance="b"}', values: "0x1620" }
+      - { series: 'process_start_time_seconds{job="pods", app_kubernetes_io_name="rotabase"}', values: "1+1x1620" }
+      - { series: 'process_start_time_seconds{job="pods", app_kubernetes_io_name="other"}', values: "1+1x1620" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 27h
+        exp_samples:
+          - { labels: '{alertname="RotabaseDown"}', value: 1 }
+          - { labels: '{alertname="RotabaseRestarts"}', value: 1 }
+          - { labels: '{alertname="RotabaseBackupMissing"}', value: 1 }

@@ -7,6 +7,9 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "rotabase.labels" (dict "root" . "part" "node") | nindent 4 }}
+  annotations:
+    # The volumes survive `helm uninstall`, and the database on them keeps this password.
+    helm.sh/resource-policy: keep
 data:
   password: {{ $kept | default (randAlphaNum 24 | b64enc) }}
 {{- end }}

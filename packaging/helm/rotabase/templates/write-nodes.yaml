@@ -42,6 +42,10 @@ spec:
   replicas: {{ .Values.writeNodes.count }}
   # A pod becomes ready only with a quorum, so the pods must start together.
   podManagementPolicy: Parallel
+  # Rolling updates ignore the disruption budget. If both StatefulSets rolled at once, two voters of a shard could be
+  # down. NOTES.txt prints the commands that replace these pods after the full nodes.
+  updateStrategy:
+    type: OnDelete
   selector:
     matchLabels:
       {{- include "rotabase.selector" $part | nindent 6 }}
