@@ -28,8 +28,8 @@ const SLOW_TIMING: [&str; 2] = ["--set", "peer_round_trip_ms=60"];
 
 /// The first test port and the number of ports. The range lies below the ephemeral ports (from 32,768 on Linux, from
 /// 49,152 elsewhere). Otherwise another test's connection could take a node's port before it starts or while it
-/// restarts.
-const PORTS: (u16, u16) = (12_000, 20_000);
+/// restarts. It also excludes the fixed peer ports of the clusters in `tests/data/released/`, from 25,813.
+const PORTS: (u16, u16) = (12_000, 13_000);
 
 /// Returns an unused TCP port, and reserves it until this process exits. The reservation is a UDP socket on the same
 /// port, so test processes that run at the same time never get the same one.

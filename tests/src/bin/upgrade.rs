@@ -3,7 +3,7 @@
 //!
 //! Each node in turn is restarted with the workspace's binary, so the cluster runs mixed versions for a while. Then write
 //! nodes join, and the full nodes are drained. The released binary is built once from its commit, which takes as long as
-//! building the current one with `--release`.
+//! building the current one with `--release`. `--released` names one that is already built.
 //!
 //! By default the released binary creates a cluster of three nodes. `--cluster` instead starts a copy of a stopped
 //! cluster, whose data directories are `DIRECTORY/node1` and so on, at the given peer addresses.
@@ -21,7 +21,7 @@ use rotabase_tests::tool;
 use tokio::task::JoinHandle;
 
 /// The commit of the last release.
-const RELEASED: &str = "25ba2c2";
+const RELEASED: &str = "91ed30c";
 
 /// The extra time that a client may wait for an acknowledgement while a node is replaced. It covers reconnecting and
 /// electing new leaders for the node's shards.
@@ -169,7 +169,13 @@ async fn finish_step(log: &WriteLog, step: &str, began: Instant) -> Duration {
     gap
 }
 
-/// Asserts that a write node cannot join through `seed`, because a member runs the released binary.
+/// Returns whether a binary supports write nodes, which release 25ba2c2 does not.
+fn has_write_nodes(program: &Path) -> bool {
+    let help = tool::run(Command::new(program).args(["start", "--help"]), "").expect_success();
+    help.contains("--node-type")
+}
+
+/// Asserts that a write node cannot join through `seed`, because a member runs a release without write nodes.
 fn assert_join_is_refused(to: &Path, directory: &Path, seed: &Node) {
     let node = Node::new(directory, 0);
     let arguments = ["--peer", &node.peer, "--join", &seed.peer, "--node-type", "write"];
@@ -221,8 +227,10 @@ async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
     let usual = finish_step(&log, "clients started", Instant::now()).await;
     let mut longest = Duration::ZERO;
     for at in 0..nodes.len() {
-        // The seed runs the released binary at first, and the current one afterwards.
-        assert_join_is_refused(to, directory.path(), &nodes[0]);
+        if !has_write_nodes(from) {
+            // The seed runs the released binary at first, and the current one afterwards.
+            assert_join_is_refused(to, directory.path(), &nodes[0]);
+        }
         let began = Instant::now();
         nodes[at].stop();
         nodes[at].start(to, &[]);

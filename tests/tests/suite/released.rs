@@ -2,13 +2,19 @@
 //! written by different RocksDB versions, so this also tests compatibility between those.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::net::UdpSocket;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use futures::TryStreamExt as _;
-use rotabase_tests::server::Server;
+use rotabase_tests::cluster::eventually;
+use rotabase_tests::server::{Server, binary};
+use rotabase_tests::tool;
+use tempfile::TempDir;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Error, NoTls};
 
-fn archives() -> std::path::PathBuf {
+fn archives() -> PathBuf {
     let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     Path::new(&tests).join("data/released")
 }
@@ -31,17 +37,140 @@ fn lines(text: &str) -> BTreeMap<Vec<&str>, u32> {
     counted
 }
 
-async fn shown(server: &Server, relation: &str, columns: &str) -> String {
+fn read(path: &Path) -> String {
+    std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// Lists the files with an extension. A missing directory has none.
+fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten();
+    let paths = entries.map(|entry| entry.unwrap().path());
+    paths.filter(|path| path.extension().is_some_and(|it| it == extension)).collect()
+}
+
+/// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
+async fn compare_rows(server: &Server, expected: &Path) -> usize {
     let client = server.connect().await;
     client.batch_execute("SET rotabase.consistency = 'strong'").await.unwrap();
-    let query =
-        format!("COPY (SELECT {columns} FROM {relation}) TO STDOUT WITH (FORMAT csv, HEADER)");
-    let rows = client.copy_out(&query).await.unwrap();
-    let bytes = rows.try_fold(Vec::new(), |mut all, piece| async move {
-        all.extend_from_slice(&piece);
-        Ok(all)
-    });
-    String::from_utf8(bytes.await.unwrap()).unwrap()
+    let mut compared = 0;
+    for path in [files(expected, "csv"), files(&expected.join("questions"), "csv")].concat() {
+        let rows = read(&path);
+        let query = std::fs::read_to_string(path.with_extension("sql")).unwrap_or_else(|_| {
+            let columns = rows.lines().next().unwrap().replace(',', "\", \"");
+            format!("SELECT \"{columns}\" FROM {}", path.file_stem().unwrap().display())
+        });
+        let copy = format!("COPY ({query}) TO STDOUT WITH (FORMAT csv, HEADER)");
+        let pieces: Vec<_> = client.copy_out(&copy).await.unwrap().try_collect().await.unwrap();
+        let shown = String::from_utf8(pieces.concat()).unwrap();
+        assert!(lines(&shown) == lines(&rows), "{} has other rows", path.display());
+        compared += rows.lines().count();
+    }
+    compared
+}
+
+/// Returns the sorted rows of the leg feed between a position and the first heartbeat, without their positions.
+async fn feed_after(server: &Server, position: &str) -> Result<Vec<String>, Error> {
+    let client = server.connect().await;
+    let copy = format!("COPY (SUBSCRIBE TO leg_changes AFTER '{position}') TO STDOUT");
+    let mut feed = Box::pin(client.copy_out(&copy).await?);
+    let mut rows = Vec::new();
+    loop {
+        let row = String::from_utf8(feed.try_next().await?.unwrap().to_vec()).unwrap();
+        if row.starts_with("heartbeat") {
+            rows.sort();
+            return Ok(rows);
+        }
+        rows.push(row.rsplit_once('\t').unwrap().0.to_owned());
+    }
+}
+
+/// Resumes the leg feed at each saved position. One without saved rows belongs to another history.
+async fn compare_feed(server: &Server, expected: &Path) {
+    let positions = files(&expected.join("feed"), "position");
+    assert!(!positions.is_empty());
+    for path in positions {
+        let shown = feed_after(server, read(&path).trim()).await;
+        if let Ok(saved) = std::fs::read_to_string(path.with_extension("rows")) {
+            let mut saved: Vec<&str> = saved.lines().collect();
+            saved.sort_unstable();
+            assert!(shown.unwrap() == saved, "other rows follow {}", path.display());
+        } else {
+            let state = shown.err().and_then(|error| error.code().cloned());
+            assert_eq!(state, Some(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE));
+        }
+    }
+}
+
+/// An unpacked archive of release 91ed30c.
+struct Fixture {
+    data: PathBuf,
+    expected: PathBuf,
+    directory: TempDir,
+}
+
+impl Fixture {
+    fn new(name: &str) -> Self {
+        Self::with_expected(name, name)
+    }
+
+    fn with_expected(name: &str, expected: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        unpack(&format!("91ed30c/{name}.tar.gz"), directory.path());
+        unpack(&format!("91ed30c/{expected}.expected.tar.gz"), directory.path());
+        let expected = directory.path().join(format!("{expected}.expected"));
+        Self { data: directory.path().join(name), expected, directory }
+    }
+
+    /// Checks the rows, the positions of the leg feed and a password.
+    async fn check_reads(&self, server: &Server) {
+        assert!(compare_rows(server, &self.expected).await > 1000);
+        compare_feed(server, &self.expected).await;
+        for (password, is_valid) in [("planner-password", true), ("another", false)] {
+            let conninfo = format!("{} user=planner password={password}", server.conninfo());
+            assert_eq!(tokio_postgres::connect(&conninfo, NoTls).await.is_ok(), is_valid);
+        }
+    }
+
+    /// Runs statements that depend on old changes, filings, leg ids and idempotency keys.
+    fn check_writes(&self, server: &Server) {
+        let script = format!("\\cd '{}'\n\\i write.sql\n", self.expected.display());
+        let printed = server.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], &script);
+        assert_eq!(printed.expect_success(), read(&self.expected.join("write.txt")));
+    }
+
+    /// Checks a single node. It starts twice, so that the second start reads what the first wrote.
+    async fn check_single_node(&self, arguments: &[&str]) {
+        assert!(Server::start_on(&self.data, arguments).terminate().success());
+        let server = Server::start_on(&self.data, arguments);
+        self.check_reads(&server).await;
+        self.check_writes(&server);
+    }
+
+    /// Restores the backup and starts a server on the result.
+    fn restore(&self, arguments: &[&str]) -> Server {
+        let data = self.directory.path().join("data");
+        let mut restore = Command::new(binary());
+        restore.args(["restore", "--from"]).arg(&self.data).arg("--data").arg(&data);
+        tool::run(restore.args(arguments), "").expect_success();
+        Server::start_on(&data, &[])
+    }
+
+    /// Starts the nodes of a cluster, and waits until all are ready.
+    fn start_cluster(&self, nodes: usize) -> Vec<Server> {
+        let start = |number: usize| {
+            let peer = format!("127.0.0.1:258{number}3");
+            let arguments = ["--peer", &peer, "--set", "peer_round_trip_ms=150"];
+            Server::start_on(&self.data.join(format!("node{number}")), &arguments)
+        };
+        let servers: Vec<Server> = (1..=nodes).map(start).collect();
+        for server in &servers {
+            eventually("the node is ready", || {
+                let (status, body) = server.http("/readyz");
+                status.contains("200").then_some(()).ok_or(body)
+            });
+        }
+        servers
+    }
 }
 
 /// Legs loaded by a release that kept no filings are matched to the next SSIM file.
@@ -76,22 +205,56 @@ async fn every_released_directory_opens_with_all_rows() {
         // Start twice, so that the second start reads what the first wrote.
         for _ in 0..2 {
             let mut server = Server::start_on(&directory.path().join(name), &[]);
-            for relation in
-                std::fs::read_dir(directory.path().join(format!("{name}.expected"))).unwrap()
-            {
-                let path = relation.unwrap().path();
-                if path.extension().is_none_or(|it| it != "csv") {
-                    continue;
-                }
-                let relation = path.file_stem().unwrap().to_str().unwrap();
-                let expected = std::fs::read_to_string(&path).unwrap();
-                let columns = expected.lines().next().unwrap();
-                let shown = shown(&server, relation, columns).await;
-                assert!(lines(&shown) == lines(&expected), "{name}: {relation} shows other rows");
-                compared += expected.lines().count();
-            }
+            compared +=
+                compare_rows(&server, &directory.path().join(format!("{name}.expected"))).await;
             assert!(server.terminate().success());
         }
     }
     assert!(compared > 1000, "only {compared} rows were compared");
+}
+
+#[tokio::test]
+async fn restored_directory_of_91ed30c_opens_with_both_timelines() {
+    Fixture::new("restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+async fn single_nodes_of_91ed30c_open() {
+    for name in ["alone", "sharded", "killed"] {
+        Fixture::new(name).check_single_node(&[]).await;
+    }
+    Fixture::new("archived").check_single_node(&["--set", "log_archive=archive"]).await;
+}
+
+#[tokio::test]
+async fn backup_of_91ed30c_restores_to_its_end_and_to_a_timestamp() {
+    let whole = Fixture::new("backup");
+    let server = whole.restore(&[]);
+    whole.check_reads(&server).await;
+    whole.check_writes(&server);
+
+    let earlier = Fixture::with_expected("backup", "backup-until");
+    let until = read(&earlier.expected.join("until.txt"));
+    earlier.check_reads(&earlier.restore(&["--until", until.trim()])).await;
+}
+
+#[tokio::test]
+async fn clusters_of_91ed30c_open() {
+    // The nodes' peer addresses are fixed, so another run of this test must wait.
+    let _lock = eventually("no other test uses the peer ports", || {
+        UdpSocket::bind("127.0.0.1:25813").map_err(|error| error.to_string())
+    });
+    for (name, nodes, full_nodes) in [("cluster5", 5, 5), ("cluster-write", 6, 2)] {
+        let fixture = Fixture::new(name);
+        let servers = fixture.start_cluster(nodes);
+        for server in &servers[..full_nodes] {
+            fixture.check_reads(server).await;
+        }
+        fixture.check_writes(&servers[0]);
+        for server in &servers[full_nodes..] {
+            server.psql("INSERT INTO rotations (name) VALUES ('written');").expect_success();
+        }
+        let written = servers[1].psql("SELECT count(*) FROM rotations WHERE name = 'written';");
+        assert_eq!(written.expect_success(), format!("{}\n", nodes - full_nodes));
+    }
 }
