@@ -96,7 +96,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Runs a `rotabase cluster` subcommand.
 pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
-    let config = Config::load(&arguments.data, None, std::env::vars(), &[])?;
+    let config = Config::load(&arguments.data, None, crate::environment::settings()?, &[])?;
     let Some(peer) = arguments.peer.as_ref().or(config.peer.as_ref()) else {
         return Err(CliError::Cluster("specify a node with --peer HOST:PORT".to_owned()));
     };

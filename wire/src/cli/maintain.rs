@@ -179,7 +179,7 @@ fn attach_readable_archive(store: &LogStore, data: &Path) -> Result<(), CliError
 
 /// Returns the log archive options from the data directory's configuration.
 pub(super) fn archive_of(data: &Path) -> Result<Option<ArchiveOptions>, CliError> {
-    Ok(Config::load(data, None, std::env::vars(), &[])?.archive_of(data)?)
+    Ok(Config::load(data, None, crate::environment::settings()?, &[])?.archive_of(data)?)
 }
 
 pub(super) fn existing(data: &Path) -> Result<&Path, CliError> {
