@@ -5,6 +5,7 @@
 //! implementation.
 
 mod archived;
+mod deposed;
 mod pending_reads;
 pub mod router;
 pub mod simulated;
@@ -252,10 +253,10 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         }
         let (transport, route) = (Arc::clone(&self.transport), self.route.clone());
         let pacing = self.pacing.clone();
+        let mut input = deposed::while_leading(self.log.clone(), input);
         Box::pin(async move {
             // openraft applies its backoff only while producing the next request. Failing before taking one would cause
             // a busy retry loop.
-            let mut input = input;
             let Some(first) = input.next().await else {
                 return Ok(futures::stream::empty().boxed());
             };
