@@ -21,7 +21,7 @@ use rotabase_engine::position::Positions;
 
 use crate::error::WriteError;
 use crate::node::Node;
-use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT};
+use crate::remote::RetryBudget;
 use crate::request::Subject;
 use crate::transactions::write::Write;
 
@@ -69,7 +69,7 @@ impl<D: Domain> Node<D> {
     /// Recomputes and retries a statement after a conflict in [`Node::execute_computed`]. `late` lists the aggregates
     /// or rows that conflicted. Each retry first reserves them, and those of later conflicts.
     ///
-    /// Retries end when the statement commits or fails permanently, when leader changes outlast `LEADER_WAIT_TIMEOUT`,
+    /// Retries end when the statement commits or fails permanently, when leader changes exhaust its [`RetryBudget`],
     /// or after more than `LOST_WHILE_HELD_MAX` conflicts that add no aggregate or row to reserve.
     pub async fn store_computed<C: Computed<D>>(
         &self,
@@ -77,18 +77,16 @@ impl<D: Domain> Node<D> {
         late: Vec<Subject<D>>,
     ) -> Result<C::Done, C::Error> {
         let mut wanted: BTreeSet<Subject<D>> = late.into_iter().collect();
-        let mut patience = None;
+        let mut retries = RetryBudget::default();
         let mut lost_while_held = 0;
         loop {
-            match self.hold_and_store(statement, &wanted).await {
+            match self.hold_and_store(statement, &wanted, &mut retries).await {
                 Ok(done) => return Ok(done),
                 Err(AttemptError::Failed(error)) => return Err(error),
                 Err(AttemptError::Moved(error)) => {
-                    let now = tokio::time::Instant::now();
-                    if now >= *patience.get_or_insert(now + LEADER_WAIT_TIMEOUT) {
+                    if !retries.wait(self).await {
                         return Err(error);
                     }
-                    tokio::time::sleep(LEADER_RETRY).await;
                 }
                 Err(AttemptError::Late(ids)) => {
                     let held = wanted.len();
@@ -106,6 +104,7 @@ impl<D: Domain> Node<D> {
         &self,
         statement: &mut C,
         wanted: &BTreeSet<Subject<D>>,
+        retries: &mut RetryBudget,
     ) -> Result<C::Done, AttemptError<D, C::Error>> {
         let mut write = self.begin(statement.metadata()).nowait(true);
         let held = tokio::select! { biased;
@@ -113,7 +112,16 @@ impl<D: Domain> Node<D> {
             error = statement.stopped() => return Err(AttemptError::Failed(error)),
         };
         match held {
-            Ok(after) => statement.store(write, &after).await,
+            Ok(after) => {
+                // An attempt that waited for a missing leader has not made progress.
+                let attempt = statement.store(write, &after).await;
+                if !matches!(attempt, Err(AttemptError::Moved(_)))
+                    || self.leaderless().next().is_none()
+                {
+                    retries.record_progress();
+                }
+                attempt
+            }
             // It was chosen to end a deadlock. It has released its rows, and queues for them again.
             Err(WriteError::Conflict) => Err(AttemptError::Late(Vec::new())),
             Err(error) if error.is_retryable(true) => {
