@@ -2,29 +2,27 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use rotabase_engine::env::{Clock, Timestamp};
 use rotabase_engine::planted::{self, Bug};
 
-use crate::cluster::fitness::LeaderFitness;
 #[cfg(test)]
 use crate::node::CLOCK_OFFSET_DEFAULT;
 use crate::node::NodeConfig;
+use crate::steady_clock::SteadyClock;
 
-/// Issues timestamps close to the wall clock. They increase strictly, unless the wall clock falls behind the latest one
-/// by more than the tolerated offset.
+/// Issues timestamps close to the node's estimate of the time. They are later than all timestamps that the node has seen,
+/// except those that are known to come from a clock which was ahead ([`SteadyClock`]).
 ///
-/// A timestamp that is ahead of the wall clock by more than that offset came from a wrong clock. It is not adopted, or
-/// all later timestamps would inherit the error. An event that must still follow it, because it belongs to the same
-/// aggregate, uses [`HybridClock::tick_after`].
+/// An event that must still follow such a timestamp, because it belongs to the same aggregate, uses
+/// [`HybridClock::tick_after`].
 #[derive(Debug)]
 pub(crate) struct HybridClock {
-    wall: Arc<dyn Clock>,
-    /// On a cluster member, the check of the wall clock against the peers' clocks.
-    fitness: Option<Arc<LeaderFitness>>,
+    steady: Arc<SteadyClock>,
     /// The maximum tolerated clock offset, in timestamp units.
     reach: u64,
+    /// Whether a timestamp that is further ahead moves the estimate of the time.
+    follows: bool,
     last: AtomicU64,
     /// The highest timestamp observed or used as an id, however far ahead.
     met: AtomicU64,
@@ -34,49 +32,56 @@ impl HybridClock {
     /// Creates a clock for a node without peers.
     #[cfg(test)]
     pub(crate) fn new(wall: Arc<dyn Clock>) -> Self {
-        Self::with(wall, CLOCK_OFFSET_DEFAULT, None)
+        Self::with(SteadyClock::new(wall, CLOCK_OFFSET_DEFAULT))
     }
 
-    /// Creates the clock for a node's configuration.
+    /// Creates the clock for a node's configuration. The nodes of a cluster member share one estimate of the time.
     pub(crate) fn of(config: &NodeConfig, wall: Arc<dyn Clock>) -> Self {
-        Self::with(wall, config.clock_offset_max, config.fitness.clone())
+        let shared = config.fitness.as_ref().map(|fitness| Arc::clone(fitness.clock()));
+        Self::with(shared.unwrap_or_else(|| SteadyClock::new(wall, config.clock_offset_max)))
     }
 
-    fn with(
-        wall: Arc<dyn Clock>,
-        offset_max: Duration,
-        fitness: Option<Arc<LeaderFitness>>,
-    ) -> Self {
-        let offset_max = i64::try_from(offset_max.as_micros()).unwrap_or(i64::MAX);
+    fn with(steady: Arc<SteadyClock>) -> Self {
+        let offset_max = i64::try_from(steady.offset_max().as_micros()).unwrap_or(i64::MAX);
         let reach = Timestamp::from_microseconds(offset_max).0;
-        Self { wall, fitness, reach, last: AtomicU64::new(0), met: AtomicU64::new(0) }
+        Self { steady, reach, follows: true, last: AtomicU64::new(0), met: AtomicU64::new(0) }
+    }
+
+    /// Makes the clock ignore timestamps that are far ahead. This suits a read replica, which issues none.
+    pub(crate) fn without_following(self) -> Self {
+        Self { follows: false, ..self }
+    }
+
+    pub(crate) fn steady(&self) -> &SteadyClock {
+        &self.steady
     }
 
     pub(crate) fn now_microseconds(&self) -> i64 {
-        let now = self.wall.now_microseconds();
-        self.fitness.as_ref().map_or(now, |fitness| fitness.steady(now))
+        self.steady.now()
     }
 
-    fn now(&self) -> Timestamp {
-        Timestamp::from_microseconds(self.now_microseconds())
+    /// Returns the current time, after moving it up to `seen` if that is far ahead and not known to be wrong.
+    fn now_after(&self, seen: Timestamp) -> Timestamp {
+        let now = Timestamp::from_microseconds(self.steady.now());
+        let is_far = seen.0 > now.0.saturating_add(self.reach);
+        if is_far && self.follows && self.steady.follow(seen.microseconds()) { seen } else { now }
     }
 
-    /// Returns a timestamp later than all issued and adopted ones. If the latest of those is ahead of the wall clock by
-    /// more than the tolerated offset, restarts from the wall clock instead.
+    /// Returns a timestamp later than all issued and adopted ones. If the latest of those has turned out to be wrong,
+    /// restarts from the current time instead.
     pub(crate) fn tick(&self) -> Timestamp {
-        let now = self.now();
         if planted::has(Bug::ClockGoesBack) {
-            return now;
+            return Timestamp::from_microseconds(self.steady.wall());
         }
-        let next = |last| {
-            let is_wrong = last > now.0.saturating_add(self.reach);
-            if is_wrong { now } else { Timestamp(last).tick(now) }
-        };
-        let before = self
-            .last
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, |last| Some(next(last).0))
-            .expect("the update closure always returns a value");
-        next(before)
+        let mut last = self.latest();
+        loop {
+            let now = self.now_after(last);
+            let next = if last.0 > now.0.saturating_add(self.reach) { now } else { last.tick(now) };
+            match self.last.compare_exchange(last.0, next.0, Ordering::AcqRel, Ordering::Acquire) {
+                Ok(_) => return next,
+                Err(changed) => last = Timestamp(changed),
+            }
+        }
     }
 
     /// Returns a new timestamp that is also later than `before`, however far ahead that is.
@@ -96,18 +101,12 @@ impl HybridClock {
         Timestamp(before).tick(now)
     }
 
-    /// Adopts a timestamp from a log, so that new timestamps are later. Returns `false` if it is too far ahead to
-    /// adopt.
+    /// Adopts a timestamp from a log, so that new timestamps are later. Returns `false` if it is known to be wrong.
     pub(crate) fn observe(&self, timestamp: Timestamp) -> bool {
-        if timestamp.0 <= self.last.load(Ordering::Acquire) {
-            return true;
+        if self.is_ahead(timestamp) {
+            self.met.fetch_max(timestamp.0, Ordering::AcqRel);
         }
-        self.met.fetch_max(timestamp.0, Ordering::AcqRel);
-        let is_near = timestamp.0 <= self.now().0.saturating_add(self.reach);
-        if is_near {
-            self.last.fetch_max(timestamp.0, Ordering::AcqRel);
-        }
-        is_near
+        self.adopt(timestamp)
     }
 
     /// Returns the last timestamp that was issued or adopted.
@@ -115,11 +114,16 @@ impl HybridClock {
         Timestamp(self.last.load(Ordering::Acquire))
     }
 
-    /// Adopts a timestamp from another node's message, unless it is too far ahead.
-    pub(crate) fn adopt(&self, timestamp: Timestamp) {
-        if self.is_ahead(timestamp) && timestamp.0 <= self.now().0.saturating_add(self.reach) {
+    /// Adopts a timestamp from another node's message. Returns `false` if it is known to be wrong.
+    pub(crate) fn adopt(&self, timestamp: Timestamp) -> bool {
+        if !self.is_ahead(timestamp) {
+            return true;
+        }
+        let is_near = timestamp.0 <= self.now_after(timestamp).0.saturating_add(self.reach);
+        if is_near {
             self.last.fetch_max(timestamp.0, Ordering::AcqRel);
         }
+        is_near
     }
 
     /// Returns whether a timestamp is later than the last one issued or adopted.
@@ -131,18 +135,9 @@ impl HybridClock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::atomic::AtomicI64;
+    use crate::steady_clock::tests::Wall;
 
     const DAY: i64 = 86_400_000_000;
-
-    #[derive(Debug, Default)]
-    struct Wall(AtomicI64);
-
-    impl Clock for Wall {
-        fn now_microseconds(&self) -> i64 {
-            self.0.load(Ordering::Relaxed)
-        }
-    }
 
     #[test]
     fn timestamps_only_grow_even_when_the_wall_clock_jumps_back() {
@@ -150,7 +145,7 @@ mod tests {
         let clock = HybridClock::new(Arc::<Wall>::clone(&wall));
         let mut last = Timestamp::default();
         for now in [5, 5, 5, 9, 2, 2, 30] {
-            wall.0.store(now, Ordering::Relaxed);
+            wall.set(now);
             let next = clock.tick();
             assert!(next > last && next >= Timestamp::from_microseconds(now));
             last = next;
@@ -160,14 +155,15 @@ mod tests {
     }
 
     #[test]
-    fn timestamp_beyond_the_tolerated_offset_is_not_adopted() {
+    fn timestamp_that_contradicts_a_confirmed_clock_is_not_adopted() {
         let wall = Arc::new(Wall::default());
         let clock = HybridClock::new(Arc::<Wall>::clone(&wall));
         let at = |microseconds| {
-            wall.0.store(microseconds, Ordering::Relaxed);
+            wall.set(microseconds);
             Timestamp::from_microseconds(microseconds)
         };
         let (now, ahead) = (at(DAY), Timestamp::from_microseconds(700 * DAY));
+        clock.steady.confirm(DAY);
         assert!(clock.observe(now) && !clock.observe(ahead));
         let next = clock.tick();
         assert!(next > now && next < Timestamp::from_microseconds(DAY + 1000), "{next:?}");
@@ -177,10 +173,12 @@ mod tests {
         assert!(clock.tick() < ahead, "and nothing else");
         let names = [clock.name(), clock.name()];
         assert!(names[0] > ahead && names[1] > names[0], "it may name something: {names:?}");
-        // The wall clock jumps ahead and is then corrected.
+        // Most wall clocks jump ahead and are then corrected.
         let wrong = at(400 * DAY);
+        clock.steady.confirm(400 * DAY);
         assert!(clock.tick() >= wrong);
         let right = at(DAY + 5);
+        clock.steady.confirm(DAY + 5);
         let next = clock.tick();
         assert!(next >= right && next < Timestamp::from_microseconds(DAY + 1000), "{next:?}");
         assert!(clock.name() > names[1], "no name is given twice");

@@ -36,6 +36,7 @@
 //! This crate is generic over the domain. It does not depend on SQL, projections or the domain's rules.
 
 mod announcements;
+mod clock_gap;
 pub mod cluster;
 mod error;
 pub mod feed;
@@ -53,6 +54,7 @@ pub mod request;
 mod row_locks;
 pub mod runtime;
 mod shard;
+mod steady_clock;
 pub mod storage;
 pub mod transactions;
 pub mod transport;

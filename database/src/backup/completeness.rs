@@ -69,7 +69,7 @@ async fn had(database: &Database) -> Option<(i64, Positions)> {
     if let Some(replica) = database.replica() {
         return replica.heard();
     }
-    let at = database.shared().config.clock.now_microseconds();
+    let at = database.node().now_microseconds();
     let positions = database.read_barrier().await.ok()?;
     for _ in 0..20 {
         if database.node().applied().covers(&positions) {

@@ -284,8 +284,8 @@ impl Database {
         self.shared.membership().map(Cluster::traffic)
     }
 
-    /// Returns the seconds by which this node's clock is ahead of its peers', if the offset exceeds the limit and most
-    /// peers agree with each other.
+    /// Returns the seconds by which this node's clock is ahead of its peers', if this node is the one with the wrong
+    /// clock.
     pub(crate) fn excessive_clock_offset(&self) -> Option<i64> {
         let standing = self.shared.membership()?.fitness();
         let seconds = standing.offset_microseconds() / 1_000_000;
@@ -437,7 +437,7 @@ impl Database {
             // the clock before the positions, so that a commit between the two reads is harmless.
             None if !self.receives_changes() => None,
             None => {
-                let now = self.shared.config.clock.now_microseconds();
+                let now = self.shared.node.now_microseconds();
                 Some((now, self.shared.node.applied()))
             }
         }

@@ -70,7 +70,7 @@ pub(super) fn check_locally(database: &Database, key: &IdempotencyKey) -> Result
 fn reject_if_retained(database: &Database, last_use: Option<KeyUse>) -> Result<()> {
     let Some(KeyUse { change, timestamp }) = last_use else { return Ok(()) };
     let config = &database.shared().config;
-    let age = config.clock.now_microseconds().saturating_sub(timestamp.microseconds());
+    let age = database.node().now_microseconds().saturating_sub(timestamp.microseconds());
     let age = Duration::from_micros(u64::try_from(age).unwrap_or(0));
     if age > config.idempotency_key_retention && database.excessive_clock_offset().is_none() {
         return Ok(());

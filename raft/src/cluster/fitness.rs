@@ -4,27 +4,21 @@
 //! *yields*: in every shard that has another voter, it stops deciding commands and transfers its leadership. A node
 //! with a full disk also transfers its leaderships if a peer has free space.
 //!
-//! A jump of the wall clock by more than the tolerated offset is ignored until it has been compared with the peers.
-//! Until then, time continues from the last trusted reading, using the monotonic clock.
+//! Without such a majority, a node yields if its wall clock contradicts both its own estimate of the time
+//! ([`SteadyClock`]) and a peer's clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use rotabase_engine::env::Clock;
+
+use crate::steady_clock::SteadyClock;
 
 /// This node's clock and disk health relative to its peers. The control node and the data node share it.
 #[derive(Debug)]
 pub struct LeaderFitness {
-    wall: Arc<dyn Clock>,
-    /// The maximum tolerated clock offset, in microseconds.
-    offset_max: i64,
-    /// The last trusted wall clock reading, and the monotonic time at which it was taken.
-    believed: Mutex<(i64, tokio::time::Instant)>,
-    /// The last wall clock reading that was not ignored as a jump. A reading close to it needs no check against
-    /// `believed`.
-    seen: AtomicI64,
+    clock: Arc<SteadyClock>,
     /// How far the wall clock is ahead of the peers' clocks, in microseconds.
     offset: AtomicI64,
     yields: AtomicBool,
@@ -44,12 +38,8 @@ pub struct HealthReport {
 impl LeaderFitness {
     /// Creates the state for a node whose clock may differ from its peers' by up to `offset_max`.
     pub fn new(wall: Arc<dyn Clock>, offset_max: Duration) -> Arc<Self> {
-        let now = wall.now_microseconds();
         Arc::new(Self {
-            wall,
-            offset_max: i64::try_from(offset_max.as_micros()).unwrap_or(i64::MAX),
-            believed: Mutex::new((now, tokio::time::Instant::now())),
-            seen: AtomicI64::new(now),
+            clock: SteadyClock::new(wall, offset_max),
             offset: AtomicI64::new(0),
             yields: AtomicBool::new(false),
             others_have_room: AtomicBool::new(false),
@@ -57,38 +47,20 @@ impl LeaderFitness {
         })
     }
 
-    /// Returns the wall clock reading `now`. After an unconfirmed jump, returns the time extrapolated from the last
-    /// trusted reading instead.
-    pub(crate) fn steady(&self, now: i64) -> i64 {
-        if now.abs_diff(self.seen.load(Ordering::Relaxed)) <= self.offset_max.unsigned_abs() {
-            self.seen.store(now, Ordering::Relaxed);
-            return now;
-        }
-        // Either the clock jumped, or it was not read for a long time.
-        let mut believed = self.believed.lock();
-        let (before, then) = *believed;
-        let expected = before.saturating_add(microseconds(then.elapsed()));
-        if now.abs_diff(expected) > self.offset_max.unsigned_abs() {
-            return expected;
-        }
-        *believed = (now, tokio::time::Instant::now());
-        self.seen.store(now, Ordering::Relaxed);
-        now
-    }
-
-    /// Returns the raw wall clock reading, even if it is untrusted.
-    pub(super) fn wall_microseconds(&self) -> i64 {
-        self.wall.now_microseconds()
+    /// Returns the node's estimate of the time.
+    pub(crate) fn clock(&self) -> &Arc<SteadyClock> {
+        &self.clock
     }
 
     /// Makes the node yield until its clock has been compared with its peers', or until the poll stops waiting for
     /// them.
     pub(super) fn wait_for_others(&self) {
+        self.clock.set_has_peers(true);
         self.yields.store(true, Ordering::Release);
     }
 
-    /// Records the peers' clock offsets and whether their disks are full. If this changes whether the node yields,
-    /// returns the new value.
+    /// Records how far the peers' clocks are ahead, and whether their disks are full. If this changes whether the node
+    /// yields, returns the new value.
     pub(super) fn compare(&self, others: &[(i64, bool)]) -> Option<bool> {
         let any = |is_full| others.iter().any(|(_, it)| *it == is_full);
         self.others_have_room.store(any(false), Ordering::Release);
@@ -98,12 +70,16 @@ impl LeaderFitness {
         let opposing = self.most_agree_without(&ahead);
         let median = ahead.get(ahead.len() / 2).copied().unwrap_or(0);
         self.offset.store(opposing.unwrap_or(median).saturating_neg(), Ordering::Release);
-        if opposing.is_none() {
-            let now = self.wall_microseconds();
-            *self.believed.lock() = (now, tokio::time::Instant::now());
-            self.seen.store(now, Ordering::Relaxed);
+        self.clock.set_has_peers(!ahead.is_empty());
+        let agreeing = ahead.iter().filter(|it| !self.clock.differ(**it, 0)).count();
+        if agreeing > 0 && (agreeing + 1) * 2 > ahead.len() + 1 {
+            self.clock.confirm(self.clock.wall());
         }
-        let is_wrong = opposing.is_some();
+        let estimate = self.clock.now().saturating_sub(self.clock.wall());
+        let supports_estimate =
+            |it: &i64| self.clock.differ(*it, 0) && it.signum() == estimate.signum();
+        let is_wrong = opposing.is_some()
+            || (self.clock.differ(estimate, 0) && ahead.iter().any(supports_estimate));
         (self.yields.swap(is_wrong, Ordering::AcqRel) != is_wrong).then_some(is_wrong)
     }
 
@@ -111,24 +87,9 @@ impl LeaderFitness {
     /// majority of all compared nodes. `ahead` must be sorted.
     fn most_agree_without(&self, ahead: &[i64]) -> Option<i64> {
         let groups = ahead.windows(ahead.len().div_ceil(2) + 1);
-        let agree = |group: &&[i64]| {
-            let (first, last) = (group[0], group[group.len() - 1]);
-            last.abs_diff(first) <= self.offset_max.unsigned_abs()
-        };
-        let opposes = |group: &&[i64]| {
-            group.iter().all(|it| it.unsigned_abs() > self.offset_max.unsigned_abs())
-        };
+        let agree = |group: &&[i64]| !self.clock.differ(group[0], group[group.len() - 1]);
+        let opposes = |group: &&[i64]| group.iter().all(|it| self.clock.differ(*it, 0));
         groups.filter(agree).find(opposes).map(|group| group[group.len() / 2])
-    }
-
-    /// Returns the maximum tolerated clock offset.
-    pub(super) fn offset_max(&self) -> Duration {
-        Duration::from_micros(self.offset_max.unsigned_abs())
-    }
-
-    /// Returns whether two clock readings differ by more than the tolerated offset.
-    pub(super) fn differ(&self, one: i64, other: i64) -> bool {
-        one.abs_diff(other) > self.offset_max.unsigned_abs()
     }
 
     /// Returns whether this node declines to lead, because its clock is wrong or not yet verified.
@@ -152,28 +113,13 @@ impl LeaderFitness {
     }
 }
 
-fn microseconds(duration: Duration) -> i64 {
-    i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const HOUR: i64 = 3_600_000_000;
-    const YEAR: i64 = 365 * 24 * HOUR;
-
-    #[derive(Debug, Default)]
-    struct Wall(AtomicI64);
-
-    impl Clock for Wall {
-        fn now_microseconds(&self) -> i64 {
-            self.0.load(Ordering::Relaxed)
-        }
-    }
+    use crate::steady_clock::tests::{HOUR, Wall, YEAR};
 
     fn fitness() -> (Arc<Wall>, Arc<LeaderFitness>) {
-        let wall = Arc::new(Wall(AtomicI64::new(YEAR)));
+        let wall = Wall::at(YEAR);
         let fitness = LeaderFitness::new(Arc::<Wall>::clone(&wall), Duration::from_secs(60));
         (wall, fitness)
     }
@@ -198,9 +144,10 @@ mod tests {
     fn clock_jump_is_accepted_only_after_peers_confirm_it() {
         let (wall, fitness) = fitness();
         let now = |microseconds| {
-            wall.0.store(microseconds, Ordering::Relaxed);
-            fitness.steady(microseconds)
+            wall.set(microseconds);
+            fitness.clock.now()
         };
+        fitness.compare(&[(0, false), (0, false)]);
         assert_eq!(now(YEAR + 1_000_000), YEAR + 1_000_000);
         assert!(now(3 * YEAR) < YEAR + HOUR, "the clock continues from its previous value");
         assert_eq!(fitness.compare(&[(-2 * YEAR, false), (-2 * YEAR, true)]), Some(true));
@@ -212,5 +159,19 @@ mod tests {
         now(3 * YEAR);
         assert_eq!(fitness.compare(&[(0, false), (0, false)]), None, "it was wrong before");
         assert_eq!(now(3 * YEAR), 3 * YEAR);
+    }
+
+    #[test]
+    fn one_peer_suffices_against_a_clock_that_jumped_or_is_behind_the_log() {
+        for jump in [-HOUR, HOUR] {
+            let (wall, fitness) = fitness();
+            fitness.compare(&[(0, false)]);
+            wall.set(YEAR + jump);
+            assert_eq!(fitness.compare(&[(-jump, false)]), Some(true));
+            assert!(!fitness.clock.differ(fitness.clock.now(), YEAR));
+        }
+        let (_, fitness) = fitness();
+        fitness.clock.follow(YEAR + HOUR);
+        assert_eq!(fitness.compare(&[(2 * HOUR, false)]), Some(true));
     }
 }

@@ -31,7 +31,7 @@ impl Inner {
     /// Returns this node's clock reading and disk state.
     pub(super) fn condition(&self) -> HealthReport {
         let is_full = self.data.lock().as_ref().is_some_and(|data| data.is_full());
-        HealthReport { now_microseconds: self.fitness.wall_microseconds(), is_full }
+        HealthReport { now_microseconds: self.fitness.clock().wall(), is_full }
     }
 
     /// Polls the peers until the cluster is closed.
@@ -89,10 +89,10 @@ impl Inner {
     /// Polls one peer for its clock offset and disk state. Returns `None` if the peer does not respond. The inner value
     /// is `None` if it rejects the request, as older releases do.
     async fn ask(&self, machine: MachineId) -> Option<(MachineId, Option<(i64, bool)>)> {
-        let before = self.fitness.wall_microseconds();
+        let before = self.fitness.clock().wall();
         let asked = self.network.ask(machine, pack(&AdminRequest::Condition));
         let answer = tokio::time::timeout(POLL_TIMEOUT, asked).await.ok()??;
-        let here = before.midpoint(self.fitness.wall_microseconds());
+        let here = before.midpoint(self.fitness.clock().wall());
         match unpack::<Result<AdminResponse, String>>(&answer) {
             Ok(Ok(AdminResponse::Condition(condition))) => {
                 let ahead = condition.now_microseconds.saturating_sub(here);
@@ -106,7 +106,11 @@ impl Inner {
     pub(super) fn unfit(&self) -> Vec<MachineId> {
         let right = self.fitness.offset_microseconds().saturating_neg();
         let is_unfit = |(ahead, is_full): &(i64, bool)| {
-            *is_full || self.fitness.differ(*ahead, if self.fitness.yields() { right } else { 0 })
+            *is_full
+                || self
+                    .fitness
+                    .clock()
+                    .differ(*ahead, if self.fitness.yields() { right } else { 0 })
         };
         let conditions = self.conditions.lock();
         conditions.iter().filter(|(_, it)| is_unfit(it)).map(|(machine, _)| *machine).collect()

@@ -359,7 +359,7 @@ impl Cluster {
             networked: true,
             joins: self.inner.machine.id != BOOTSTRAP_NODE,
             timing: self.inner.control.inner.config.timing,
-            clock_offset_max: self.inner.fitness.offset_max(),
+            clock_offset_max: self.inner.fitness.clock().offset_max(),
             fitness: Some(Arc::clone(&self.inner.fitness)),
             ..NodeConfig::default()
         }

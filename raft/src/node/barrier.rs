@@ -48,6 +48,12 @@ impl<D: Domain> Node<D> {
         (0..self.shards()).filter_map(newest).max().unwrap_or_default()
     }
 
+    /// Returns the node's estimate of the time, in microseconds since 2000. It differs from a wall clock that is probably
+    /// wrong.
+    pub fn now_microseconds(&self) -> i64 {
+        self.inner.clock.now_microseconds()
+    }
+
     /// Returns whether a timestamp is in the future. Events can still have such timestamps if a clock was wrong.
     pub fn is_in_future(&self, instant: Timestamp) -> bool {
         instant > self.inner.clock.tick()
@@ -124,8 +130,8 @@ impl<D: Domain> Node<D> {
             });
             return try_join_all(indexes).await;
         };
-        // Advance the clock, so that later decisions get later timestamps. This fails if the requester's clock is too
-        // far ahead.
+        // Advance the clock, so that later decisions get later timestamps. This fails if the requester's clock is known
+        // to be wrong.
         if !self.inner.clock.observe(instant) {
             tracing::warn!(
                 "the requested timestamp is in this node's future: the clocks of two nodes differ"

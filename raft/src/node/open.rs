@@ -18,6 +18,7 @@ use tokio::sync::Notify;
 
 use crate::announcements::Announcements;
 use crate::announcements::sender::announce;
+use crate::clock_gap::distrust_beyond_gap;
 use crate::error::NodeError;
 use crate::feed::NodeFeed;
 use crate::hybrid_clock::HybridClock;
@@ -129,6 +130,9 @@ impl<D: Domain> Common<D> {
             return Err(NodeError::Config("the data directory belongs to a write node, which can only run as a cluster member".to_owned()));
         }
         let clock = Arc::new(HybridClock::of(&config, clock));
+        if config.fitness.is_none() {
+            distrust_beyond_gap(&*log, clock.steady());
+        }
         let metrics = Arc::<NodeMetrics>::default();
         Ok(Self {
             node_type,

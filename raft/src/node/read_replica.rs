@@ -208,7 +208,7 @@ impl<D: Domain> Node<D> {
         let Environment { store, transport, clock, random } = environment;
         let log = store.log();
         let feed = NodeFeed::open(Arc::clone(&log), config.feed_bytes)?;
-        let clock = Arc::new(HybridClock::of(&config, clock));
+        let clock = Arc::new(HybridClock::of(&config, clock).without_following());
         let follower =
             ReadReplica::open(Arc::clone(&log), Arc::clone(&feed), Arc::clone(&clock)).await?;
         Ok(Self {

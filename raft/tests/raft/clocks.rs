@@ -83,8 +83,9 @@ async fn future_timestamps_affect_only_their_aggregates() {
 
 #[tokio::test]
 async fn instant_barrier_works_despite_future_timestamps() {
-    let (log, clock) = (MemoryLog::new(2), Arc::new(Settable(AtomicI64::new(28 * YEAR))));
+    let (log, clock) = (MemoryLog::new(2), Arc::new(Settable(AtomicI64::new(26 * YEAR))));
     let node = open(&log, &clock, 1).await;
+    clock.set(28 * YEAR);
     let of_shard = one_in_each_shard(&node, 2);
     time_of(&node, &of_shard).await;
     clock.set(26 * YEAR);

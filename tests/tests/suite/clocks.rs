@@ -1,13 +1,15 @@
-//! Tests with wall clocks that are off by years and are later corrected.
+//! Tests with wall clocks that are off by weeks or years.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rotabase_tests::cluster::{eventually, free_port};
 use rotabase_tests::server::{self, Server};
+use rotabase_tests::tool;
 use tempfile::TempDir;
 
 const YEARS: i64 = 2 * 365 * 86_400;
+const MONTH: i64 = 30 * 86_400;
 
 /// An `LD_PRELOAD` library that shifts the wall clock by the number of seconds stored in a file.
 const SHIFT: &str = r#"
@@ -154,4 +156,68 @@ fn node_with_wrong_clock_cannot_join_or_lead() {
     clocks.set("node1", 0);
     expect(&nodes[0], "1,2,3");
     assert!(Path::new(nodes[0].data()).exists());
+}
+
+/// Creates a rotation in each statement, and asserts that none is visible as of the earlier time `before`.
+fn assert_not_backdated(server: &Server, before: &str) {
+    let insert = "INSERT INTO rotations (name) VALUES ('later');".repeat(16);
+    eventually("the shards have leaders", || {
+        let printed = server.psql(&insert);
+        printed.success.then_some(()).ok_or(printed.err)
+    });
+    let earlier = format!("SELECT count(*) FROM events WHERE recorded_at < '{before}';");
+    assert_eq!(one(server, &earlier), "0");
+}
+
+#[test]
+fn single_node_with_a_slow_clock_does_not_backdate() {
+    let clocks = Clocks::new();
+    clocks.set("alone", 0);
+    let mut server = clocks.launch("alone", &[]).unwrap();
+    one(&server, "INSERT INTO airports (code) VALUES ('FRA');");
+    let first = one(&server, "SELECT recorded_at FROM events;");
+    clocks.set("alone", -MONTH);
+    assert_not_backdated(&server, &first);
+    server.kill();
+    assert_not_backdated(&clocks.launch("alone", &[]).unwrap(), &first);
+}
+
+#[test]
+fn slow_clock_does_not_backdate_or_lead_while_a_node_is_down() {
+    let clocks = Clocks::new();
+    let peers: Vec<String> = (0..3).map(|_| format!("127.0.0.1:{}", free_port())).collect();
+    let launch = |number: usize| {
+        let mut arguments = vec!["--peer", &peers[number], "--set", "peer_round_trip_ms=60"];
+        arguments.extend(["--join", &peers[0]].into_iter().filter(|_| number > 0));
+        clocks.launch(&format!("node{number}"), &arguments).unwrap()
+    };
+    (0..3).for_each(|number| clocks.set(&format!("node{number}"), 0));
+    let mut init = Command::new(server::binary());
+    tool::run(init.args(["init", "--shards", "4", "--data"]).arg(clocks.path("node0")), "")
+        .expect_success();
+    let [right, mut slow, mut down] = [0, 1, 2].map(launch);
+    let expect_leaders = |expected: &str| {
+        let leaders = "SELECT string_agg(DISTINCT leader::text, ',') FROM rotabase.shards HAVING count(leader) = 4;";
+        eventually("leaders are where they should be", || {
+            let found = right.psql(leaders);
+            if found.out.trim() == expected { Ok(()) } else { Err(format!("{found:?}")) }
+        });
+    };
+    expect_leaders("1,2,3");
+    let before = one(&right, "SELECT clock_timestamp();");
+    down.kill();
+    clocks.set("node1", -MONTH);
+    for restarts in [false, true] {
+        if restarts {
+            slow.kill();
+            slow = launch(1);
+        }
+        assert_not_backdated(&slow, &before);
+        expect_leaders("1");
+        let (status, body) = slow.http("/readyz");
+        assert!(status.contains("503") && body.contains("clock"), "{status} {body}");
+    }
+    let mut backup = Command::new(server::binary());
+    backup.args(["backup", "--from", &right.conninfo(), "--to"]).arg(clocks.path("backup"));
+    tool::run(&mut backup, "").expect_success();
 }
