@@ -17,7 +17,7 @@ use super::progress::Entry;
 use super::spool::{Spool, Spooled};
 use super::store::store;
 use crate::leg_ids::LegIdSource;
-use crate::read::{blocking, newest_snapshot, wait_until_current};
+use crate::read::{blocking, newest_snapshot, wait_until_latest};
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{CopyInFormat, Notice, Severity};
@@ -184,7 +184,7 @@ impl CommandStream {
         finds_refusals: bool,
         statement: &running::Statement,
     ) -> Result<Self> {
-        wait_until_current(access, statement).await?;
+        wait_until_latest(access, statement).await?;
         let basis = newest_snapshot(access)?;
         let (chunks, waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
         let (table, reading) = match source {

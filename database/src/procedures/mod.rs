@@ -17,7 +17,7 @@ use rotabase_queries::sql::CallProcedure;
 use rotabase_queries::types::Datum;
 
 use crate::copy::CommandSink;
-use crate::read::{exec_context, wait_until_current};
+use crate::read::{exec_context, wait_until_latest};
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{Execution, Severity};
@@ -33,7 +33,7 @@ pub(crate) async fn call(
     statement: &running::Statement,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
-    wait_until_current(access, statement).await?;
+    wait_until_latest(access, statement).await?;
     let context = exec_context(access, statement, parameters)?;
     let mut arguments = Vec::with_capacity(call.arguments.len());
     Evaluator::new(&call.arguments, &context)?.evaluate(&[], &mut arguments)?;

@@ -9,6 +9,7 @@ mod past;
 mod query;
 mod row_locks;
 mod snapshot;
+mod write_input;
 
 pub(crate) use blocking::{blocking, permit};
 pub(crate) use cursor::declare_cursor;
@@ -22,3 +23,4 @@ pub(crate) use snapshot::{
     airports_snapshot, exec_context, exec_context_on, legs_snapshot, newest_snapshot,
     read_snapshot, reading, wait_until_current, wait_until_readable,
 };
+pub(crate) use write_input::{WriteInput, require_latest, wait_until_latest};

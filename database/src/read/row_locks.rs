@@ -22,6 +22,7 @@ use uuid::Uuid;
 use super::past::load_past_snapshots;
 use super::query::collect;
 use super::snapshot::{exec_context, read_snapshot, wait_until_current};
+use super::write_input::WriteInput;
 use crate::session::access::Access;
 use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::bind::plan_part;
@@ -104,13 +105,13 @@ async fn lock_and_read(
         )?;
     }
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
-    let mut locked = LockedRows::new();
+    let (mut locked, mut input) = (LockedRows::new(), WriteInput::new(access));
     loop {
         let plan = locking.plan_without(&others);
         let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
         let keyed = plan_part(bound, statement, Bound::Query(parts)).await?;
         let planned = keyed.rows()?;
-        wait_until_current(access, statement).await?;
+        input.wait(access, planned, statement).await?;
         let mut context = exec_context(access, statement, parameters.to_vec())?;
         load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
         if !access.transaction.open().is_some_and(OpenTransaction::is_fixed) {
@@ -119,6 +120,9 @@ async fn lock_and_read(
             context.reads = None;
         }
         let (rows, context) = collect(access, planned, context, statement).await?;
+        if input.must_repeat(planned, Some((rows.len(), &context)))? {
+            continue;
+        }
         let wanted = rows_to_lock(&locking.tables, &rows, &locked)?;
         if wanted.is_empty() {
             note_locked(access, &locking.tables, &rows, &context.snapshot)?;

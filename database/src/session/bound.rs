@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rotabase_queries::as_of::{Instant, instants};
 use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::{DirectPlan, Settings, direct};
+use rotabase_queries::exec::{DirectPlan, KeyLookup, Settings, direct};
 use rotabase_queries::optimize::{StatisticsVersions, optimize_within, relations};
 use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute};
 use rotabase_queries::relation::RelationSchema;
@@ -140,6 +140,8 @@ pub(crate) struct Planned {
     pub(crate) plan: Arc<Plan>,
     /// The fast path that runs the plan on the connection's task, if it has one.
     pub(crate) direct: Option<DirectPlan>,
+    /// The keys that the plan looks up, if it reads nothing else.
+    pub(crate) keys: Option<KeyLookup>,
     /// Whether the plan is a VALUES list that reads no relation, not even in a subquery.
     pub(crate) literal: bool,
     /// Whether its rows are literal and so quick to compute that the connection's task can do it.
@@ -162,6 +164,7 @@ impl Planned {
         let literal = has_literal_shape(&plan) && relations.is_empty();
         Ok(Self {
             direct: direct(&plan),
+            keys: KeyLookup::of(&plan),
             literal,
             inline: literal && budget.is_brief() && is_quick_to_compute(&plan),
             instants: instants(&plan),

@@ -23,13 +23,13 @@ use super::target::target_of;
 use crate::leg_ids::LegIdSource;
 use crate::read::{
     LockedRows, airports_snapshot, collect, exec_context, exec_context_on, legs_snapshot,
-    load_past_snapshots, lock_written, locks_written, read_snapshot, wait_until_current,
-    wait_until_readable,
+    load_past_snapshots, lock_written, locks_written, read_snapshot, require_latest,
+    wait_until_current, wait_until_readable,
 };
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
-use crate::session::bound::BoundStatement;
+use crate::session::bound::{BoundStatement, Planned};
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::transaction::open::OpenTransaction;
@@ -62,6 +62,9 @@ pub(crate) async fn insert(
     let mut context = if let Some(snapshot) = airports {
         exec_context_on(access, snapshot, statement, parameters)
     } else {
+        if depends_on_other_rows(target, insert, planned) {
+            require_latest(access, statement).await?;
+        }
         wait_for_input(access, (target, insert), looks, statement).await?;
         exec_context(access, statement, parameters)?
     };
@@ -101,6 +104,15 @@ pub(crate) async fn insert(
 fn has_only_plain_rows(insert: &Insert) -> bool {
     let mut returned = insert.returning.iter().flat_map(|it| &it.expressions);
     insert.on_conflict.is_none() && returned.all(|it| matches!(it, Expr::Column(..)))
+}
+
+/// Returns whether outdated rows could change the result of an INSERT without a leader noticing.
+fn depends_on_other_rows(target: Target, insert: &Insert, planned: &Planned) -> bool {
+    let action = insert.on_conflict.as_ref().map(|conflict| &conflict.action);
+    !planned.relations.is_empty()
+        || matches!(action, Some(ConflictAction::Update { condition: Some(_), .. }))
+        || (matches!(action, Some(ConflictAction::Nothing)) && names_legs(target, insert))
+        || target == Target::AirplaneRotations
 }
 
 /// Waits until the projections show the rows that an INSERT depends on. `looks` is whether it reads existing data.

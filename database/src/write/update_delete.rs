@@ -21,8 +21,7 @@ use super::rows::{
 use super::submit::{request_recomputation, submit, warn_of_suspicious_values};
 use super::target::target_of;
 use crate::read::{
-    LockedRows, collect, exec_context, load_past_snapshots, lock_written, locks_written,
-    wait_until_current,
+    LockedRows, WriteInput, collect, exec_context, load_past_snapshots, lock_written, locks_written,
 };
 use crate::roles::Privilege;
 use crate::session::access::Access;
@@ -120,12 +119,22 @@ pub(crate) async fn update_or_delete(
     let target = target_of(access, work.table(), work.privilege())?;
     let planned = bound.rows()?;
     let (mut parameters, mut locked) = (parameters, LockedRows::new());
+    let mut input = WriteInput::new(access);
     let (changes, context) = loop {
-        wait_until_current(access, statement).await?;
+        input.wait(access, planned, statement).await?;
         let mut context = exec_context(access, statement, parameters)?;
         load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
-        let (rows, context) = collect(access, planned, context, statement).await?;
-        let (changes, is_behind) = changed_rows(access, work, target, rows, &context)?;
+        let given = Arc::clone(&context.parameters);
+        let selected =
+            collect(access, planned, context, statement).await.and_then(|(rows, context)| {
+                Ok((changed_rows(access, work, target, rows, &context)?, context))
+            });
+        let found = selected.as_ref().ok().map(|((changes, _), it)| (changes.rows.len(), it));
+        if input.must_repeat(planned, found)? {
+            parameters = given.to_vec();
+            continue;
+        }
+        let ((changes, is_behind), context) = selected?;
         if is_behind {
             return Err(request_recomputation(access, &changes, &context.parameters));
         }

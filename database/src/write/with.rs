@@ -15,7 +15,7 @@ use rotabase_queries::types::Datum;
 use super::cascade::cascade_in_transaction;
 use super::insert::insert;
 use super::update_delete::update_or_delete;
-use crate::read::{query, read_snapshot, wait_until_current};
+use crate::read::{query, read_snapshot, wait_until_latest};
 use crate::session::access::Access;
 use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::bind::plan_part;
@@ -61,7 +61,7 @@ pub(crate) async fn run_all_parts(
     let Bound::With(with) = &bound.bound else {
         return run_part(access, bound, parameters.to_vec(), statement).await;
     };
-    wait_until_current(access, statement).await?;
+    wait_until_latest(access, statement).await?;
     let snapshot = read_snapshot(access)?;
     access.parts.begin(snapshot);
     let events = access.transaction.open().map_or(0, OpenTransaction::events);
