@@ -56,6 +56,7 @@ pub mod runtime;
 mod shard;
 mod steady_clock;
 pub mod storage;
+pub mod torn;
 pub mod transactions;
 pub mod transport;
 

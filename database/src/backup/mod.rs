@@ -11,10 +11,11 @@ pub(crate) mod archive;
 mod client;
 pub(crate) mod completeness;
 mod conninfo;
+mod conversion;
 mod deprecated;
 mod error;
 mod options;
-mod promotion;
+pub(crate) mod promotion;
 mod restore;
 mod run;
 mod source;
@@ -23,17 +24,19 @@ mod tls;
 pub use archive::{attach as attach_archive, check_readable as check_archive_readable};
 pub use client::Client;
 pub use completeness::CompletenessRecord;
+pub use conversion::{describe_effect, name_transaction, torn_for_good};
 #[expect(deprecated, reason = "released programs use these names")]
 pub use deprecated::{Complete, Copy, CopyError, Saved, Until, Wanted, examine, make_database};
 pub use options::ArchiveOptions;
 pub use promotion::{
     Survivor, SurvivorKind, check_archive, convert_to_single_node, convert_with_archive,
-    inspect_directory,
+    inspect_directory, planned_losses,
 };
 pub use restore::{RestoreOptions, RestoredDatabase, restore};
 pub use rotabase_backup::{
     Backup, BackupError, BackupState, BackupSummary, Location, LocationError, RecoveryTarget,
     RestoreTarget,
 };
+pub use rotabase_raft::torn::{AffectedTransaction, RepairEffect};
 pub use run::{FOLLOW_INTERVAL, take};
 pub use source::Source;

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::torn::{self, AffectedTransaction, TornRepair};
 use rotabase_raft::{DirectoryStore, NodeType};
 
 use super::archive::{attach, check_readable};
 use super::completeness::CompletenessRecord;
+use super::conversion::{convert, describe_effect};
 use super::options::ArchiveOptions;
 use super::restore::io_error;
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
@@ -79,8 +81,34 @@ pub fn check_archive(data: &Path, archive: Option<&ArchiveOptions>) -> Result<()
     check_readable(&store)
 }
 
+/// Returns the transactions that the conversion of a stopped node's directory would drop or keep in part.
+pub fn planned_losses(
+    data: &Path,
+    archive: Option<&ArchiveOptions>,
+) -> Result<Vec<AffectedTransaction>> {
+    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    attach(&store, archive)?;
+    Ok(TornRepair::plan(&store)?.transactions().to_vec())
+}
+
+/// Returns whether an earlier release converted this log and left torn transactions in it. Each log is read only once.
+pub(crate) async fn is_left_torn(store: &DirectoryStore) -> Result<bool> {
+    if !torn::may_be_torn(store.log_store())? {
+        return Ok(false);
+    }
+    let log = Arc::clone(store.log_store());
+    match crate::read::blocking(move || Ok(TornRepair::plan(&log))).await? {
+        Ok(repair) if !repair.transactions().is_empty() => return Ok(true),
+        Ok(_) => torn::record_whole(store).await?,
+        // The database may well be usable without its archive, or with a corrupt old entry.
+        Err(error) => tracing::warn!(%error, "could not check the log for torn transactions"),
+    }
+    Ok(false)
+}
+
 /// Converts a directory into a single-node database with a new cluster ID. Every entry in its log counts as committed,
-/// and members and replicas of the old database are rejected.
+/// except for the transactions of [`planned_losses`], which are logged as warnings. Members and replicas of the old
+/// database are rejected.
 pub async fn convert_to_single_node(
     data: &Path,
     clock: Arc<dyn Clock>,
@@ -97,13 +125,16 @@ pub async fn convert_with_archive(
     random: &dyn Random,
 ) -> Result<()> {
     let (log, failures) = (data.join(LOG_DIRECTORY), FailurePolicy::poison());
-    let store = DirectoryStore::open(&log, &LogOptions::default(), failures.on_fatal())?;
-    reject_write_node(store.log_store(), data)?;
-    attach(store.log_store(), archive)?;
-    let name = random.uuid_v7(clock.now_microseconds());
-    let founded = rotabase_raft::rebootstrap(&store, name, clock).await;
-    founded.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
-    store.close();
+    let open = || {
+        let store = DirectoryStore::open(&log, &LogOptions::default(), failures.on_fatal())?;
+        reject_write_node(store.log_store(), data)?;
+        attach(store.log_store(), archive)?;
+        Ok(store)
+    };
+    let cluster = random.uuid_v7(clock.now_microseconds());
+    for transaction in convert(data, open()?, open, (cluster, clock)).await? {
+        tracing::warn!("{}", describe_effect(&transaction));
+    }
     failures.check()?;
     // Remove the cluster state last, so that an interrupted conversion can be repeated.
     let cluster = data.join(CLUSTER_DIRECTORY);

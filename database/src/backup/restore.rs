@@ -16,7 +16,9 @@ use rotabase_engine::verify;
 use rotabase_engine::writer::WriteTask;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::DirectoryStore;
+use rotabase_raft::torn::AffectedTransaction;
 
+use super::conversion::convert;
 use super::error::backup_error;
 use crate::database::{LOG_DIRECTORY, make_directory};
 use crate::roles::CATALOG_FILE;
@@ -47,6 +49,8 @@ pub struct RestoredDatabase {
     pub restored: RestoreSummary,
     /// The report from verifying the restored log.
     pub report: verify::VerifyReport,
+    /// The transactions up to the recovery target that were not restored whole, because the backup lacks log entries.
+    pub losses: Vec<AffectedTransaction>,
 }
 
 /// Restores a backup into a new data directory.
@@ -60,8 +64,14 @@ pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<Restored
     }
     std::fs::create_dir_all(&unfinished).map_err(failed("create the directory"))?;
     let log = unfinished.join(LOG_DIRECTORY);
-    let restored = write_log(copy, options, &log).await?;
+    let (mut restored, mut losses) = write_log(copy, options, &log).await?;
+    // A backup normally ends with transactions that were in flight. They are later than the time that it covers.
+    let is_covered = |it: &AffectedTransaction| Some(it.timestamp.microseconds()) <= copy.at();
+    if !losses.iter().any(|it| it.precedes_conversion || is_covered(it)) {
+        losses.clear();
+    }
     let report = verify_log(&log)?;
+    restored.events = report.events;
     if let Some(catalog) = &restored.catalog {
         write_durably(&data.join(CATALOG_FILE), catalog.as_bytes())
             .map_err(failed("write roles and views"))?;
@@ -69,10 +79,14 @@ pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<Restored
     std::fs::rename(&log, data.join(LOG_DIRECTORY)).map_err(failed("move the log into place"))?;
     std::fs::remove_dir(&unfinished).map_err(failed("remove the restore's working directory"))?;
     sync_directory(data).map_err(failed("sync the directory"))?;
-    Ok(RestoredDatabase { restored, report })
+    Ok(RestoredDatabase { restored, report, losses })
 }
 
-async fn write_log(copy: &Backup, options: &RestoreOptions, log: &Path) -> Result<RestoreSummary> {
+async fn write_log(
+    copy: &Backup,
+    options: &RestoreOptions,
+    log: &Path,
+) -> Result<(RestoreSummary, Vec<AffectedTransaction>)> {
     let cluster = copy.database().parse().map_err(|_| {
         let message = format!("invalid cluster ID in backup: \"{}\"", copy.database());
         SqlError::new(SqlState::DATA_CORRUPTED, message)
@@ -85,9 +99,12 @@ async fn write_log(copy: &Backup, options: &RestoreOptions, log: &Path) -> Resul
     let create = Some(Identity { cluster, shards: copy.shards() });
     let log_options = LogOptions { create, db, ..LogOptions::default() };
     let failure = Arc::new(Mutex::new(None));
-    let noted = Arc::clone(&failure);
-    let on_fatal = Box::new(move |error: &StoreError| *noted.lock() = Some(error.clone()));
-    let store = DirectoryStore::open(log, &log_options, on_fatal)?;
+    let open = || {
+        let noted = Arc::clone(&failure);
+        let on_fatal = Box::new(move |error: &StoreError| *noted.lock() = Some(error.clone()));
+        Ok(DirectoryStore::open(log, &log_options, on_fatal)?)
+    };
+    let store: Arc<DirectoryStore> = open()?;
     let name = options.random.uuid_v7(options.clock.now_microseconds());
     let (_, random) = name.as_u64_pair();
     let restored = copy.restore_as_fork(&options.wanted, random, |shard, rows| {
@@ -98,12 +115,10 @@ async fn write_log(copy: &Backup, options: &RestoreOptions, log: &Path) -> Resul
         store.writer().submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) })
     });
     let restored = restored.await.map_err(backup_error)?;
-    let founded = rotabase_raft::rebootstrap(&store, name, Arc::clone(&options.clock)).await;
-    founded.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
-    store.close();
+    let losses = convert(&options.data, store, open, (name, Arc::clone(&options.clock))).await?;
     match failure.lock().take() {
         Some(error) => Err(error.into()),
-        None => Ok(restored),
+        None => Ok((restored, losses)),
     }
 }
 

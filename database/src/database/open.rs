@@ -19,7 +19,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::{
     Folded, ProjectionOptions, Projections, Retention, delete_projections,
 };
-use rotabase_raft::cluster::Cluster;
+use rotabase_raft::cluster::{BOOTSTRAP_NODE, Cluster};
 use rotabase_raft::router::Router;
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeError, NodeType};
 use tokio::runtime::Handle;
@@ -37,6 +37,7 @@ use super::pending_catalog::{resolve_pending, schedule_resolve_pending};
 use super::repair::{Corruption, repair};
 use super::storage_failure::FailurePolicy;
 use super::watch::Watcher;
+use crate::backup::promotion::{convert_with_archive, is_left_torn};
 use crate::copy::Progress;
 use crate::env::are_on_one_disk;
 use crate::leg_ids::unapplied::UnappliedLegIds;
@@ -209,6 +210,19 @@ impl Database {
             NodeType::Full => crate::backup::archive::attach(&log, config.archive.as_ref())?,
             NodeType::Write => None,
         };
+        if is_only_copy(&config, membership.as_ref()) && is_left_torn(&store).await? {
+            tracing::warn!(
+                "an earlier recovery left torn transactions in the log; repeating the recovery"
+            );
+            if let Some(membership) = membership {
+                membership.close().await;
+            }
+            store.close();
+            drop((store, log, archive));
+            let (archive, clock) = (config.archive.as_ref(), Arc::clone(&config.clock));
+            convert_with_archive(&config.path, archive, clock, &*config.random).await?;
+            return Self::opening(config, failures).await;
+        }
         let node = match open_node(&config, store, membership.as_ref()).await {
             Ok(node) => node,
             Err(error) => {
@@ -435,6 +449,16 @@ async fn open_node(
     })?;
     warn_of_times_ahead(config, &node);
     Ok(node)
+}
+
+/// Returns whether this node is writable and no other member has its log.
+fn is_only_copy(config: &DatabaseConfig, membership: Option<&Cluster>) -> bool {
+    match membership {
+        Some(cluster) => {
+            cluster.machine().id == BOOTSTRAP_NODE && cluster.state().members.len() == 1
+        }
+        None => config.replica.is_none() && !crate::cluster::is_member(&config.path),
+    }
 }
 
 /// Logs a warning if the log contains future timestamps, which means that the clock was or is wrong.

@@ -117,11 +117,6 @@ impl Backup {
         self.newest.positions()
     }
 
-    /// Returns the index after the last entry of each shard.
-    pub(crate) fn ends(&self) -> Vec<u64> {
-        self.newest.progress.iter().map(|shard| shard.next).collect()
-    }
-
     /// Returns the stored versions of the roles and views, oldest first.
     pub(crate) fn catalogs(&self) -> impl DoubleEndedIterator<Item = &Catalog> {
         self.files.iter().flat_map(|(_, contents)| &contents.catalogs)

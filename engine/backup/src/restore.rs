@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::entry::{Attempt, CommitStep, Entry, restamp};
+use rotabase_engine::entry::{Attempt, CommitStep, Entry, EntryReader, restamp};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{Leader, LogRow, RowKind};
-use rotabase_engine::position::{Position, Positions, ShardId};
-use rotabase_engine::timeline::Timeline;
+use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::timeline::{NEW_ENTRY_EVENTS_MAX, Timeline};
 
 use crate::error::BackupError;
 use crate::progress::{EntryClass, ShardProgress};
@@ -48,7 +48,8 @@ struct Rewritten {
 }
 
 impl Backup {
-    /// Passes the log entries of the restored database to `write`, in order within each shard.
+    /// Passes the log entries of the restored database to `write`, in order within each shard. The logs may
+    /// contain torn transactions.
     pub async fn restore(
         &self,
         wanted: &RestoreTarget,
@@ -80,7 +81,7 @@ impl Backup {
         self.each(|shard, rows| {
             let rewritten = &mut shards[usize::from(shard.0)];
             let mut out = Vec::with_capacity(rows.len());
-            for row in rows.into_iter().filter(|row| row.index.0 < selection.end(shard)) {
+            for row in rows {
                 let mut row = rewritten.rewrite(shard, row, &selection)?;
                 if let Some(random) = fork_random.filter(|_| rewritten.has_diverged) {
                     let term = Timeline::fork(row.leader.term, random);
@@ -104,6 +105,16 @@ impl Backup {
             RecoveryTarget::Instant(at) if self.at().is_none_or(|end| *at > end) => out_of_reach(
                 "the backup ends before the requested time: run `rotabase backup` again first",
             ),
+            RecoveryTarget::Position(positions)
+                if let Some((shard, _)) = positions
+                    .iter()
+                    .find(|(shard, at)| shard.0 >= self.shards() && *at > Position::START) =>
+            {
+                let shards = self.shards();
+                Err(other_history(&format!(
+                    "it names shard {shard}, but the database has {shards} shards"
+                )))
+            }
             RecoveryTarget::Position(positions) if !self.positions().covers(&whole(positions)) => {
                 out_of_reach("the backup ends before the requested position")
             }
@@ -112,10 +123,13 @@ impl Backup {
     }
 
     async fn survey(&self, wanted: &RestoreTarget) -> Result<Survey, BackupError> {
-        let mut survey = Survey::new(wanted.until.clone(), self.ends(), wanted.latest_time);
+        let mut survey = Survey::new(wanted.until.clone(), wanted.latest_time);
         let mut shards = vec![ShardProgress::default(); usize::from(self.shards())];
         self.each(|shard, rows| {
             for row in rows {
+                if let RecoveryTarget::Position(positions) = &wanted.until {
+                    check_history(shard, positions.get(shard), &row)?;
+                }
                 if let EntryClass::Entry(timestamp, step) =
                     shards[usize::from(shard.0)].take(&row)?
                 {
@@ -138,6 +152,38 @@ impl Backup {
         let known = self.catalogs().rev().find(|catalog| catalog.at <= at);
         known.or_else(|| self.catalogs().next()).map(|catalog| catalog.text.clone())
     }
+}
+
+/// Fails if `position` is at the entry `row`, but was issued in another history.
+fn check_history(shard: ShardId, position: Position, row: &LogRow) -> Result<(), BackupError> {
+    if position.index() != row.index || row.index == LogIndex(0) {
+        return Ok(());
+    }
+    let internal = Timeline::of_term(row.leader.term).to_internal(position);
+    // An outcome takes its events from its prepare, so only the limit of all entries applies to it.
+    let events = || match EntryReader::new(row.payload.clone()) {
+        Ok(entry) if matches!(entry.step(), CommitStep::Outcome { .. }) => NEW_ENTRY_EVENTS_MAX,
+        Ok(entry) => entry.len(),
+        Err(_) => 0,
+    };
+    match internal {
+        Some(at)
+            if at == Position::end_of(row.index)
+                || at.ordinal() == 0
+                || at.ordinal() < events() =>
+        {
+            Ok(())
+        }
+        _ => Err(other_history(&format!(
+            "{shard}:{position} was issued before or after a restore, promotion or recovery"
+        ))),
+    }
+}
+
+fn other_history(reason: &str) -> BackupError {
+    BackupError::OutOfReach(format!(
+        "the position does not belong to the history in this backup: {reason}"
+    ))
 }
 
 /// Resets the event ordinals in `positions`, so that only log indexes are compared.

@@ -2,11 +2,11 @@
 //!
 //! Timestamps need not ascend within a shard, so a point in time selects a set of entries rather than a log prefix.
 //! Excluded entries become blank, and included entries keep their index. A multi-entry transaction is included if its
-//! decision is.
+//! decision is. The selection can contain torn transactions, which the conversion of the restored log drops.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts};
+use rotabase_engine::entry::{Attempt, CommitStep};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::timeline::Timeline;
@@ -23,7 +23,7 @@ pub enum RecoveryTarget {
     Position(Positions),
 }
 
-/// A two-phase commit step and its location in the log.
+/// A step that commits a transaction, and its location in the log.
 #[derive(Clone, Debug)]
 struct LoggedStep {
     shard: u16,
@@ -36,8 +36,6 @@ struct LoggedStep {
 #[derive(Debug)]
 pub(crate) struct Survey {
     until: RecoveryTarget,
-    /// The index after the last available entry of each shard.
-    ends: Vec<u64>,
     steps: Vec<LoggedStep>,
     /// The latest timestamp that the target position covers in the shards that it lists.
     latest_named: u64,
@@ -58,8 +56,8 @@ fn end_of(microseconds: i64) -> u64 {
 }
 
 impl Survey {
-    pub(crate) fn new(until: RecoveryTarget, ends: Vec<u64>, latest: Option<i64>) -> Self {
-        Self { until, ends, steps: Vec::new(), latest_named: 0, latest, late: BTreeSet::new() }
+    pub(crate) fn new(until: RecoveryTarget, latest: Option<i64>) -> Self {
+        Self { until, steps: Vec::new(), latest_named: 0, latest, late: BTreeSet::new() }
     }
 
     /// Records a valid event entry.
@@ -81,7 +79,7 @@ impl Survey {
             let about = end_of(latest.saturating_sub(ROOM_MICROSECONDS));
             self.late.extend(times.into_iter().flatten().filter(|time| *time > about));
         }
-        if step != CommitStep::Events {
+        if step.committed().is_some() {
             self.steps.push(LoggedStep { shard: shard.0, index, timestamp: timestamp.0, step });
         }
     }
@@ -95,14 +93,15 @@ impl Survey {
                 Rule::Named(positions.clone(), self.latest_named)
             }
         };
-        let mut selection = Selection {
-            rule,
-            ends: self.ends,
-            committed: BTreeSet::new(),
-            times: TimestampMap::new(self.latest.map_or(u64::MAX, end_of), self.late),
-        };
-        while selection.settle(&self.steps) {}
-        selection
+        let (mut decided, mut concluded) = (BTreeSet::new(), BTreeSet::new());
+        for LoggedStep { shard, index, timestamp, step } in &self.steps {
+            if rule.covers(*shard, *index, *timestamp) {
+                let is_decision = matches!(step, CommitStep::Decision { .. });
+                if is_decision { &mut decided } else { &mut concluded }.extend(step.attempt());
+            }
+        }
+        let times = TimestampMap::new(self.latest.map_or(u64::MAX, end_of), self.late);
+        Selection { rule, decided, concluded, times }
     }
 }
 
@@ -113,13 +112,27 @@ enum Rule {
     Named(Positions, u64),
 }
 
+impl Rule {
+    /// Whether an entry's index and timestamp are within the recovery target.
+    fn covers(&self, shard: u16, index: u64, timestamp: u64) -> bool {
+        match self {
+            Self::All => true,
+            Self::Named(positions, latest) => match positions.get(ShardId(shard)) {
+                Position::START => timestamp <= *latest,
+                position => index <= position.index().0,
+            },
+        }
+    }
+}
+
 /// The entries to restore and their new timestamps.
 #[derive(Debug)]
 pub(crate) struct Selection {
     rule: Rule,
-    ends: Vec<u64>,
-    /// The multi-entry transactions that are restored as committed.
-    committed: BTreeSet<Attempt>,
+    /// The multi-entry transactions whose commit decision is within the target.
+    decided: BTreeSet<Attempt>,
+    /// The multi-entry transactions with a commit outcome within the target.
+    concluded: BTreeSet<Attempt>,
     times: TimestampMap,
 }
 
@@ -155,61 +168,6 @@ impl TimestampMap {
 }
 
 impl Selection {
-    /// Finds the transactions that commit within the selection, and truncates logs at incomplete transactions. Returns
-    /// whether a log was truncated, in which case another pass is needed.
-    fn settle(&mut self, steps: &[LoggedStep]) -> bool {
-        let mut prepared: BTreeMap<(Attempt, u16), u32> = BTreeMap::new();
-        for LoggedStep { shard, index, step, .. } in steps {
-            if let CommitStep::Prepare { attempt, .. } = step
-                && *index < self.ends[usize::from(*shard)]
-            {
-                *prepared.entry((*attempt, *shard)).or_default() += 1;
-            }
-        }
-        let is_whole = |attempt, deciding: u16, parts: &EntryCounts| {
-            let there = |shard: ShardId| prepared.get(&(attempt, shard.0)).copied().unwrap_or(0);
-            parts.0.iter().all(|(shard, count)| shard.0 == deciding || there(*shard) >= *count)
-        };
-        self.committed.clear();
-        let mut cuts = Vec::new();
-        for LoggedStep { shard, index, timestamp, step } in steps {
-            if let CommitStep::Decision { attempt, commit: true, parts } = step
-                && self.covers(*shard, *index, *timestamp)
-            {
-                if is_whole(*attempt, *shard, parts) {
-                    self.committed.insert(*attempt);
-                } else {
-                    cuts.push((*shard, *index));
-                }
-            }
-        }
-        for LoggedStep { shard, index, timestamp, step } in steps {
-            if let CommitStep::Outcome { attempt, commit: true, .. } = step
-                && self.covers(*shard, *index, *timestamp)
-                && !self.committed.contains(attempt)
-            {
-                cuts.push((*shard, *index));
-            }
-        }
-        for (shard, index) in &cuts {
-            let end = &mut self.ends[usize::from(*shard)];
-            *end = (*end).min(*index);
-        }
-        !cuts.is_empty()
-    }
-
-    /// Whether an entry's index and timestamp are within the recovery target.
-    fn covers(&self, shard: u16, index: u64, timestamp: u64) -> bool {
-        index < self.ends[usize::from(shard)]
-            && match &self.rule {
-                Rule::All => true,
-                Rule::Named(positions, latest) => match positions.get(ShardId(shard)) {
-                    Position::START => timestamp <= *latest,
-                    position => index <= position.index().0,
-                },
-            }
-    }
-
     /// Whether an entry is restored.
     pub(crate) fn takes(
         &self,
@@ -218,12 +176,13 @@ impl Selection {
         timestamp: Timestamp,
         step: &CommitStep,
     ) -> bool {
-        match (&self.rule, step.attempt()) {
-            (Rule::Named(..), Some(attempt)) => {
-                index < self.ends[usize::from(shard.0)] && self.committed.contains(&attempt)
-            }
-            _ => self.covers(shard.0, index, timestamp.0),
-        }
+        let is_covered = self.rule.covers(shard.0, index, timestamp.0);
+        let (Rule::Named(..), Some(attempt)) = (&self.rule, step.attempt()) else {
+            return is_covered;
+        };
+        // Later entries of its shard may build on an outcome, even if the decision is missing.
+        let is_needed = is_covered || matches!(step, CommitStep::Prepare { .. });
+        self.decided.contains(&attempt) || (self.concluded.contains(&attempt) && is_needed)
     }
 
     /// Returns the number of events that the target position covers in the entry at `index`, or `None` if the position
@@ -240,11 +199,6 @@ impl Selection {
         is_last.then(|| timeline.to_internal(position).unwrap_or(position).ordinal() + 1)
     }
 
-    /// Returns the index after the last restored entry of a shard.
-    pub(crate) fn end(&self, shard: ShardId) -> u64 {
-        self.ends[usize::from(shard.0)]
-    }
-
     /// Returns the restored timestamp of an entry or a commit attempt.
     pub(crate) fn time_of(&self, timestamp: Timestamp) -> Timestamp {
         self.times.of(timestamp)
@@ -253,6 +207,8 @@ impl Selection {
 
 #[cfg(test)]
 mod tests {
+    use rotabase_engine::entry::EntryCounts;
+
     use super::*;
 
     fn attempt(number: u64) -> Attempt {
@@ -280,7 +236,7 @@ mod tests {
 
     #[test]
     fn time_target_selects_by_timestamp_and_keeps_transactions_whole() {
-        let mut survey = Survey::new(RecoveryTarget::Instant(20), vec![9, 9], None);
+        let mut survey = Survey::new(RecoveryTarget::Instant(20), None);
         let entries = [
             (1, 1, at(25), prepare(1)), // this node's clock is ahead
             (0, 1, at(20), decision(1)),
@@ -300,22 +256,28 @@ mod tests {
     }
 
     #[test]
-    fn incomplete_transaction_at_end_of_backup_is_excluded() {
-        let mut survey = Survey::new(RecoveryTarget::End, vec![9, 1], None);
-        survey.see(ShardId(0), 3, at(1), decision(1));
-        let selection = survey.select();
-        assert_eq!((selection.end(ShardId(0)), selection.end(ShardId(1))), (3, 1));
-        let mut survey = Survey::new(RecoveryTarget::End, vec![9, 9], None);
-        survey.see(ShardId(1), 1, at(1), prepare(1));
-        survey.see(ShardId(0), 3, at(1), decision(1));
-        assert_eq!(survey.select().end(ShardId(0)), 9);
+    fn outcome_without_a_decision_hides_no_later_entry() {
+        let entries = [(1, prepare(1)), (2, outcome(1, 1)), (3, CommitStep::Events)];
+        for until in [RecoveryTarget::End, RecoveryTarget::Instant(9)] {
+            let mut survey = Survey::new(until, None);
+            for (index, step) in &entries {
+                survey.see(ShardId(1), *index, at(1), step.clone());
+            }
+            let selection = survey.select();
+            assert!(entries.iter().all(|(index, step)| selection.takes(
+                ShardId(1),
+                *index,
+                at(1),
+                step
+            )));
+        }
     }
 
     #[test]
     fn position_target_restores_unlisted_shards_to_the_same_time() {
         let mut positions = Positions::default();
         positions.advance(ShardId(0), Position::end_of(rotabase_engine::position::LogIndex(2)));
-        let mut survey = Survey::new(RecoveryTarget::Position(positions), vec![9, 9], None);
+        let mut survey = Survey::new(RecoveryTarget::Position(positions), None);
         let entries = [(0, 2, 20), (0, 3, 30), (1, 1, 20), (1, 2, 21)];
         for (shard, index, time) in entries {
             survey.see(ShardId(shard), index, at(time), CommitStep::Events);
@@ -329,7 +291,7 @@ mod tests {
 
     #[test]
     fn late_timestamps_are_clamped_in_order() {
-        let mut survey = Survey::new(RecoveryTarget::End, vec![9], Some(100));
+        let mut survey = Survey::new(RecoveryTarget::End, Some(100));
         let late = end_of(100);
         let times = [10, late - 1, late, at(900).0, at(901).0];
         for time in times {

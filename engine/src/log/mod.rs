@@ -20,6 +20,7 @@ pub(crate) mod meta;
 mod newest;
 mod open;
 mod read;
+mod rewrite;
 pub(crate) mod row;
 mod tail;
 

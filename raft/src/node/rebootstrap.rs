@@ -1,13 +1,14 @@
 //! Converts existing logs into a new single-node database: after a restore, the promotion of a read replica, or
 //! permanent quorum loss.
 //!
-//! All entries in the logs count as committed from then on, because no other node can contradict them. A final
-//! membership entry in each log makes this node the only voter. The database gets a new cluster ID, so peers of the old
-//! one are rejected. The membership entry also starts a new [`Timeline`], so the old database's later positions are
-//! rejected too.
+//! All entries in the logs count as committed from then on, because no other node can contradict them. The caller
+//! must have dropped the [torn](crate::torn) transactions. A final membership entry in each log makes this node the only
+//! voter. The database gets a new cluster ID, so peers of the old one are rejected. The membership entry also starts a new
+//! [`Timeline`], so the old database's later positions are rejected too.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::env::Clock;
 use rotabase_engine::log::{Committed, LogRow, LogStore, ORIGIN, RowKind};
@@ -55,6 +56,7 @@ pub async fn rebootstrap(
             StateMachine::open(shard, Arc::clone(&log), Arc::clone(&feed), Arc::clone(&clock))?;
         take_over(&log, shard, machine, cluster).await?;
     }
+    crate::torn::record_whole(store).await?;
     let here = store.log_store();
     let mut origins = origins(here)?;
     origins.insert(0, here.identity().cluster);
@@ -72,6 +74,12 @@ pub fn origins(log: &LogStore) -> Result<Vec<Uuid>, StoreError> {
     text.lines().map(|name| name.parse().map_err(|error| unreadable(&error))).collect()
 }
 
+/// Returns the payload of the membership entry with which a conversion ends a shard's log.
+pub(crate) fn takeover_membership(shard: ShardId) -> Bytes {
+    let here = Machine { id: BOOTSTRAP_NODE, address: String::new() };
+    records::encode_membership(&sole_membership(first_replica_id(BOOTSTRAP_NODE, shard), &here))
+}
+
 /// Applies all of a shard's entries, and appends a membership entry that makes this node the only voter.
 async fn take_over(
     log: &Arc<dyn ShardLog>,
@@ -84,7 +92,6 @@ async fn take_over(
         machine.apply_rows(rows).await?;
     }
     let replica = first_replica_id(BOOTSTRAP_NODE, shard);
-    let here = Machine { id: BOOTSTRAP_NODE, address: String::new() };
     let replica_log = ReplicaLog::open(shard, Arc::clone(log))?;
     let voted = replica_log.vote().map_or(0, |vote| vote.leader_id.term);
     let led = log.last(shard).map_or(0, |(_, leader)| leader.term);
@@ -94,7 +101,7 @@ async fn take_over(
     let vote = Vote { leader_id, committed: true };
     submit_and_wait(&**log, |done| replica_log.vote_task(&vote, done)).await?;
     let (index, leader) = (machine.next(), records::leader_of(leader_id));
-    let payload = records::encode_membership(&sole_membership(replica, &here));
+    let payload = takeover_membership(shard);
     let row = LogRow { index, leader, kind: RowKind::Membership, payload };
     let stored = vec![row.clone()];
     submit_and_wait(&**log, |done| WriteTask::Append { shard, rows: stored, done }).await?;

@@ -74,6 +74,7 @@ mod psql;
 mod races;
 mod random_select;
 mod readiness;
+mod recovery;
 mod recurring_statements;
 mod redaction;
 mod references;

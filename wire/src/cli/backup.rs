@@ -12,7 +12,7 @@ use super::serve::stop_signal;
 use super::{directory, logging, print, runtime};
 use crate::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
-    RestoreOptions, RestoreTarget, Source,
+    RestoreOptions, RestoreTarget, Source, describe_effect,
 };
 use crate::config::Config;
 use crate::env::{SystemClock, SystemRandom};
@@ -201,6 +201,7 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
     };
     runtime::new()?.block_on(async {
         let copy = select_backup(&place, arguments.database.as_deref()).await?;
+        refuse_beyond_end(&copy, &options.wanted.until)?;
         let done = crate::backup::restore(&copy, &options).await?;
         directory::prepare(&arguments.data, None)?;
         let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), units::show);
@@ -208,8 +209,26 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
         print(&format!(
             "restored {events} events up to {at}; all checksums and aggregate versions verified"
         ))?;
-        print(&format!("start it with: rotabase start --data {}", arguments.data.display()))
+        done.losses.iter().try_for_each(|it| print(&describe_effect(it)))?;
+        print(&format!("start it with: rotabase start --data {}", arguments.data.display()))?;
+        match done.losses.len() {
+            0 => Ok(()),
+            losses => Err(CliError::Directory(format!(
+                "the backup lacks log entries, so {losses} transactions were not restored whole; all others were"
+            ))),
+        }
     })
+}
+
+/// Fails, naming the backup's end, if a time target is beyond it.
+fn refuse_beyond_end(copy: &Backup, until: &RecoveryTarget) -> Result<(), CliError> {
+    match (until, copy.at()) {
+        (RecoveryTarget::Instant(at), Some(end)) if *at > end => Err(CliError::Usage(format!(
+            "the backup ends before the requested time, at {}\nhint: Run `rotabase backup` again, or omit --until to restore the whole backup.",
+            units::show(end)
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn until(text: &str) -> Result<RecoveryTarget, CliError> {

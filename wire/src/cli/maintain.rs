@@ -16,7 +16,9 @@ use rotabase_raft::{NodeType, committed_end, recorded_node_type};
 
 use super::error::CliError;
 use super::{directory, print, runtime};
-use crate::backup::{ArchiveOptions, attach_archive, check_archive_readable};
+use crate::backup::{
+    ArchiveOptions, attach_archive, check_archive_readable, name_transaction, torn_for_good,
+};
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
 use crate::config::Config;
 use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
@@ -80,6 +82,9 @@ pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     let replica = rotabase_raft::is_read_replica(&store)?.then(ReplicaOptions::alone);
     let has_projections = recorded_node_type(&store)? == NodeType::Full;
     let mut problems = verify_log::<Schedule>("log", &store)?;
+    if problems == 0 && has_projections {
+        problems += verify_transactions(&store, replica.is_none() && !is_member(data))?;
+    }
     let has_uncommitted = store.shards().any(|shard| {
         store.index().applied(shard).map(|applied| applied.index) < store.marks(shard).last
     });
@@ -125,6 +130,18 @@ fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliEr
         report.problems
     ))?;
     Ok(report.problems)
+}
+
+/// Prints the torn transactions that no other node can complete, and returns their number.
+fn verify_transactions(store: &LogStore, is_alone: bool) -> Result<u64, CliError> {
+    let torn = torn_for_good(store, is_alone)?;
+    for transaction in torn.iter().take(PROBLEMS_PRINTED_MAX) {
+        print(&format!(
+            "log: {} is torn: some of its log entries are missing",
+            name_transaction(transaction)
+        ))?;
+    }
+    Ok(u64::try_from(torn.len()).unwrap_or(u64::MAX))
 }
 
 /// Opens the database so that the projections catch up with the log, and then checks their consistency.

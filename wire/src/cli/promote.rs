@@ -10,7 +10,8 @@ use super::backup::open_existing;
 use super::error::CliError;
 use super::{DataArguments, maintain, print, runtime};
 use crate::backup::{
-    ArchiveOptions, Survivor, SurvivorKind, check_archive, convert_with_archive, inspect_directory,
+    ArchiveOptions, Survivor, SurvivorKind, check_archive, convert_with_archive, describe_effect,
+    inspect_directory, planned_losses,
 };
 use crate::env::{SystemClock, SystemRandom};
 use crate::units;
@@ -127,6 +128,10 @@ fn convert(
     yes: bool,
     consequence: &str,
 ) -> Result<(), CliError> {
+    let prefix = if yes { "" } else { "with --yes: " };
+    for transaction in planned_losses(data, archive)? {
+        print(&format!("{prefix}{}", describe_effect(&transaction)))?;
+    }
     if !yes {
         print(&format!(
             "nothing was changed. With --yes, \"{}\" becomes a single-node database; {consequence}",

@@ -1,0 +1,144 @@
+//! `recover`, `restore` and `verify` on logs that hold only part of a transaction.
+
+use std::path::Path;
+use std::process::Command;
+
+use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::server::{Server, binary, make_sharded};
+use rotabase_tests::tool::{self, ProgramOutput};
+
+use super::released::unpack;
+
+fn rotabase(arguments: &[&str], data: &Path) -> ProgramOutput {
+    tool::run(Command::new(binary()).args(arguments).arg("--data").arg(data), "")
+}
+
+fn back_up(server: &Server, to: &str) {
+    let arguments = ["backup", "--from", &server.conninfo(), "--to", to];
+    tool::run(Command::new(binary()).args(arguments), "").expect_success();
+}
+
+fn insert(name: &str) -> String {
+    format!("INSERT INTO rotations (name) SELECT '{name}' FROM generate_series(1, 60);")
+}
+
+fn query(server: &Server, sql: &str) -> String {
+    let script = format!("SET statement_timeout = '60s'; {sql}");
+    server.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], &script).expect_success()
+}
+
+const NAMES: &str = "SELECT name, count(*) FROM rotations GROUP BY 1 ORDER BY 1;";
+
+#[test]
+fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
+    // Nodes 1 and 2 each lead two shards as their only voter, and node 3 only copies them.
+    let mut cluster = Cluster::start_with_shards(1, 4);
+    cluster.command(1, &["voters", "1"]).expect_success();
+    cluster.add();
+    cluster.add();
+    cluster.command(1, &["drain", "3"]).expect_success();
+    eventually("nodes 1 and 2 share the shards", || {
+        let shards = cluster.shards(1);
+        let led = |node| {
+            shards.iter().filter(|it| it.0 == node && it.1 == node && it.2.contains('3')).count()
+        };
+        (led("1") == 2 && led("2") == 2).then_some(()).ok_or(format!("{shards:?}"))
+    });
+    query(cluster.node(3), &format!("{} {NAMES}", insert("before")));
+    cluster.stop(3);
+    query(cluster.node(1), &insert("torn"));
+    let independent = "INSERT INTO rotations (name) VALUES ('independent');";
+    query(cluster.node(1), &independent.repeat(24));
+    let ends = "SELECT last_index FROM rotabase.shards WHERE shard IN (@) ORDER BY shard;";
+    let led = query(
+        cluster.node(1),
+        "SELECT string_agg(shard::text, ',') FROM rotabase.shards WHERE leader = 1;",
+    );
+    let ends = format!("SET rotabase.consistency = eventual; {}", ends.replace('@', &led));
+    cluster.kill(2);
+    cluster.restart(3);
+    eventually("node 3 has the shards of node 1", || {
+        let (has, wants) = (query(cluster.node(3), &ends), query(cluster.node(1), &ends));
+        (has == wants).then_some(()).ok_or(has)
+    });
+    cluster.stop(3);
+    cluster.kill(1);
+
+    let data = cluster.data(3);
+    rotabase(&["verify"], &data).expect_success();
+    assert!(rotabase(&["recover"], &data).out.contains("with --yes: dropped transaction"));
+    let report = rotabase(&["recover", "--yes"], &data).expect_success();
+    assert_eq!(report.matches("dropped transaction").count(), 1, "{report}");
+    rotabase(&["verify"], &data).expect_success();
+    let recovered = Server::start_on(&data, &[]);
+    let names = query(&recovered, &format!("{} {NAMES}", insert("later")));
+    let lines: Vec<&str> = names.lines().collect();
+    assert!(
+        matches!(lines[..], ["before|60", kept, "later|60"] if kept.starts_with("independent|")),
+        "{names}"
+    );
+
+    let (backup, restored) = (data.with_extension("backup"), data.with_extension("restored"));
+    back_up(&recovered, backup.to_str().unwrap());
+    rotabase(&["restore", "--from", backup.to_str().unwrap()], &restored).expect_success();
+    assert_eq!(query(&Server::start_on(&restored, &[]), NAMES), names);
+}
+
+#[test]
+fn torn_directory_and_backup_of_91ed30c_keep_all_later_writes() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack("91ed30c/torn.tar.gz", directory.path());
+    let path = |name: &str| directory.path().join(name);
+    let verified = rotabase(&["verify"], &path("data"));
+    assert!(!verified.success && verified.out.matches("is torn").count() == 2, "{verified:?}");
+    let restored =
+        rotabase(&["restore", "--from", path("backup").to_str().unwrap()], &path("restored"));
+    assert!(!restored.success && restored.err.contains("not restored whole"), "{restored:?}");
+
+    for name in ["data", "restored"] {
+        let mut server = Server::start_on(&path(name), &[]);
+        let report =
+            if name == "data" { server.wait_for_log("kept part") } else { restored.out.clone() };
+        for effect in ["dropped transaction", "builds on a dropped", "kept part of transaction"] {
+            assert!(report.contains(effect), "{effect} in {report}");
+        }
+        let rows = query(
+            &server,
+            "SELECT name, count(*), sum(legs) FROM rotations GROUP BY 1 ORDER BY 1;",
+        );
+        assert_eq!(rows, "before|60|0\nbuilt upon|24|1\nindependent|3|0\nlater|60|0\n");
+        assert!(server.terminate().success());
+        rotabase(&["verify"], &path(name)).expect_success();
+    }
+}
+
+#[test]
+fn restore_refuses_a_target_outside_the_backup() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let location = path("backup").to_str().unwrap().to_owned();
+    let restore = |until: &str, name| {
+        rotabase(&["restore", "--from", &location, "--until", until], &path(name))
+    };
+    let write = |server: &Server| {
+        query(server, &format!("{} SHOW rotabase.position;", insert("r"))).trim().to_owned()
+    };
+    make_sharded(&path("original"));
+    let original = Server::start_on(&path("original"), &[]);
+    let first = write(&original);
+    back_up(&original, &location);
+    restore(&first, "fork").expect_success();
+    let foreign = write(&Server::start_on(&path("fork"), &[]));
+    for _ in 0..8 {
+        write(&original);
+    }
+    back_up(&original, &location);
+    for (until, cause) in [
+        (&*foreign, "does not belong to the history"),
+        ("0:1048575,99:5", "names shard 99"),
+        ("2999-01-01 00:00Z", "ends before the requested time, at 20"),
+    ] {
+        let refused = restore(until, "refused");
+        assert!(!refused.success && refused.err.contains(cause), "{until}: {refused:?}");
+    }
+}
