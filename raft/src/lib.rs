@@ -64,6 +64,7 @@ pub use error::{KeyError, NodeError, WriteError};
 pub use feed::row_subscription::RowSubscription;
 pub use feed::subscription::Subscription;
 pub use metrics::{COMMIT_BOUNDS_MICROSECONDS, NodeMetrics};
+pub use net::feature::Feature;
 pub use node::computed::{AttemptError, Computed};
 pub use node::read_replica::is_read_replica;
 pub use node::rebootstrap::{origins, rebootstrap};

@@ -64,11 +64,12 @@ pub(crate) async fn open(
     })?;
     let address = advertised_address(&peer.address, &listener);
     let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
-    let Admission { cluster, shards, machine, members } = admission;
+    let Admission { cluster, shards, machine, members, level } = admission;
     let control = open_control(&config.path, failures, cluster)?;
     let identity = net::Identity { cluster, shards, machine };
     let network = Network::start(&identity, listener, Arc::clone(&peer.security));
     network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
+    network.raise_level(level);
     network.record_rollback_in(&control.shard_log()).map_err(SqlError::from)?;
     network.set_disk_reserve(Arc::clone(reserve));
     let options = ClusterOptions {
@@ -135,7 +136,7 @@ async fn open_data(
         store.record_bootstrap().await.map_err(SqlError::from)?;
     }
     let Identity { cluster, shards } = store.log_store().identity();
-    Ok((store, Admission { cluster, shards, machine, members: Vec::new() }))
+    Ok((store, Admission { cluster, shards, machine, members: Vec::new(), level: 0 }))
 }
 
 /// Requests admission from `seed`, retrying until it accepts or rejects this node.
@@ -209,9 +210,15 @@ async fn reject_member_address(
     // The last full node cannot be removed until its replacement has joined, and any of several lost ones may be it.
     let mut full_nodes = status.members.iter().filter(|it| it.node_type == NodeType::Full);
     let are_full = node_type == NodeType::Full && member.node_type == NodeType::Full;
-    if are_full && full_nodes.all(|it| !it.connected) {
+    // Neither can a voter without which write nodes would delete their logs.
+    let has_write_nodes =
+        status.members.iter().any(|it| it.node_type == NodeType::Write && it.machine != node);
+    let voters = status.members.iter().filter(|it| !it.draining).count();
+    let is_needed_voter =
+        has_write_nodes && !member.draining && voters <= status.placement.system.len();
+    if (are_full && full_nodes.all(|it| !it.connected)) || (is_needed_voter && !member.connected) {
         tracing::warn!(
-            "replacing node {node}, because no full node is connected; run `rotabase cluster remove {node} --peer {seed}` afterwards"
+            "replacing node {node}, which the cluster cannot spare; run `rotabase cluster remove {node} --peer {seed}` afterwards"
         );
         return Ok(());
     }

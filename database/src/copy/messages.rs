@@ -26,15 +26,12 @@ use crate::session::api::Execution;
 use crate::session::running;
 use crate::ssim_merge::{FiledAttributes, filing, missing_zones, with_offsets};
 
-/// The protocol version from which nodes know the layers of a filing.
-const AD_HOC_LAYER_PROTOCOL: u16 = 6;
-
 /// The number of lines per output chunk.
 const LINES_TOGETHER: usize = 4096;
 
 /// Fails with 55000 during a rolling upgrade while some node would misread the filings that an ASM leaves.
 pub(super) fn require_ad_hoc_layer(access: &Access) -> Result<()> {
-    if access.database.node().protocol_level() >= AD_HOC_LAYER_PROTOCOL {
+    if access.database.node().supports(rotabase_raft::Feature::AdHocFilings) {
         return Ok(());
     }
     let message = "applying an ASM requires a newer version on all nodes of the cluster";

@@ -46,9 +46,6 @@ use crate::transaction::open::BlockMemory;
 use crate::write_node::time_zones::TimeZoneCopies;
 use rotabase_backup::Archive;
 
-/// The first peer protocol version that supports write nodes.
-const WRITE_NODE_PROTOCOL: u16 = 6;
-
 /// A handle to an open database. Clones are cheap and refer to the same database.
 ///
 /// The database runs on its own threads. It closes when [`Database::close`] is called, or when its last handle,
@@ -412,7 +409,7 @@ impl Database {
     pub(crate) fn writes_archive(&self) -> bool {
         let node = &self.shared.node;
         let is_upgraded = |membership: &&Cluster| {
-            node.protocol_level() >= WRITE_NODE_PROTOCOL
+            node.supports(rotabase_raft::Feature::WriteNodes)
                 || !membership.state().write_nodes.is_empty()
         };
         match self.shared.membership().filter(is_upgraded) {

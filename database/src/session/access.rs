@@ -25,9 +25,6 @@ use crate::transaction::Transaction;
 use crate::write::StatementParts;
 use crate::write_node::refusal::refusal;
 
-/// The first peer protocol version that can read the data stored by the planning features.
-const PLANNING_PROTOCOL: u16 = 5;
-
 /// The session state that is passed to the code that executes statements.
 #[derive(Debug)]
 pub(crate) struct Access {
@@ -103,6 +100,10 @@ impl Access {
     pub(crate) fn note_stored(&mut self, outcome: &Outcome) {
         self.visibility.note_written(&outcome.positions);
         self.key.is_spent |= outcome.stored_key;
+        if !self.cluster_supports_planning() && self.note().is_some() {
+            let message = "the note was not stored, because it requires a newer version on all nodes of the cluster";
+            self.notices.warn(SqlState::WARNING, message);
+        }
         // An empty `emitted` does not mean that nothing was stored: the outcome of a `Write` has no event counts, and
         // only the log shows whether it stored a change.
         let emitted = &outcome.emitted;
@@ -124,23 +125,27 @@ impl Access {
         let requested = |name: &str| settings.requested.value(name);
         let application = requested("application_name");
         let correlation = requested("rotabase.correlation_id").filter(|it| !it.is_empty());
-        let note = requested("rotabase.note").filter(|it| !it.is_empty());
-        let note = note.or_else(|| self.settings.note().map(str::to_owned));
         Metadata {
             user: self.names.user().to_owned(),
             application: application.unwrap_or_else(|| settings.application_name.clone()),
             correlation: correlation.or_else(|| self.settings.correlation().map(str::to_owned)),
             transaction: self.transaction.name(),
-            note: note.filter(|_| self.cluster_supports_planning()),
+            note: self.note().filter(|_| self.cluster_supports_planning()),
             undoes: Box::default(),
             idempotency_key: self.settings.idempotency_key(),
         }
     }
 
+    /// Returns `rotabase.note`, including a value that the running statement has set.
+    fn note(&self) -> Option<String> {
+        let requested = self.settings.shared().requested.value("rotabase.note");
+        requested.filter(|it| !it.is_empty()).or_else(|| self.settings.note().map(str::to_owned))
+    }
+
     /// Returns whether every node of the cluster can read the data of the planning features: notes, undo records, time
     /// zones and airplanes with several rotations.
     pub(crate) fn cluster_supports_planning(&self) -> bool {
-        self.database.node().protocol_level() >= PLANNING_PROTOCOL
+        self.database.node().supports(rotabase_raft::Feature::Planning)
     }
 
     /// Fails with 55000 during a rolling upgrade while some node cannot read the data of the planning feature named by

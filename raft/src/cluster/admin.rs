@@ -12,10 +12,11 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::varint::{Reader, write_signed};
 use uuid::Uuid;
 
-use super::control::{Command, Member, Refusal};
+use super::control::{Command, Member};
 use super::fitness::HealthReport;
 use super::voter_placement::{Placement, Voters};
 use super::{DEADLINE, Inner, LoggedRows};
+use crate::net::feature::Feature;
 use crate::net::{AdminHandler, Security, ask_as_guest};
 use crate::node_type::NodeType;
 use crate::remote::codec::{Codec, pack, unpack};
@@ -25,11 +26,8 @@ use crate::shard::ShardStatus;
 /// The network time allowed for a response, in addition to the request's execution timeout.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The first version of the peer protocol that supports write nodes.
-const WRITE_NODE_PROTOCOL: u16 = 6;
-
-/// How long the admission of a write node waits for all members to report that version. A member that has just joined
-/// reports it once it is connected.
+/// How long the admission of a write node waits for all members to report support for it. A member that has just
+/// joined reports its version once it is connected.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The interval at which that admission checks the members' versions.
@@ -119,6 +117,8 @@ pub struct Admission {
     pub machine: MachineId,
     /// The ids and addresses of all members, including the new one.
     pub members: Vec<(MachineId, String)>,
+    /// The cluster's protocol level, or 0 if it is below [`Feature::StoredLevel`].
+    pub level: u16,
 }
 
 /// The status of a member, as seen by the reporting node.
@@ -168,35 +168,6 @@ impl ClusterStatus {
             && self.shards.iter().zip(&self.placement.shards).all(settled)
             && self.system.iter().zip([&self.placement.system]).all(settled)
     }
-
-    /// Returns a shard that would lose its quorum without `machine`.
-    fn needs(&self, machine: MachineId) -> Option<&ShardStatus> {
-        let there = |it: &MachineId| {
-            self.members.iter().any(|member| member.machine == *it && member.connected)
-        };
-        self.system.iter().chain(&self.shards).find(|shard| {
-            let votes = shard.voters.contains(&machine);
-            let left = shard.voters.iter().filter(|it| **it != machine && there(it)).count();
-            votes && left * 2 <= shard.voters.len()
-        })
-    }
-
-    /// Explains why `machine` cannot be removed. If another voter is down, the operator probably meant that node.
-    fn explain_lost_quorum(&self, shard: &ShardStatus, machine: MachineId) -> String {
-        let voters = shard.voters.len();
-        let refusal = format!(
-            "a shard with {voters} voters would lose its quorum without node {machine}: drain the node first"
-        );
-        let unreachable = self.members.iter().find(|member| {
-            !member.connected && member.machine != machine && shard.voters.contains(&member.machine)
-        });
-        match unreachable {
-            Some(member) => {
-                format!("{refusal}, or did you mean the unreachable node {}?", member.machine)
-            }
-            None => refusal,
-        }
-    }
 }
 
 /// Sends an admin request to the node at `address`. The inner error is the node's reason for rejecting it.
@@ -244,8 +215,9 @@ pub async fn join_as(
 
 /// Returns the reason for rejecting a write node while a member does not support it.
 fn older_member() -> String {
+    let version = Feature::WriteNodes.version();
     format!(
-        "write nodes require version {WRITE_NODE_PROTOCOL} of the peer protocol, but a member speaks an older protocol or has never connected: upgrade and start all nodes first"
+        "write nodes require version {version} of the peer protocol, but a member speaks an older protocol or has never connected: upgrade and start all nodes first"
     )
 }
 
@@ -265,13 +237,13 @@ pub(super) struct AdminService {
 }
 
 impl AdminHandler for AdminService {
-    fn answer(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+    fn answer(&self, question: Bytes, version: u16) -> BoxFuture<'static, Bytes> {
         let cluster = self.cluster.upgrade();
         Box::pin(async move {
             let answer = match (cluster, unpack::<AdminRequest>(&question)) {
                 (None, _) => Err("the node is shutting down".to_owned()),
                 (_, Err(error)) => Err(error.to_string()),
-                (Some(cluster), Ok(question)) => cluster.answer(question).await,
+                (Some(cluster), Ok(question)) => cluster.answer(question, version).await,
             };
             pack(&answer)
         })
@@ -279,7 +251,7 @@ impl AdminHandler for AdminService {
 }
 
 impl Inner {
-    async fn answer(&self, question: AdminRequest) -> Result<AdminResponse, String> {
+    async fn answer(&self, question: AdminRequest, version: u16) -> Result<AdminResponse, String> {
         if let Some(claim) = self.claimed.get().filter(|_| question != AdminRequest::Status) {
             return Err(format!("{claim}, but this node has lost its data: use another node"));
         }
@@ -289,35 +261,17 @@ impl Inner {
             return Err(format!("{rollback}: use another node"));
         }
         match question {
-            AdminRequest::Join { .. } if !self.view.state().write_nodes.is_empty() => {
- Err("the cluster has write nodes, which the release of the new node does not support: upgrade it first".to_owned())
-}
-AdminRequest::Join { address, token } => {
- self.admit(Member { address, token }, NodeType::Full).await.map(AdminResponse::Admitted)
-}
-AdminRequest::JoinAs { address, token, node_type } => {
- self.admit(Member { address, token }, node_type).await.map(AdminResponse::Admitted)
-}
+            AdminRequest::Join { address, token } => {
+                self.admit(Member { address, token }, NodeType::Full, version).await
+            }
+            AdminRequest::JoinAs { address, token, node_type } => {
+                self.admit(Member { address, token }, node_type, version).await
+            }
             AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
             AdminRequest::Condition => Ok(AdminResponse::Condition(self.condition())),
             AdminRequest::Report => self.report().map(AdminResponse::Report),
             AdminRequest::Remove(machine) => {
-                // The command checks this too, but only after the leaderships have been transferred.
-                if let Err(refusal @ Refusal::LastFullNode(_)) =
-                    self.view.state().check_removal(machine)
-                {
-                    return Err(refusal.to_string());
-                }
-                let status = self.status();
-                if status.shards.iter().any(|shard| !shard.stored && shard.voters.is_empty()) {
-                    return Err("this write node does not know the voters of all shards yet: retry, or use another node".to_owned());
-                }
-                if let Some(shard) = status.needs(machine) {
-                    return Err(status.explain_lost_quorum(shard, machine));
-                }
-                // Transfer its leaderships first, so that clients need not wait for elections.
-                self.transfer_from(machine).await;
-                self.run(Command::Remove(machine)).await
+                self.remove(machine).await.map(|()| AdminResponse::Done)
             }
             AdminRequest::Transfer(_, to) if !self.view.state().members.contains_key(&to) => {
                 Err(format!("node {to} is not a member of the cluster"))
@@ -353,7 +307,7 @@ AdminRequest::JoinAs { address, token, node_type } => {
     /// Waits until all members are known to support write nodes. They do if the cluster already has one.
     async fn require_write_node_support(&self) -> Result<(), String> {
         let until = tokio::time::Instant::now() + VERSION_TIMEOUT;
-        while self.control.protocol_level() < WRITE_NODE_PROTOCOL
+        while !self.control.supports(Feature::WriteNodes)
             && self.view.state().write_nodes.is_empty()
         {
             if tokio::time::Instant::now() >= until {
@@ -364,7 +318,21 @@ AdminRequest::JoinAs { address, token, node_type } => {
         Ok(())
     }
 
-    async fn admit(&self, member: Member, node_type: NodeType) -> Result<Admission, String> {
+    /// Admits a node whose release supports the protocol up to `version`.
+    async fn admit(
+        &self,
+        member: Member,
+        node_type: NodeType,
+        version: u16,
+    ) -> Result<AdminResponse, String> {
+        let has_write_nodes = !self.view.state().write_nodes.is_empty();
+        let needed = if has_write_nodes { Feature::WriteNodes.version() } else { 0 };
+        let level = self.control.protocol_level().max(needed);
+        if version < level {
+            return Err(format!(
+                "the cluster uses version {level} of the peer protocol, but the release of the new node supports only version {version}: upgrade it first"
+            ));
+        }
         let token = member.token;
         let command = match node_type {
             NodeType::Full => Command::Admit(member),
@@ -381,7 +349,13 @@ AdminRequest::JoinAs { address, token, node_type } => {
         let members =
             state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect();
         let (cluster, shards) = self.network.identity();
-        Ok(Admission { cluster, shards, machine: *machine, members })
+        Ok(AdminResponse::Admitted(Admission {
+            cluster,
+            shards,
+            machine: *machine,
+            members,
+            level,
+        }))
     }
 
     pub(super) fn status(&self) -> ClusterStatus {
@@ -540,6 +514,10 @@ impl Codec for Admission {
         self.shards.put(out);
         self.machine.put(out);
         self.members.put(out);
+        // A lower level admits releases that do not expect this field.
+        if self.level >= Feature::StoredLevel.version() {
+            self.level.put(out);
+        }
     }
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -548,6 +526,7 @@ impl Codec for Admission {
             shards: Codec::get(from)?,
             machine: Codec::get(from)?,
             members: Codec::get(from)?,
+            level: if from.remaining() > 0 { Codec::get(from)? } else { 0 },
         })
     }
 }

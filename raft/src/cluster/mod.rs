@@ -24,28 +24,25 @@ pub mod fitness;
 mod foreign_claim;
 mod health_poll;
 mod log_repair;
+mod managed_node;
 mod manager;
 mod network;
+mod removal;
 mod report;
 pub(crate) mod resume_replication;
 mod transfer;
 mod view;
 pub mod voter_placement;
 
-use std::fmt::Debug;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt as _;
-use openraft::base::BoxFuture;
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::feed::Feed;
-use rotabase_engine::position::{LogIndex, ShardId};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -57,17 +54,18 @@ use self::control::{ClusterId, ClusterState, Command, Control, Member};
 use self::fitness::LeaderFitness;
 use self::health_poll::Conditions;
 pub use self::log_repair::{LoggedRows, RepairSource, known_members};
+use self::managed_node::ManagedNode;
 pub use self::network::ClusterNetwork;
 use self::view::View;
 use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
+use crate::net::feature::Feature;
 use crate::net::{AdminHandler, Claim, Members, Rollback, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{Machine, MachineId};
 use crate::request::Request;
 use crate::runtime;
-use crate::shard::ShardStatus;
 use crate::storage::aggregate_source::Store;
 use crate::transport::Transport;
 
@@ -101,163 +99,6 @@ pub struct ClusterOptions {
     pub timing: Timing,
     /// The maximum tolerated clock offset between members.
     pub clock_offset_max: Duration,
-}
-
-/// The domain-independent interface through which the cluster manages the control node and the data node.
-pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
-    /// Attempts one membership step in each locally led shard, toward the target voters in `voters`. Returns whether
-    /// any step was attempted, even if it failed.
-    fn reconcile<'a>(
-        &'a self,
-        state: &'a ClusterState,
-        voters: &'a [Voters],
-        write_nodes: &'a Voters,
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, bool>;
-
-    /// Transfers one leadership to a node not in `unfit`, if that improves the balance. Returns whether it did.
-    fn balance<'a>(
-        &'a self,
-        voters: &'a [Voters],
-        unfit: &'a [MachineId],
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, bool>;
-
-    /// Transfers the leaderships of `machine` to other reachable voters, where possible.
-    fn transfer_from<'a>(
-        &'a self,
-        machine: MachineId,
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, ()>;
-
-    /// Transfers this node's leaderships to reachable voters not in `unfit`.
-    fn hand_over<'a>(
-        &'a self,
-        unfit: &'a [MachineId],
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, ()>;
-
-    /// Returns whether the node's disk is full.
-    fn is_full(&self) -> bool;
-
-    /// Makes the node reject commands and strong reads, because it is no longer a member.
-    fn retire(&self);
-
-    /// Sets the members to which the node announces the shards that it leads.
-    fn announce_to(&self, members: Vec<MachineId>);
-
-    /// Transfers a shard's leadership to node `to`.
-    fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>>;
-
-    /// Returns the status of each shard.
-    fn status(&self) -> Vec<ShardStatus>;
-
-    /// Reads a shard's log entries starting at `from`, for a member that is repairing its log.
-    fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>>;
-}
-
-impl<D: Domain> ManagedNode for Node<D> {
-    fn reconcile<'a>(
-        &'a self,
-        state: &'a ClusterState,
-        voters: &'a [Voters],
-        write_nodes: &'a Voters,
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, bool> {
-        manager::reconcile(self, state, voters, write_nodes, |machine| network.reaches(machine))
-            .boxed()
-    }
-
-    fn balance<'a>(
-        &'a self,
-        voters: &'a [Voters],
-        unfit: &'a [MachineId],
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, bool> {
-        let can_lead = |machine| network.reaches(machine) && !unfit.contains(&machine);
-        manager::balance(self, voters, can_lead).boxed()
-    }
-
-    fn hand_over<'a>(
-        &'a self,
-        unfit: &'a [MachineId],
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, ()> {
-        async move {
-            let here = self.inner.config.machine.id;
-            for status in Self::status(self) {
-                let leads = status.leader.is_some_and(|leader| leader.id == here);
-                let can_lead =
-                    |it: &MachineId| *it != here && network.reaches(*it) && !unfit.contains(it);
-                let other = status.voters.into_iter().find(can_lead);
-                if let Some(other) = other.filter(|_| leads)
-                    && let Err(error) = self.transfer_local(status.shard, other).await
-                {
-                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
-                }
-            }
-        }
-        .boxed()
-    }
-
-    fn is_full(&self) -> bool {
-        self.inner.log.is_full()
-    }
-
-    fn announce_to(&self, members: Vec<MachineId>) {
-        self.inner.announcements.set_recipients(members);
-    }
-
-    fn retire(&self) {
-        self.inner.removed.store(true, Ordering::Release);
-    }
-
-    fn transfer_from<'a>(
-        &'a self,
-        machine: MachineId,
-        network: &'a dyn ClusterNetwork,
-    ) -> BoxFuture<'a, ()> {
-        async move {
-            for status in Self::status(self) {
-                let led = status.leader.is_some_and(|leader| leader.id == machine);
-                let here = self.inner.config.machine.id;
-                let there = |it: &MachineId| *it == here || network.reaches(*it);
-                let mut others = status.voters.into_iter().filter(|voter| *voter != machine);
-                let other = others.find(there);
-                if let Some(other) = other.filter(|_| led)
-                    && let Err(error) = self.transfer_leader(status.shard, other).await
-                {
-                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
-                }
-            }
-        }
-        .boxed()
-    }
-
-    fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>> {
-        async move {
-            if shard.0 >= self.shards() {
-                return Err(format!("shard {shard} does not exist"));
-            }
-            self.transfer_leader(shard, to).await.map_err(|error| {
-                let status = &Self::status(self)[usize::from(shard.0)];
-                if status.leader.is_some() && !status.voters.contains(&to) {
-                    format!("node {to} is not a voter of shard {shard}")
-                } else {
-                    error.to_string()
-                }
-            })
-        }
-        .boxed()
-    }
-
-    fn status(&self) -> Vec<ShardStatus> {
-        Self::status(self)
-    }
-
-    fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>> {
-        log_repair::logged_rows(self, shard, from).boxed()
-    }
 }
 
 /// A handle to this node's cluster membership. Cloning it is cheap.
@@ -471,6 +312,7 @@ impl Inner {
     /// Updates the network's member list from the cluster state.
     fn apply_members(&self) {
         let state = self.view.state();
+        self.network.raise_level(state.level);
         if state.last < self.machine.id {
             // The local system shard has not yet reached this node's admission, so its member list is outdated. Keep
             // the list received at join time.
@@ -549,6 +391,26 @@ impl Inner {
         }
     }
 
+    /// Records the protocol version that all members support as the cluster's level, if this node leads the system shard.
+    async fn raise_level(&self) {
+        let state = self.view.state();
+        if state.last < self.machine.id {
+            return;
+        }
+        self.apply_members();
+        let level = self.control.protocol_level();
+        // Older releases cannot store the level, but this node can remember it.
+        self.network.raise_level(level);
+        let leads = || self.control.status().iter().all(|shard| shard.leading);
+        if level > state.level
+            && level >= Feature::StoredLevel.version()
+            && leads()
+            && let Err(error) = self.execute(Command::RaiseLevel(level, state.last)).await
+        {
+            tracing::info!(%error, "could not record the protocol level");
+        }
+    }
+
     /// Reconciles shard memberships and balances leaders until the cluster is closed.
     async fn reconcile(self: Arc<Self>) {
         let mut stopped = self.stop.subscribe();
@@ -558,6 +420,7 @@ impl Inner {
                 let mut changed = false;
                 self.yield_leaderships().await;
                 self.count_shards(&state).await;
+                self.raise_level().await;
                 self.apply_write_nodes(&self.view.state());
                 // Members of both types store the system shard.
                 let write_nodes = [&Voters::new(), &state.write_nodes];

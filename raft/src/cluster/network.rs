@@ -27,6 +27,9 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// connect.
     fn admitted_up_to(&self, machine: MachineId);
 
+    /// Records that the cluster has reached a protocol level. A network whose nodes all run one build ignores it.
+    fn raise_level(&self, _level: u16) {}
+
     /// Returns a watch that becomes `true` when a peer reports that this node was removed.
     fn removal_notice(&self) -> watch::Receiver<bool>;
 
@@ -68,6 +71,10 @@ impl ClusterNetwork for Network {
 
     fn admitted_up_to(&self, machine: MachineId) {
         Self::admitted_up_to(self, machine);
+    }
+
+    fn raise_level(&self, level: u16) {
+        Self::raise_level(self, level);
     }
 
     fn removal_notice(&self) -> watch::Receiver<bool> {

@@ -17,10 +17,10 @@ use super::frame;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::MachineId;
 
-/// The newest supported version of the peer protocol.
-pub const PROTOCOL_VERSION: u16 = 6;
+/// The newest supported version of the peer protocol. [`super::feature`] lists the features of each version.
+pub const PROTOCOL_VERSION: u16 = 7;
 
-/// The oldest supported version. It is that of the last release, which allows rolling upgrades.
+/// The oldest supported version. It is that of the first release, which allows rolling upgrades from all.
 pub const PROTOCOL_VERSION_OLDEST: u16 = 4;
 
 /// An inclusive range of supported protocol versions.
@@ -196,7 +196,7 @@ async fn greet(connection: &mut Connection, hello: &Hello, version: u16) -> io::
 pub(super) async fn welcome(
     connection: &mut Connection,
     versions: Versions,
-    examine: impl FnOnce(&Hello) -> Option<Rejection>,
+    examine: impl FnOnce(&Hello, u16) -> Option<Rejection>,
 ) -> io::Result<(Hello, u16)> {
     in_time(async {
         let mut magic = [0; MAGIC.len()];
@@ -212,7 +212,7 @@ pub(super) async fn welcome(
         // The greeting of an unsupported version cannot be decoded.
         let (hello, refusal) = if versions.include(version) {
             let hello = unpack::<Hello>(&hello).map_err(|error| malformed(&error))?;
-            let refusal = examine(&hello);
+            let refusal = examine(&hello, version);
             (Some(hello), refusal)
         } else {
             (None, Some(Rejection::of_version(version, versions)))

@@ -78,11 +78,11 @@ pub(super) async fn accept(shared: Arc<NetworkState>, listener: TcpListener) {
 async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let mut connection = shared.secure(socket).await?;
-    let examine = |hello: &_| shared.examine(hello);
+    let examine = |hello: &_, version| shared.examine(hello, version);
     let (hello, version) = welcome(&mut connection, shared.versions, examine).await?;
     tracing::debug!(machine = %hello.from, purpose = ?hello.purpose, version, "called");
     if hello.purpose == Purpose::Guest {
-        return serve_guest(shared, connection).await;
+        return serve_guest(shared, connection, version).await;
     }
     let (reading, mut writing) = tokio::io::split(connection);
     let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);
@@ -104,7 +104,11 @@ async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> 
 }
 
 /// Serves the single request of a guest connection.
-async fn serve_guest(shared: &Arc<NetworkState>, mut connection: Connection) -> io::Result<()> {
+async fn serve_guest(
+    shared: &Arc<NetworkState>,
+    mut connection: Connection,
+    version: u16,
+) -> io::Result<()> {
     use tokio::io::AsyncWriteExt as _;
     let read = frame::read(&mut connection, GUEST_BYTES_MAX);
     let body = tokio::time::timeout(SILENCE_MAX, read)
@@ -115,7 +119,7 @@ async fn serve_guest(shared: &Arc<NetworkState>, mut connection: Connection) -> 
         _ => return Err(malformed("a non-member may send only one request")),
     };
     let Some(guests) = shared.guests.get() else { return Ok(()) };
-    let answer = guests.answer(question).await;
+    let answer = guests.answer(question, version).await;
     connection.write_all(&frame::single(kind::ANSWER, &answer)).await?;
     connection.flush().await
 }

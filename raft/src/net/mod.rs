@@ -17,6 +17,7 @@
 //! - The requests on one connection are delivered in order and at most once.
 
 mod claim;
+pub mod feature;
 pub mod frame;
 pub mod handshake;
 pub mod host;
@@ -106,8 +107,8 @@ impl Security for Plain {
 
 /// The handler for guests: clients that connect without a member identity, such as joining nodes and administrators.
 pub trait AdminHandler: Debug + Send + Sync + 'static {
-    /// Handles an encoded request and returns the encoded response.
-    fn answer(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
+    /// Handles an encoded request and returns the encoded response. `version` is the guest's protocol version.
+    fn answer(&self, question: Bytes, version: u16) -> BoxFuture<'static, Bytes>;
 }
 
 /// The identity that a node presents in handshakes.
@@ -290,9 +291,15 @@ impl Network {
     }
 
     /// Returns the highest protocol version that all members support. Features of later versions must not be sent or
-    /// logged yet. A disconnected member counts with its last version, and one that never connected with the oldest.
+    /// logged yet. It is at least the level of [`Network::raise_level`]. Beyond that, a disconnected member counts with
+    /// its last version, and one that never connected with the oldest.
     pub fn level(&self) -> u16 {
         self.shared.level()
+    }
+
+    /// Records that the cluster has reached a protocol level, which never falls again.
+    pub fn raise_level(&self, level: u16) {
+        self.shared.spoken.raise_level(level);
     }
 
     /// Persists the members' protocol versions in `log`'s metadata, and loads those of the last run. Call it before
@@ -363,7 +370,7 @@ impl NetworkState {
     }
 
     /// Returns the reason to reject a connection, if there is one.
-    fn examine(&self, hello: &Hello) -> Option<Rejection> {
+    fn examine(&self, hello: &Hello, version: u16) -> Option<Rejection> {
         if hello.purpose == Purpose::Guest {
             return None;
         }
@@ -379,6 +386,8 @@ impl NetworkState {
             format!("this is node {here}, not {}", hello.to)
         } else if let Some(rollback) = self.rollback.detected() {
             rollback.to_string()
+        } else if version < self.spoken.level() {
+            format!("the cluster uses protocol version {}, not {version}", self.spoken.level())
         } else if !self.hears(from) {
             // A higher id may belong to a new member whose admission has not replicated here yet.
             removed = from.0 <= self.last.load(Ordering::Acquire);
@@ -394,7 +403,7 @@ impl NetworkState {
         let Versions { oldest, newest } = self.versions;
         let others = members.into_iter().filter(|machine| *machine != self.machine);
         let spoken = |machine| self.spoken.by(machine).unwrap_or(oldest).clamp(oldest, newest);
-        others.map(spoken).min().unwrap_or(newest)
+        others.map(spoken).min().unwrap_or(newest).max(self.spoken.level())
     }
 
     fn is_member(&self, machine: MachineId) -> bool {
@@ -509,6 +518,10 @@ impl Transport for Space {
 
     fn level(&self) -> u16 {
         self.shared.level()
+    }
+
+    fn report_rollback(&self, leader: MachineId) {
+        self.shared.record_rollback(leader);
     }
 
     fn pending_reads(&self) -> PendingReads {

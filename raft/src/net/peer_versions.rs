@@ -1,7 +1,8 @@
 //! Tracks the protocol version that each member last used.
 //!
 //! A member that is down still counts with its last version, even after this node restarts. A cluster that loses a
-//! minority thus keeps all its features.
+//! minority thus keeps all its features. The record also holds the cluster's level, for a node that has joined but has not
+//! received the cluster state yet.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,6 +19,9 @@ use crate::storage::shard_log::{ShardLog, submit_and_wait};
 /// The name of the log metadata record that stores the versions.
 const RECORD: &str = "spoken";
 
+/// The key of the cluster's level among the versions. No member has this id.
+const LEVEL: MachineId = MachineId(0);
+
 /// The last negotiated protocol version of each peer.
 #[derive(Debug, Default)]
 pub(super) struct PeerVersions(watch::Sender<BTreeMap<MachineId, u16>>);
@@ -31,6 +35,19 @@ impl PeerVersions {
     /// Records the version negotiated with a peer.
     pub(super) fn note(&self, machine: MachineId, version: u16) {
         self.0.send_if_modified(|all| all.insert(machine, version) != Some(version));
+    }
+
+    /// Returns the level that the cluster is known to have reached, or 0.
+    pub(super) fn level(&self) -> u16 {
+        self.by(LEVEL).unwrap_or(0)
+    }
+
+    /// Records that the cluster has reached `level`, unless a higher one is known.
+    pub(super) fn raise_level(&self, level: u16) {
+        self.0.send_if_modified(|all| {
+            let known = all.entry(LEVEL).or_default();
+            std::mem::replace(known, level.max(*known)) < level
+        });
     }
 
     /// Loads the versions from `log`'s metadata, and persists changes there while the log is open.

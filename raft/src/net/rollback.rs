@@ -3,6 +3,8 @@
 //! A heartbeat names the newest entry that the follower has acknowledged to that leader. A follower that lacks the entry
 //! has been rolled back, and may also have forgotten votes. Raft is unsafe with such a voter, so the node stops all Raft
 //! traffic in every shard. It records the fact on disk, because a later leader has no record of the acknowledgements.
+//!
+//! A write node also counts as rolled back if it is announced as the voter of a replica that it does not have.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -29,7 +31,7 @@ const RECORD: &str = "rolled_back";
 pub struct Rollback {
     /// The node that was rolled back.
     pub machine: MachineId,
-    /// Peer address of the leader whose heartbeat revealed the rollback.
+    /// Peer address of the leader whose message revealed the rollback.
     pub peer: String,
 }
 
@@ -39,7 +41,7 @@ impl Rollback {
         let Self { machine, peer } = self;
         format!(
             "Stop the node, run `rotabase cluster remove {machine} --peer {peer}`, and start the node on an empty data \
-             directory with `--join {peer}`."
+             directory with `--join {peer}`. If the removal is refused, let the node join first."
         )
     }
 }
@@ -128,7 +130,7 @@ impl NetworkState {
         }
     }
 
-    fn record_rollback(&self, leader: MachineId) {
+    pub(super) fn record_rollback(&self, leader: MachineId) {
         // The leader's address is unknown if it joined after the disk snapshot was taken. The remedy then shows a
         // placeholder.
         let peer = self.address_of(leader).unwrap_or_else(|| "PEER_ADDRESS".to_owned());

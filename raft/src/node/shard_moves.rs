@@ -38,6 +38,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 enum MoveStep {
     Create(PlacedReplica),
     Delete(PlacedReplica),
+    /// The node votes with a replica that it neither stores nor has deleted. Its disk was restored from a snapshot.
+    ReportLoss,
 }
 
 /// Returns the next step that brings a shard's records on node `here` in line with a committed membership.
@@ -52,9 +54,12 @@ fn next_step(
             membership.index > stored.since && listed.is_none_or(|it| it.id != stored.id);
         return is_removed.then_some(MoveStep::Delete(stored));
     }
-    // A voter that is not stored here was lost, for example by restoring the disk from a snapshot.
     let is_new = |id| Some(id) > records.deleted || planted::has(Bug::ReplicaIdReused);
-    let new = listed.filter(|it| !it.is_voter && is_new(it.id))?;
+    let new = listed.filter(|it| is_new(it.id))?;
+    // Only a learner that has caught up becomes a voter, so this node once stored it.
+    if new.is_voter {
+        return Some(MoveStep::ReportLoss);
+    }
     Some(MoveStep::Create(PlacedReplica { id: new.id, since: membership.index }))
 }
 
@@ -101,6 +106,11 @@ async fn follow_membership<D: Domain>(
                 replica.create(&*node.log, shard).await?;
             }
             (Some(MoveStep::Delete(replica)), _) => delete(node, shard, replica).await?,
+            (Some(MoveStep::ReportLoss), _) => {
+                let leader = node.remote_leader(shard, None).unwrap_or_default();
+                node.transport.report_rollback(leader);
+                break;
+            }
             (None, Some(replica)) if node.shard(shard).is_none() => {
                 let (opened, task) = common.open_replica(shard, replica.id).await?;
                 node.shards.insert(opened, task);
@@ -176,7 +186,8 @@ mod tests {
         let records = PlacedRecords { stored: None, deleted: Some(ReplicaId(7)) };
         assert_eq!(step(records, 20, Some((7, false))), None);
         assert_eq!(step(records, 10, Some((6, false))), None);
-        assert_eq!(step(records, 30, Some((8, true))), None);
+        assert_eq!(step(records, 30, Some((8, true))), Some(MoveStep::ReportLoss));
+        assert_eq!(step(records, 20, Some((7, true))), None);
         assert_eq!(step(records, 30, Some((8, false))), Some(MoveStep::Create(placed(8, 30))));
     }
 }

@@ -65,6 +65,11 @@ impl<D: Domain> Node<D> {
         self.inner.transport.level()
     }
 
+    /// Returns whether every member of the cluster supports a feature.
+    pub fn supports(&self, feature: crate::Feature) -> bool {
+        self.protocol_level() >= feature.version()
+    }
+
     /// Whether every shard has a leader and no error, and the storage accepts writes. Always `false` on a read replica,
     /// whose shards have no leaders.
     pub fn is_healthy(&self) -> bool {

@@ -10,13 +10,11 @@ use rotabase_engine::position::ShardId;
 use tokio::sync::Notify;
 
 use crate::metrics::add;
+use crate::net::feature::Feature;
 use crate::node::NodeInner;
 use crate::remote::codec::pack;
 use crate::remote::message::LeaderRequest;
 use crate::replica::type_config::MachineId;
-
-/// The first protocol version with leases.
-const PACING_PROTOCOL: u16 = 6;
 
 /// The interval over which readers and entries are counted.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -108,7 +106,7 @@ pub(crate) async fn manage_leases<D: Domain>(node: Weak<NodeInner<D>>, demand: A
             }
         } else if has_ended {
             unread_intervals = (unread_intervals + 1) % INTERVALS_PER_GRANT;
-            if unread_intervals == 0 && node.transport.level() >= PACING_PROTOCOL {
+            if unread_intervals == 0 && node.transport.level() >= Feature::Pacing.version() {
                 for leader in remote_leaders(&node) {
                     send_lease(&node, leader, true);
                     granted.insert(leader);

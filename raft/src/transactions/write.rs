@@ -33,9 +33,6 @@ pub const PIECE_REQUESTS_MAX: usize = 16384;
 /// The maximum number of open [`Write`]s on a node.
 pub const WRITES_MAX: usize = 4096;
 
-/// The first peer protocol version that can read idempotency keys.
-const IDEMPOTENCY_PROTOCOL: u16 = 6;
-
 /// An atomic write whose requests are decided in pieces. Dropping it without a commit aborts it.
 #[derive(Debug)]
 pub struct Write<D: Domain> {
@@ -99,7 +96,7 @@ impl<D: Domain> Node<D> {
 
     /// Returns whether every member of the cluster can read idempotency keys.
     pub fn supports_idempotency_keys(&self) -> bool {
-        self.protocol_level() >= IDEMPOTENCY_PROTOCOL
+        self.supports(crate::Feature::IdempotencyKeys)
     }
 
     /// Waits for the statements that currently reserve any of these aggregates. They may have been decided before a row

@@ -112,6 +112,10 @@ pub trait Transport: Debug + Send + Sync + 'static {
         PROTOCOL_VERSION
     }
 
+    /// Stops all Raft traffic, because an announcement of `leader` shows that this node has lost a replica. See
+    /// [`Rollback`](crate::net::Rollback).
+    fn report_rollback(&self, _leader: MachineId) {}
+
     /// Returns the counter of the reads that wait for heartbeats. Only a transport that delays heartbeats watches it.
     fn pending_reads(&self) -> PendingReads {
         PendingReads::default()

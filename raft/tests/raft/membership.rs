@@ -38,7 +38,8 @@ impl Member {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let cluster = Uuid::from_u128(77);
         let machine = MachineId(1);
-        let admission = Admission { cluster, shards: SHARDS, machine, members: Vec::new() };
+        let admission =
+            Admission { cluster, shards: SHARDS, machine, members: Vec::new(), level: 0 };
         Self::open(listener, admission).await
     }
 
@@ -56,7 +57,7 @@ impl Member {
     }
 
     async fn open(listener: TcpListener, admission: Admission) -> Self {
-        let Admission { cluster, shards, machine: id, members } = admission;
+        let Admission { cluster, shards, machine: id, members, .. } = admission;
         let machine = Machine { id, address: listener.local_addr().unwrap().to_string() };
         let identity = Identity { cluster, shards, machine: id };
         let network = Network::start(&identity, listener, Arc::new(Plain));

@@ -197,7 +197,7 @@ async fn malformed_input_closes_only_its_connection() {
 struct Echo;
 
 impl AdminHandler for Echo {
-    fn answer(&self, question: Bytes) -> futures::future::BoxFuture<'static, Bytes> {
+    fn answer(&self, question: Bytes, _: u16) -> futures::future::BoxFuture<'static, Bytes> {
         Box::pin(async move { question })
     }
 }

@@ -124,7 +124,7 @@ async fn nodes_without_a_common_version_do_not_connect() {
 struct Echo;
 
 impl AdminHandler for Echo {
-    fn answer(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+    fn answer(&self, question: Bytes, _: u16) -> BoxFuture<'static, Bytes> {
         Box::pin(async move { question })
     }
 }

@@ -12,6 +12,7 @@ use rotabase_engine::log::{self, LogOptions};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::repair::EntrySource as _;
 use rotabase_engine::verify::verify;
+use rotabase_raft::Feature;
 use rotabase_raft::cluster::control::{self, ClusterId, ClusterState, Command, Control, Refusal};
 use rotabase_raft::cluster::{
     AdminRequest, AdminResponse, Admission, Cluster, ClusterOptions, RepairSource, ask, join_as,
@@ -24,6 +25,7 @@ use rotabase_raft::transport::CallFailure;
 use rotabase_raft::type_config::{Machine, MachineId};
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeType, stores_shard};
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use uuid::Uuid;
 
@@ -61,7 +63,7 @@ impl Member {
     async fn bootstrap(versions: Versions) -> Self {
         let machine = MachineId(1);
         let admission =
-            Admission { cluster: CLUSTER, shards: SHARDS, machine, members: Vec::new() };
+            Admission { cluster: CLUSTER, shards: SHARDS, machine, members: Vec::new(), level: 0 };
         Self::open(listen().await.0, admission, NodeType::Full, versions).await
     }
 
@@ -287,6 +289,19 @@ async fn write_node_coordinates_and_repairs_without_the_shards_that_it_lacks() {
     close_all(members).await;
 }
 
+/// Sends an admin request as a release with an older protocol would, and returns the refusal.
+async fn ask_with_version(address: &str, version: u16, request: &AdminRequest) -> String {
+    let listener = listen().await;
+    let relay = async {
+        let (mut guest, _) = listener.0.accept().await.unwrap();
+        let mut member = tokio::net::TcpStream::connect(address).await.unwrap();
+        guest.read_exact(&mut [0; 10]).await.unwrap();
+        member.write_all(&[b"rotabase", version.to_be_bytes().as_slice()].concat()).await.unwrap();
+        let _ = tokio::io::copy_bidirectional(&mut guest, &mut member).await;
+    };
+    tokio::join!(ask(&listener.1, &Plain, request), relay).0.unwrap().unwrap_err()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_exchange_messages_and_older_releases_cannot_join() {
     let full = Member::bootstrap(Versions::SUPPORTED).await;
@@ -302,15 +317,21 @@ async fn peers_exchange_messages_and_older_releases_cannot_join() {
         assert!(tokio::time::Instant::now() < until, "the handler does not respond");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let old = AdminRequest::Join { address: listen().await.1, token: 9 };
-    let refused = ask(full.address(), &Plain, &old).await.unwrap().unwrap_err();
-    assert!(refused.contains("has write nodes"), "{refused}");
+    eventually("the level is stored", || full.cluster.state().level == PROTOCOL_VERSION).await;
+    let join = AdminRequest::Join { address: listen().await.1, token: 9 };
+    let refused = ask_with_version(full.address(), PROTOCOL_VERSION - 1, &join).await;
+    assert!(refused.contains("upgrade it first"), "{refused}");
+    // An admitted node that never connects does not lower the level.
+    ask(full.address(), &Plain, &join).await.unwrap().unwrap();
+    eventually("all know the new member", || write.cluster.state().members.len() == 3).await;
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    assert_eq!([&full, &write].map(|it| it.node.protocol_level()), [PROTOCOL_VERSION; 2]);
     close_all(vec![write, full]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn write_node_is_refused_while_a_member_speaks_an_older_protocol() {
-    let older = Versions { newest: PROTOCOL_VERSION - 1, ..Versions::SUPPORTED };
+    let older = Versions { newest: Feature::WriteNodes.version() - 1, ..Versions::SUPPORTED };
     let first = Member::bootstrap(older).await;
     let second = Member::join(&first, NodeType::Full).await;
     eventually("the second node has the members", || second.cluster.state().members.len() == 2)

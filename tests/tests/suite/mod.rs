@@ -14,6 +14,7 @@ mod builds;
 mod changes;
 mod clocks;
 mod cluster;
+mod cluster_writes;
 mod columns;
 mod concurrent_loads;
 mod connection_startup;

@@ -78,3 +78,29 @@ fn a_rolled_back_member_stops_voting_and_prints_how_to_replace_it() {
     cluster.wait_for_voters(&[1, 2, 4]);
     assert_eq!(run(cluster.node(3), "SELECT count(*) FROM rotations;"), count);
 }
+
+#[test]
+fn a_write_node_that_lost_a_moved_shard_reports_a_rollback() {
+    let mut cluster = Cluster::start_with_shards(1, 1);
+    cluster.command(1, &["voters", "1"]).expect_success();
+    cluster.add();
+    cluster.add_with(&["--node-type", "write"]);
+    let (data, snapshot) = (cluster.data(3), cluster.data(3).with_extension("snapshot"));
+    cluster.stop(3);
+    tool::run(Command::new("cp").arg("-a").arg(&data).arg(&snapshot), "").expect_success();
+    cluster.restart(3);
+    cluster.command(1, &["voters", "3"]).expect_success();
+    cluster.wait_for_voters(&[1, 2, 3]);
+    // After this restart, no leader remembers an acknowledgement of node 3.
+    for node in [3, 2, 1] {
+        cluster.stop(node);
+    }
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(&snapshot, &data).unwrap();
+    for node in [1, 2, 3] {
+        cluster.restart(node);
+    }
+    cluster.node(3).wait_for_log(REMOVE);
+    let (status, body) = cluster.node(3).http("/readyz");
+    assert!(status.contains("503") && body.contains(REMOVE), "{status} {body}");
+}

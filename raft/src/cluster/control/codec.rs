@@ -58,6 +58,10 @@ pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
             member.put(out);
             11
         }
+        Event::LevelRaised(level) => {
+            level.put(out);
+            12
+        }
     };
     EventKind { event_type, schema_version: 1 }
 }
@@ -80,6 +84,7 @@ pub(super) fn decode_event(kind: EventKind, payload: &[u8]) -> Result<Event, Dec
             Event::ShardPlaced(shard, voters.into_iter().collect())
         }
         (11, 1) => Event::WriteNodeAdmitted(Codec::get(&mut from)?, Codec::get(&mut from)?),
+        (12, 1) => Event::LevelRaised(Codec::get(&mut from)?),
         (event_type, _) => return Err(from.error(format!("unknown type {event_type}"))),
     };
     from.finish()?;
@@ -95,6 +100,11 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
         Command::AdmitWriteNode(member) => {
             out.push(10);
             member.put(out);
+        }
+        Command::RaiseLevel(level, last) => {
+            out.push(11);
+            level.put(out);
+            last.put(out);
         }
         Command::Move(machine, address) => {
             out.push(2);
@@ -153,6 +163,7 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
             to: Codec::get(&mut from)?,
         },
         10 => Command::AdmitWriteNode(Codec::get(&mut from)?),
+        11 => Command::RaiseLevel(Codec::get(&mut from)?, Codec::get(&mut from)?),
         tag => return Err(from.error(format!("unknown command type {tag}"))),
     };
     from.finish()?;
@@ -229,9 +240,12 @@ pub(super) fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {
     state.draining.iter().copied().collect::<Vec<_>>().put(out);
     state.shards.put(out);
     state.placement.put(out);
-    // Without write nodes, the encoding stays readable for releases that do not support them.
-    if !state.write_nodes.is_empty() {
+    // Without write nodes and a level, the encoding stays readable for releases that do not support them.
+    if !state.write_nodes.is_empty() || state.level > 0 {
         state.write_nodes.iter().copied().collect::<Vec<_>>().put(out);
+    }
+    if state.level > 0 {
+        state.level.put(out);
     }
 }
 
@@ -252,6 +266,9 @@ pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
     }
     if from.remaining() > 0 {
         state.write_nodes = Vec::<MachineId>::get(&mut from)?.into_iter().collect();
+    }
+    if from.remaining() > 0 {
+        state.level = Codec::get(&mut from)?;
     }
     from.finish()?;
     Ok(state)

@@ -68,6 +68,8 @@ pub struct ClusterState {
     pub catalog: Option<Bytes>,
     /// The number of times that the catalog was replaced.
     pub catalog_revision: u64,
+    /// The protocol version that every present and future member supports, or 0 until it is recorded. It never falls.
+    pub level: u16,
 }
 
 impl Default for ClusterState {
@@ -82,6 +84,7 @@ impl Default for ClusterState {
             placement: Placement::default(),
             catalog: None,
             catalog_revision: 0,
+            level: 0,
         }
     }
 }
@@ -103,7 +106,15 @@ impl ClusterState {
         members.filter(|(id, _)| !self.write_nodes.contains(id))
     }
 
-    /// Checks that a node is a member, and that a full node would remain without it.
+    /// Returns whether the shards would have fewer voters without a member.
+    fn is_needed_as_voter(&self, machine: MachineId) -> bool {
+        let eligible = self.eligible();
+        eligible.contains(&machine)
+            && voters_of(self.voters, eligible.len() - 1) < voters_of(self.voters, eligible.len())
+    }
+
+    /// Checks that a node is a member, that a full node would remain without it, and that no write node would lose its
+    /// votes and therefore delete its logs.
     pub(super) fn check_removal(&self, machine: MachineId) -> Result<(), Refusal> {
         is_member(self, machine)?;
         if self.members.len() == 1 {
@@ -111,6 +122,10 @@ impl ClusterState {
         }
         if self.full_nodes().all(|(id, _)| id == machine) {
             return Err(Refusal::LastFullNode(machine));
+        }
+        let keeps_write_node = self.write_nodes.iter().any(|id| *id != machine);
+        if keeps_write_node && self.is_needed_as_voter(machine) {
+            return Err(Refusal::TooFew(machine));
         }
         Ok(())
     }
@@ -154,6 +169,8 @@ pub enum Command {
     },
     /// Replace the catalog, provided that it has the given revision.
     ReplaceCatalog(u64, Bytes),
+    /// Raise the protocol level, unless a node was admitted after the one with the given id.
+    RaiseLevel(u16, MachineId),
 }
 
 /// A change to the cluster state.
@@ -181,6 +198,8 @@ pub enum Event {
     VotersPlaced(Placement),
     /// The target voters of one shard were set.
     ShardPlaced(ShardId, Voters),
+    /// All members were found to support a higher protocol version.
+    LevelRaised(u16),
 }
 
 /// The reason why a cluster command was refused.
@@ -204,9 +223,9 @@ pub enum Refusal {
     /// The catalog was changed concurrently.
     #[error("the catalog was changed concurrently")]
     CatalogChanged,
-    /// Draining the node would leave too few members for the current number of voters.
+    /// Draining or removing the node would leave too few members for the current number of voters.
     #[error(
-        "removing or draining node {0} would leave too few nodes for the configured voters: add a node or reduce the number of voters"
+        "removing or draining node {0} would leave too few nodes for the configured voters: let a replacement join first, or reduce the number of voters"
     )]
     TooFew(MachineId),
     /// The target node is being drained.
@@ -263,6 +282,9 @@ impl Domain for Control {
             Command::CountShards(shards) => {
                 (state.shards == 0).then_some(Event::ShardsCounted(*shards))
             }
+            Command::RaiseLevel(level, last) => {
+                (*level > state.level && *last == state.last).then_some(Event::LevelRaised(*level))
+            }
             Command::Drain(machine) => drain(state, *machine)?,
             Command::Restore(machine) => {
                 is_member(state, *machine)?;
@@ -309,6 +331,7 @@ impl Domain for Control {
                 state.draining.remove(machine);
             }
             Event::VotersWanted(voters) => state.voters = *voters,
+            Event::LevelRaised(level) => state.level = *level,
             Event::ShardsCounted(shards) => state.shards = *shards,
             Event::MemberDrained(machine) => {
                 state.draining.insert(*machine);
@@ -403,14 +426,10 @@ fn is_member(state: &ClusterState, machine: MachineId) -> Result<(), Refusal> {
 /// Drains a member, unless that would reduce the number of voters per shard.
 fn drain(state: &ClusterState, machine: MachineId) -> Result<Option<Event>, Refusal> {
     is_member(state, machine)?;
-    let eligible = state.eligible();
-    if !eligible.contains(&machine) {
-        return Ok(None);
-    }
-    if voters_of(state.voters, eligible.len() - 1) < voters_of(state.voters, eligible.len()) {
+    if state.is_needed_as_voter(machine) {
         return Err(Refusal::TooFew(machine));
     }
-    Ok(Some(Event::MemberDrained(machine)))
+    Ok((!state.draining.contains(&machine)).then_some(Event::MemberDrained(machine)))
 }
 
 /// Returns a shard's target voters with `from` replaced by `to`.

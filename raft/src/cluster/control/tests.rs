@@ -38,12 +38,15 @@ fn node_ids_are_not_reused_and_admission_is_idempotent() {
         Command::CountShards(4),
         Command::CountShards(9),
         Command::WantVoters(5),
+        Command::RaiseLevel(8, MachineId(3)),
+        Command::RaiseLevel(7, MachineId(3)),
+        Command::RaiseLevel(9, MachineId(2)),
         Command::ReplaceCatalog(0, Bytes::from_static(b"roles")),
     ]);
     assert_eq!((state.shards, state.placement.shards.len()), (4, 4));
     assert_eq!(state.members.keys().copied().collect::<Vec<_>>(), [MachineId(1), MachineId(3)]);
     assert_eq!(state.members[&MachineId(1)].address, "elsewhere:1");
-    assert_eq!((state.voters, state.catalog_revision), (5, 1));
+    assert_eq!((state.voters, state.catalog_revision, state.level), (5, 1, 8));
 }
 
 fn four_members() -> Vec<Command> {

@@ -28,6 +28,7 @@ use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
 use crate::cluster::{AdminRequest, AdminResponse, ClusterNetwork};
+use crate::net::handshake::PROTOCOL_VERSION;
 use crate::net::{AdminHandler, Claim, Members, Traffic};
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
@@ -142,7 +143,7 @@ impl SimulatedNetwork {
     ) -> Result<AdminResponse, String> {
         let guests = self.with(machine, |attached| attached.guests.clone()).flatten();
         let guests = guests.ok_or_else(|| "no response".to_owned())?;
-        let answer = guests.answer(pack(question)).await;
+        let answer = guests.answer(pack(question), PROTOCOL_VERSION).await;
         unpack::<Result<AdminResponse, String>>(&answer).map_err(|error| error.to_string())?
     }
 
@@ -326,7 +327,7 @@ impl ClusterNetwork for Attachment {
         Box::pin(async move {
             let (there, back) = ways?;
             tokio::time::sleep(there).await;
-            let answer = guests?.answer(question).await;
+            let answer = guests?.answer(question, PROTOCOL_VERSION).await;
             tokio::time::sleep(back).await;
             Some(answer)
         })

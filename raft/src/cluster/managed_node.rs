@@ -1,0 +1,196 @@
+//! The operations that cluster management performs on the control node and the data node.
+
+use std::fmt::Debug;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use openraft::base::BoxFuture;
+use rotabase_engine::domain::Domain;
+use rotabase_engine::position::{LogIndex, Positions, ShardId};
+
+use super::control::ClusterState;
+use super::voter_placement::Voters;
+use super::{ClusterNetwork, DEADLINE, LoggedRows, log_repair, manager};
+use crate::node::Node;
+use crate::replica::type_config::MachineId;
+use crate::shard::ShardStatus;
+
+/// How long a node may take to catch up before it decides about a removal. It outlasts an election.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// The domain-independent interface through which the cluster manages the control node and the data node.
+pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
+    /// Attempts one membership step in each locally led shard, toward the target voters in `voters`. Returns whether
+    /// any step was attempted, even if it failed.
+    fn reconcile<'a>(
+        &'a self,
+        state: &'a ClusterState,
+        voters: &'a [Voters],
+        write_nodes: &'a Voters,
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, bool>;
+
+    /// Transfers one leadership to a node not in `unfit`, if that improves the balance. Returns whether it did.
+    fn balance<'a>(
+        &'a self,
+        voters: &'a [Voters],
+        unfit: &'a [MachineId],
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, bool>;
+
+    /// Transfers the leaderships of `machine` to other reachable voters, where possible.
+    fn transfer_from<'a>(
+        &'a self,
+        machine: MachineId,
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, ()>;
+
+    /// Transfers this node's leaderships to reachable voters not in `unfit`.
+    fn hand_over<'a>(
+        &'a self,
+        unfit: &'a [MachineId],
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, ()>;
+
+    /// Waits until the node has applied all entries that are committed in the shards that it stores.
+    fn catch_up(&self) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Returns whether the node's disk is full.
+    fn is_full(&self) -> bool;
+
+    /// Makes the node reject commands and strong reads, because it is no longer a member.
+    fn retire(&self);
+
+    /// Sets the members to which the node announces the shards that it leads.
+    fn announce_to(&self, members: Vec<MachineId>);
+
+    /// Transfers a shard's leadership to node `to`.
+    fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Returns the status of each shard.
+    fn status(&self) -> Vec<ShardStatus>;
+
+    /// Reads a shard's log entries starting at `from`, for a member that is repairing its log.
+    fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>>;
+}
+
+impl<D: Domain> ManagedNode for Node<D> {
+    fn reconcile<'a>(
+        &'a self,
+        state: &'a ClusterState,
+        voters: &'a [Voters],
+        write_nodes: &'a Voters,
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, bool> {
+        manager::reconcile(self, state, voters, write_nodes, |machine| network.reaches(machine))
+            .boxed()
+    }
+
+    fn balance<'a>(
+        &'a self,
+        voters: &'a [Voters],
+        unfit: &'a [MachineId],
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, bool> {
+        let can_lead = |machine| network.reaches(machine) && !unfit.contains(&machine);
+        manager::balance(self, voters, can_lead).boxed()
+    }
+
+    fn hand_over<'a>(
+        &'a self,
+        unfit: &'a [MachineId],
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, ()> {
+        async move {
+            let here = self.inner.config.machine.id;
+            for status in Self::status(self) {
+                let leads = status.leader.is_some_and(|leader| leader.id == here);
+                let can_lead =
+                    |it: &MachineId| *it != here && network.reaches(*it) && !unfit.contains(it);
+                let other = status.voters.into_iter().find(can_lead);
+                if let Some(other) = other.filter(|_| leads)
+                    && let Err(error) = self.transfer_local(status.shard, other).await
+                {
+                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
+                }
+            }
+        }
+        .boxed()
+    }
+
+    fn catch_up(&self) -> BoxFuture<'_, Result<(), String>> {
+        let caught_up = async {
+            let committed = self.read_barrier(DEADLINE).await.map_err(|error| error.to_string())?;
+            let mut stored = Positions::default();
+            for shard in self.stored_shards() {
+                stored.advance(shard, committed.get(shard));
+            }
+            self.inner.feed.reach(&stored).await;
+            Ok(())
+        };
+        let lags = |_| Err("this node is still catching up".to_owned());
+        tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up)
+            .map(move |it| it.unwrap_or_else(lags))
+            .boxed()
+    }
+
+    fn is_full(&self) -> bool {
+        self.inner.log.is_full()
+    }
+
+    fn announce_to(&self, members: Vec<MachineId>) {
+        self.inner.announcements.set_recipients(members);
+    }
+
+    fn retire(&self) {
+        self.inner.removed.store(true, Ordering::Release);
+    }
+
+    fn transfer_from<'a>(
+        &'a self,
+        machine: MachineId,
+        network: &'a dyn ClusterNetwork,
+    ) -> BoxFuture<'a, ()> {
+        async move {
+            for status in Self::status(self) {
+                let led = status.leader.is_some_and(|leader| leader.id == machine);
+                let here = self.inner.config.machine.id;
+                let there = |it: &MachineId| *it == here || network.reaches(*it);
+                let mut others = status.voters.into_iter().filter(|voter| *voter != machine);
+                let other = others.find(there);
+                if let Some(other) = other.filter(|_| led)
+                    && let Err(error) = self.transfer_leader(status.shard, other).await
+                {
+                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
+                }
+            }
+        }
+        .boxed()
+    }
+
+    fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>> {
+        async move {
+            if shard.0 >= self.shards() {
+                return Err(format!("shard {shard} does not exist"));
+            }
+            self.transfer_leader(shard, to).await.map_err(|error| {
+                let status = &Self::status(self)[usize::from(shard.0)];
+                if status.leader.is_some() && !status.voters.contains(&to) {
+                    format!("node {to} is not a voter of shard {shard}")
+                } else {
+                    error.to_string()
+                }
+            })
+        }
+        .boxed()
+    }
+
+    fn status(&self) -> Vec<ShardStatus> {
+        Self::status(self)
+    }
+
+    fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>> {
+        log_repair::logged_rows(self, shard, from).boxed()
+    }
+}

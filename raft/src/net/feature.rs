@@ -1,0 +1,32 @@
+//! The features that need a minimum version of the peer protocol on every member.
+//!
+//! To add one, raise [`super::handshake::PROTOCOL_VERSION`] and list the feature here with that version. Check
+//! [`crate::Node::supports`] before its first message or event. The cluster raises its level by itself.
+
+/// A kind of message or stored data that older releases cannot read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Feature {
+    /// Notes, undo records, time zones and airplanes with several rotations.
+    Planning,
+    /// Idempotency keys in the metadata of events.
+    IdempotencyKeys,
+    /// The filings that an ASM leaves.
+    AdHocFilings,
+    /// The leases of replication on demand.
+    Pacing,
+    /// Members that store only some shards.
+    WriteNodes,
+    /// The protocol level in the cluster state.
+    StoredLevel,
+}
+
+impl Feature {
+    /// Returns the first protocol version that has the feature.
+    pub const fn version(self) -> u16 {
+        match self {
+            Self::Planning => 5,
+            Self::IdempotencyKeys | Self::AdHocFilings | Self::Pacing | Self::WriteNodes => 6,
+            Self::StoredLevel => 7,
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Writes on a cluster member see all acknowledged rows, and keep their features and copies while members come and go.
+
+use rotabase_tests::cluster::{Cluster, eventually};
+use tokio_postgres::SimpleQueryMessage;
+
+#[tokio::test]
+async fn a_write_sees_rows_that_another_node_has_acknowledged() {
+    let cluster = Cluster::start_with_shards(3, 4);
+    let (first, second) = (cluster.node(1).connect().await, cluster.node(2).connect().await);
+    let statements = [
+        "UPDATE legs SET service_type = 'C' WHERE flight_number = @",
+        "UPDATE legs SET service_type = 'C' WHERE id = '#'",
+        "DELETE FROM legs WHERE id IN ('#', '#')",
+        "DELETE FROM legs WHERE flight_number = @",
+        "WITH d AS (DELETE FROM legs WHERE flight_number = @ RETURNING 1) SELECT * FROM d",
+        "INSERT INTO rotations (name) SELECT 'r' FROM legs WHERE flight_number = @",
+        "SELECT 1 FROM legs WHERE flight_number = @ FOR UPDATE",
+    ];
+    let insert = first.prepare(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, \
+         arrival_time) VALUES ('XX', $1, '2027-03-01', 'MUC', 'HAM', '2027-03-01 06:00Z', '2027-03-01 07:15Z') \
+         RETURNING id::text",
+    );
+    let insert = insert.await.unwrap();
+    for (number, statement) in (1..=140_i32).zip(statements.iter().cycle()) {
+        let id: String = first.query_one(&insert, &[&number]).await.unwrap().get(0);
+        let statement = statement.replace('@', &number.to_string()).replace('#', &id);
+        let result = second.simple_query(&statement).await.unwrap();
+        assert!(
+            matches!(result.last(), Some(SimpleQueryMessage::CommandComplete(1))),
+            "{statement}"
+        );
+    }
+}
+
+#[test]
+fn notes_and_keys_work_on_all_nodes_while_members_are_unknown() {
+    let mut cluster = Cluster::start_with_shards(3, 2);
+    cluster.kill(3);
+    let joined = cluster.add();
+    let write = |cluster: &Cluster, node: usize, name: &str| {
+        let script = format!(
+            "SET rotabase.note = '{name}'; SET rotabase.idempotency_key = '{name}'; \
+             INSERT INTO rotations (name) VALUES ('{name}'); SELECT count(*) FROM changes WHERE note = '{name}';"
+        );
+        let printed = eventually("the shards have leaders", || {
+            let printed = cluster
+                .node(node)
+                .psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"], &script);
+            if printed.err.contains("57P03") { Err(printed.err) } else { Ok(printed) }
+        });
+        assert_eq!(printed.expect_success(), "1\n", "{name}");
+    };
+    write(&cluster, joined, "on the new node");
+    cluster.kill(joined);
+    cluster.restart(joined);
+    write(&cluster, joined, "after its restart");
+}
+
+#[test]
+fn remove_keeps_the_only_reachable_full_node_and_the_copies_of_write_nodes() {
+    let mut cluster = Cluster::start_with_shards(1, 2);
+    let writers = [(); 3].map(|()| cluster.add_with(&["--node-type", "write"]));
+    let second = cluster.add();
+    for node in [1, second] {
+        cluster.command(1, &["drain", &node.to_string()]).expect_success();
+    }
+    cluster.wait_for_voters(&writers);
+    let assert_refused = |cluster: &Cluster, node: usize, cause: &str| {
+        let printed = cluster.command(1, &["remove", &node.to_string()]);
+        assert!(!printed.success && printed.err.contains(cause), "{printed:?}");
+    };
+    cluster.kill(second);
+    eventually("the second full node is missed", || {
+        let status = cluster.command(1, &["status"]).out;
+        status.contains("unreachable").then_some(()).ok_or(status)
+    });
+    assert_refused(&cluster, 1, "only reachable full node");
+    let lost = writers[2];
+    cluster.kill(lost);
+    assert_refused(&cluster, lost, "let a replacement join first");
+    // The replacement may take the address of the lost node.
+    std::fs::remove_dir_all(cluster.data(lost)).unwrap();
+    cluster.restart_with(lost, &["--node-type", "write"]);
+    eventually("the lost node is removed", || {
+        let printed = cluster.command(1, &["remove", &lost.to_string()]);
+        printed.success.then_some(()).ok_or(printed.err)
+    });
+    cluster.wait_for_voters(&[writers[0], writers[1], second + 1]);
+}
