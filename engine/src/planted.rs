@@ -86,11 +86,13 @@ pub enum Bug {
     ReplicaIdReused,
     /// A commit that is coordinated on a write node is acknowledged before recovery has logged its outcomes.
     OutcomeAssumed,
+    /// A recovery, promotion or restore keeps transactions that lack entries.
+    TornKept,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 38] = [
+    pub const ALL: [Self; 39] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -129,6 +131,7 @@ impl Bug {
         Self::KeyFencesSkipped,
         Self::ReplicaIdReused,
         Self::OutcomeAssumed,
+        Self::TornKept,
     ];
 }
 

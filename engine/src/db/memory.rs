@@ -46,7 +46,7 @@ pub struct DiskFaults {
     pub syncs: u32,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Database {
     families: BTreeMap<String, Table>,
     log: Vec<WalRecord>,
@@ -101,6 +101,13 @@ impl MemoryDisk {
     /// Creates an empty disk.
     pub fn new() -> Arc<Self> {
         Arc::default()
+    }
+
+    /// Copies the database at `from` to the path `to` of another disk, as it would be after its process exited.
+    pub fn copy_to(&self, from: &Path, other: &Self, to: &Path) {
+        let mut database = self.state.lock().databases.get(from).cloned().unwrap_or_default();
+        database.recover();
+        other.state.lock().databases.insert(to.to_owned(), database);
     }
 
     /// Makes the next operations fail.

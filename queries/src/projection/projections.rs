@@ -270,6 +270,13 @@ impl Projections {
         Ok(Stepped { projections, follower })
     }
 
+    /// Writes the applied rows to the database, so that a simulation can compare them there.
+    #[doc(hidden)]
+    pub fn flush(&self) -> Result<()> {
+        let store = self.shared.current.read().store.clone();
+        store.map_or(Ok(()), |store| store.flush())
+    }
+
     /// Returns the latest snapshot. It covers at least the positions reached before the call.
     pub fn snapshot(&self) -> Snapshot {
         self.shared.current.read().snapshot.clone()

@@ -1,8 +1,8 @@
 //! Simulates continuous backup under faults, followed by restore and disaster recovery.
 //!
 //! The backup task is killed at random times and resumes from a random node. At the end, one database is restored from
-//! the backup, to a point in time or to its end. Another is recovered from one machine's disk. Each must serve and
-//! contain the expected events.
+//! the backup, to a point in time or to its end. Another is recovered from one machine's final disk, and a third from an
+//! earlier one ([`crate::survivor`]). Each must serve and contain the expected events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,6 +23,7 @@ use crate::machine::{CLUSTER, Machine, Process, Role, SHARDS, Site};
 use crate::network_conditions::Conditions;
 use crate::oracles::entries;
 use crate::random::SeededRandom;
+use crate::survivor::Survivor;
 use rotabase_raft::type_config::MachineId;
 
 /// The time limit for a restored or recovered database to start serving.
@@ -101,8 +102,14 @@ async fn take(
     Ok(())
 }
 
-/// Restores the backup and recovers one machine's disk, then compares both with the committed events.
-pub(crate) async fn check(world: &World, copies: &Backups, site: &Site, random: &SeededRandom) {
+/// Restores the backup and recovers two disks, then compares each with the committed events. Returns the number of
+/// transactions that the survivor's recovery dropped.
+pub(crate) async fn check(
+    world: &World,
+    (copies, survivor): (&Backups, &Survivor),
+    site: &Site,
+    random: &SeededRandom,
+) -> usize {
     let machines = world.machines();
     let complete: Vec<_> =
         machines.iter().filter(|machine| machine.role != Role::WriteNode).collect();
@@ -110,7 +117,7 @@ pub(crate) async fn check(world: &World, copies: &Backups, site: &Site, random: 
         let process = machine.process()?;
         Some(happened(&entries(&*process.node.feed()).ok()?))
     });
-    let Some(all) = sound else { return };
+    let Some(all) = sound else { return 0 };
     for machine in &machines {
         machine.kill(false, |unsynced| unsynced);
     }
@@ -127,12 +134,16 @@ pub(crate) async fn check(world: &World, copies: &Backups, site: &Site, random: 
     if let Err(error) = check_copy(&all, copies, site, random).await {
         world.history.wrong(format!("a database of a copy: {error}"));
     }
+    survivor.check(&all, site, random).await.unwrap_or_else(|error| {
+        world.history.wrong(format!("a database of a lagging node: {error}"));
+        0
+    })
 }
 
 /// An event without its log position, which changes if recovery resolves its transaction later.
-type Event = (ShardId, Vec<u8>, u64, Timestamp, Option<Uuid>);
+pub(crate) type Event = (ShardId, Vec<u8>, u64, Timestamp, Option<Uuid>);
 
-fn same(events: &[CommittedEvent]) -> BTreeSet<Event> {
+pub(crate) fn same(events: &[CommittedEvent]) -> BTreeSet<Event> {
     let event = |it: &CommittedEvent| {
         (it.shard, it.aggregate.clone(), it.version.0, it.timestamp, it.transaction)
     };
@@ -168,8 +179,19 @@ async fn check_copy(
     let instant = times.get(random.index(times.len().max(1))).copied();
     let until =
         instant.filter(|_| random.chance(500)).map_or(RecoveryTarget::End, RecoveryTarget::Instant);
+    let events = restore(copy, until.clone(), site, random).await?;
+    compare(all, &events, &until, at)
+}
+
+/// Restores a backup on a new machine, and returns its events.
+pub(crate) async fn restore(
+    copy: Backup,
+    until: RecoveryTarget,
+    site: &Site,
+    random: &SeededRandom,
+) -> Result<Vec<CommittedEvent>, String> {
     let machine = Machine::alone(None, site, random.split());
-    let wanted = RestoreTarget { until: until.clone(), latest_time: None };
+    let wanted = RestoreTarget { until, latest_time: None };
     let restored = machine.convert_to_single_node(|store| {
         Box::pin(async move {
             let restored = copy.restore(&wanted, |shard, rows| {
@@ -180,8 +202,7 @@ async fn check_copy(
         })
     });
     restored.await?;
-    let events = serve(&machine).await?;
-    compare(all, &events, &until, at)
+    serve(&machine).await
 }
 
 fn compare(
@@ -222,18 +243,24 @@ fn compare(
     }
 }
 
-/// Boots a single node, waits until it has resolved all in-doubt transactions, and returns its events.
+/// Boots a single node, and returns its events.
 async fn serve(machine: &Arc<Machine>) -> Result<Vec<CommittedEvent>, String> {
+    let events = entries(&*serving(machine).await?.node.feed()).map(|entries| happened(&entries));
+    machine.kill(false, |unsynced| unsynced);
+    events
+}
+
+/// Boots a single node, and waits until it has resolved all in-doubt transactions and answers reads.
+pub(crate) async fn serving(machine: &Arc<Machine>) -> Result<Process, String> {
     machine.boot();
     let until = tokio::time::Instant::now() + TIMEOUT;
     loop {
         if let Some(process) = machine.process()
             && process.node.status().iter().all(|shard| shard.leading)
             && process.node.open_prepares() == 0
+            && process.projections().reached(&process.node.applied())
         {
-            let events = entries(&*process.node.feed()).map(|entries| happened(&entries));
-            machine.kill(false, |unsynced| unsynced);
-            return events;
+            return Ok(process);
         }
         if let Some(failure) = machine.take_failure() {
             return Err(failure);

@@ -9,7 +9,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_raft::type_config::MachineId;
 
 use crate::clients::World;
-use crate::machine::{Machine, Role, SHARDS};
+use crate::machine::{Machine, Process, Role, SHARDS};
 use crate::network_conditions::Conditions;
 use crate::operator::{AdminOperation, Operator};
 use crate::random::SeededRandom;
@@ -75,6 +75,12 @@ pub enum Fault {
     Remove,
     /// A machine's disk is lost, and a new machine replaces it.
     DiskLoss,
+    /// A new machine joins while a member is down.
+    JoinWhileDown,
+    /// A clock is temporarily off by years while another machine is down.
+    ClockWhileDown,
+    /// A leader with a slow disk loses entries that its followers have, and restarts at once.
+    LeaderCrash,
     /// A vote moves, and a write node loses power just as it opens or deletes a replica.
     CrashDuringMove,
     /// All full nodes are lost for good, and a new one is rebuilt from the write nodes.
@@ -86,7 +92,7 @@ impl Fault {
     pub const OF_WRITE_NODES: [Self; 2] = [Self::CrashDuringMove, Self::FullNodeLoss];
 
     /// All kinds that any cluster can have.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 26] = [
         Self::Loss,
         Self::Duplication,
         Self::Delay,
@@ -110,6 +116,9 @@ impl Fault {
         Self::MoveShard,
         Self::Remove,
         Self::DiskLoss,
+        Self::JoinWhileDown,
+        Self::ClockWhileDown,
+        Self::LeaderCrash,
     ];
 
     /// Whether the fault applies to a single-node database, which has no peers and cannot repair its log.
@@ -210,9 +219,6 @@ impl FaultInjector {
 
     /// Injects a fault. Returns false if the current state does not allow it.
     async fn bring(&mut self, fault: Fault) -> bool {
-        if fault == Fault::ClockYears {
-            self.set_clock_right();
-        }
         let random = &self.random;
         let machine = self.machine();
         match fault {
@@ -240,16 +246,11 @@ impl FaultInjector {
                 let seconds = i64::try_from(random.below(7200)).expect("small") - 3600;
                 machine.clock.jump(seconds * 1_000_000);
             }
-            Fault::ClockYears => {
-                let years = *random.pick(&[-3, -1, 2, 20]);
-                machine.clock.jump(years * 365 * 86_400_000_000);
-                self.world.transactions.note_clock_jump(years);
-                self.out_of_time = Some(Arc::clone(&machine));
-                tokio::time::sleep(random.milliseconds(20, 3000)).await;
-                if self.random.chance(700) {
-                    self.set_clock_right();
-                }
+            Fault::ClockYears => self.shift_by_years(machine).await,
+            Fault::JoinWhileDown | Fault::ClockWhileDown => {
+                return self.while_down(&machine, fault).await;
             }
+            Fault::LeaderCrash => self.crash_leader(&machine).await,
             Fault::Crash => self.crash(&machine, false).await,
             Fault::TornWrite => self.crash(&machine, true).await,
             Fault::PowerCut => self.cut_power().await,
@@ -278,6 +279,49 @@ impl FaultInjector {
             }
         }
         true
+    }
+
+    /// Sets a clock off by years for a random time, and then usually corrects it.
+    async fn shift_by_years(&mut self, machine: Arc<Machine>) {
+        self.set_clock_right();
+        machine.clock.jump(*self.random.pick(&[-3, -1, 2, 20]) * 365 * 86_400_000_000);
+        self.out_of_time = Some(machine);
+        tokio::time::sleep(self.random.milliseconds(20, 3000)).await;
+        if self.random.chance(700) {
+            self.set_clock_right();
+        }
+    }
+
+    /// Starts a join or shifts a clock while `down` is stopped. Returns false if no join can start.
+    async fn while_down(&mut self, down: &Arc<Machine>, fault: Fault) -> bool {
+        down.kill(false, |unsynced| self.random.index(unsynced + 1));
+        let is_injected =
+            fault == Fault::ClockWhileDown || self.operator.begin(AdminOperation::Join);
+        match fault {
+            Fault::ClockWhileDown => self.shift_by_years(self.machine()).await,
+            _ => tokio::time::sleep(self.random.milliseconds(20, 2000)).await,
+        }
+        down.boot();
+        is_injected
+    }
+
+    /// Slows a machine's disk until it has applied entries that it has not synced, and then restarts it without them.
+    async fn crash_leader(&self, machine: &Arc<Machine>) {
+        let has_unsynced_commits = |process: Process| {
+            let synced = |shard| process.store.log_store().marks(shard).durable;
+            let mut led = process.node.status().into_iter().filter(|status| status.leading);
+            led.any(|status| Some(status.applied) > synced(status.shard))
+        };
+        machine.slow_down(400);
+        for _ in 0..AMBUSH_MILLISECONDS {
+            if machine.process().is_some_and(has_unsynced_commits) {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+        machine.kill(false, |_| 0);
+        machine.slow_down(0);
+        machine.boot();
     }
 
     /// Waits for a random time, then usually heals all partitions.

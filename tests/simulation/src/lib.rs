@@ -35,6 +35,7 @@ mod oracles;
 mod panics;
 mod planning;
 mod random;
+mod survivor;
 mod tasks;
 mod transactions;
 mod workload;
@@ -68,6 +69,7 @@ use machine::{Machine, Role, Site};
 use network_conditions::Conditions;
 use operator::Operator;
 use planning::Undoable;
+use survivor::Survivor;
 use tasks::Tasks;
 use transactions::Transactions;
 use workload::{Statement, Workload};
@@ -162,6 +164,8 @@ pub struct Report {
     pub faults: BTreeMap<Fault, u32>,
     /// The number of replicas that write nodes deleted.
     pub deleted_replicas: usize,
+    /// The number of transactions that the recovery of a lagging node dropped.
+    pub dropped: usize,
     /// The errors that caused processes to restart.
     pub restarts: Vec<String>,
     /// The timeline, if [`Options::notes`] is set.
@@ -240,6 +244,7 @@ fn run_here(options: Options) -> Report {
         batched: [0; 2],
         faults: BTreeMap::new(),
         deleted_replicas: 0,
+        dropped: 0,
         restarts: Vec::new(),
         notes: Vec::new(),
     });
@@ -257,6 +262,7 @@ struct Simulation {
     shown: Vec<Arc<ReceivedEvents>>,
     /// The backup location.
     copies: Arc<Backups>,
+    survivor: Arc<Survivor>,
     site: Site,
     random: SeededRandom,
 }
@@ -292,12 +298,12 @@ impl Simulation {
         });
         let operator = Operator::new(Arc::clone(&world), site.clone(), random.split());
         let shown = vec![Arc::default()];
-        let copies = Backups::new();
-        Self { options, tasks, conditions, world, operator, shown, copies, site, random }
+        let (copies, survivor) = (Backups::new(), Arc::default());
+        Self { options, tasks, conditions, world, operator, shown, copies, survivor, site, random }
     }
 
     async fn run(mut self) -> Report {
-        let (mut faults, mut batched) = (BTreeMap::new(), [0; 2]);
+        let (mut faults, mut batched, mut dropped) = (BTreeMap::new(), [0; 2], 0);
         if self.found().await {
             let (world, operator) = (Arc::clone(&self.world), Arc::clone(&self.operator));
             self.begin();
@@ -307,7 +313,7 @@ impl Simulation {
             injector.make(self.options.steps).await;
             faults.clone_from(injector.counts());
             batched = self.batched();
-            self.end(injector.damaged()).await;
+            dropped = self.end(injector.damaged()).await.unwrap_or(0);
         }
         let (trace, steps) = self.tasks.trace();
         let history = &self.world.history;
@@ -324,6 +330,7 @@ impl Simulation {
             batched,
             faults,
             deleted_replicas: self.world.deleted_replicas.load(Ordering::Relaxed),
+            dropped,
             restarts: restarts.collect(),
             notes: self.tasks.take_notes(),
         }
@@ -369,6 +376,9 @@ impl Simulation {
         let task =
             copies::run_backups(world, conditions, Arc::clone(&self.copies), self.random.split());
         self.tasks.start(None, Box::pin(task));
+        let survivor = Arc::clone(&self.survivor);
+        let task = survivor.watch(Arc::clone(&self.world), self.site.clone(), self.random.split());
+        self.tasks.start(None, Box::pin(task));
         for number in 0..CLIENTS {
             let (world, random) = (Arc::clone(&self.world), self.random.split());
             if self.options.contention && number < CONTENDERS {
@@ -391,8 +401,9 @@ impl Simulation {
         }
     }
 
-    /// Stops all faults, waits for the nodes to recover and converge, and runs the oracles.
-    async fn end(&mut self, damaged: Option<MachineId>) {
+    /// Stops all faults, waits for the nodes to recover and converge, and runs the oracles. Returns the value of
+    /// [`Report::dropped`] if it gets that far.
+    async fn end(&mut self, damaged: Option<MachineId>) -> Option<usize> {
         self.conditions.clear();
         for machine in &self.world.machines() {
             self.tasks.resume(machine.id);
@@ -402,7 +413,7 @@ impl Simulation {
             machine.boot();
         }
         if self.world.history.has_wrong() {
-            return;
+            return None;
         }
         // Let requests in flight finish.
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -412,21 +423,23 @@ impl Simulation {
             self.serve(statement, until).await;
         }
         if !self.converge(damaged, until).await {
-            return;
+            return None;
         }
         if self.options.contention && damaged.is_none() {
             contention::check_deadlock_detection(&self.world, &self.random).await;
             if !self.converge(damaged, self.tasks.elapsed() + CONVERGENCE).await {
-                return;
+                return None;
             }
         }
         if let Some(damaged) = damaged {
             self.restart_node(damaged).await;
         }
         oracles::check(&self.world, &self.shown, damaged);
-        if damaged.is_none() && !self.world.history.has_wrong() {
-            copies::check(&self.world, &self.copies, &self.site, &self.random).await;
+        if damaged.is_some() || self.world.history.has_wrong() {
+            return None;
         }
+        let copies = (&*self.copies, &*self.survivor);
+        Some(copies::check(&self.world, copies, &self.site, &self.random).await)
     }
 
     /// Waits until all nodes agree. Returns false, and reports the difference, if they still disagree at `until`.

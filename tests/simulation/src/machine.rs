@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use rotabase_engine::db::{DbOptions, MemoryDisk};
 use rotabase_engine::env::{Clock, Timestamp};
 use rotabase_engine::log::{Identity, LogOptions};
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::writer::LogWriter;
@@ -22,6 +23,7 @@ use rotabase_raft::config::Timing;
 use rotabase_raft::net::Members;
 use rotabase_raft::placement::first_replica_id;
 use rotabase_raft::simulated::SimulatedNetwork;
+use rotabase_raft::torn::{AffectedTransaction, TornRepair};
 use rotabase_raft::type_config::{Machine as Address, MachineId};
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeType};
 use tokio::sync::Notify;
@@ -51,6 +53,9 @@ const TAIL_BYTES: usize = 48 << 10;
 
 /// The size of the feed's cache of recent entries.
 const FEED_BYTES: usize = 24 << 10;
+
+/// The size of the projections' write buffer. It is small so that reads meet active, frozen and stored rows.
+const WRITE_BUFFER_BYTES: usize = 32 << 10;
 
 /// The size of the aggregate cache.
 const AGGREGATE_BYTES: usize = 16 << 10;
@@ -202,36 +207,56 @@ impl Machine {
         })
     }
 
-    /// Creates a single-node machine with the disk of `left`, or with an empty disk.
-    pub(crate) fn alone(left: Option<&Self>, site: &Site, random: SeededRandom) -> Arc<Self> {
+    /// Creates a single-node machine with a copy of the log of `source`, or with an empty disk.
+    pub(crate) fn alone(source: Option<&Self>, site: &Site, random: SeededRandom) -> Arc<Self> {
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&site.conditions));
-        let site = Site { network, is_lone: true, ..site.clone() };
+        let home = site.home.join(format!("alone-{}", random.below(u64::MAX)));
+        let site = Site { network, home, is_lone: true, ..site.clone() };
         let machine = Self::new((BOOTSTRAP_NODE, Role::Member), Members::new(), &site, random);
-        let Some(left) = left else { return machine };
-        let mut machine = Arc::into_inner(machine).expect("the machine has no other owner yet");
-        machine.disk = Arc::clone(&left.disk);
-        machine.home.clone_from(&left.home);
-        Arc::new(machine)
+        if let Some(source) = source {
+            source.disk.copy_to(&source.home.join(LOG), &machine.disk, &machine.home.join(LOG));
+        }
+        machine
     }
 
-    /// Lets `fill` write to the log, then converts it into a single-node database with a new cluster ID.
+    /// Lets `fill` write to the log, then converts it into a single-node database with a new cluster ID. Returns the
+    /// dropped transactions.
     pub(crate) async fn convert_to_single_node(
         self: &Arc<Self>,
         fill: impl FnOnce(Arc<DirectoryStore>) -> BoxFuture<'static, Result<(), String>>,
-    ) -> Result<(), String> {
+    ) -> Result<Vec<AffectedTransaction>, String> {
+        let repair = self.offline(async |store| {
+            fill(Arc::clone(store)).await?;
+            store.close();
+            let repair = TornRepair::plan(store.log_store()).map_err(|error| error.to_string())?;
+            if !repair.transactions().is_empty() && !planted::has(Bug::TornKept) {
+                repair.apply(store.log_store(), 3).map_err(|error| error.to_string())?;
+            }
+            Ok(repair)
+        });
+        let dropped = repair.await?.transactions().to_vec();
+        let converted = self.offline(async |store| {
+            let clock = Arc::<MachineClock>::clone(&self.clock);
+            let converted = rotabase_raft::rebootstrap(store, Uuid::from_u128(2), clock).await;
+            converted.map_err(|error| error.to_string())
+        });
+        converted.await.map(|()| dropped)
+    }
+
+    /// Runs a process that works on the log without serving it.
+    async fn offline<T>(
+        self: &Arc<Self>,
+        work: impl AsyncFnOnce(&Arc<DirectoryStore>) -> Result<T, String>,
+    ) -> Result<T, String> {
         let life = self.site.tasks.begin_life(self.id);
         let store = self.open_store(life, LOG, SHARDS)?;
-        fill(Arc::clone(&store)).await?;
-        let name = Uuid::from_u128(2);
-        let founded =
-            rotabase_raft::rebootstrap(&store, name, Arc::<MachineClock>::clone(&self.clock)).await;
-        founded.map_err(|error| error.to_string())?;
+        let result = work(&store).await;
         store.close();
         drop(store);
         self.site.tasks.end_life(life);
         // Simulate a process exit, which releases the disk.
         self.disk.crash(false, |unsynced| unsynced);
-        Ok(())
+        result
     }
 
     fn state(&self) -> MutexGuard<'_, MachineState> {
@@ -400,8 +425,8 @@ impl Machine {
         node: &Node<Schedule>,
     ) -> Result<Arc<Projections>, String> {
         let retention = Retention { microseconds: None, after: Timestamp(0) };
-        let options =
-            ProjectionOptions { db: self.db(), retention, ..ProjectionOptions::default() };
+        let db = DbOptions { write_buffer_bytes: WRITE_BUFFER_BYTES, ..self.db() };
+        let options = ProjectionOptions { db, retention, ..ProjectionOptions::default() };
         let stepped = Projections::stepped(&self.home.join("projections"), node.feed(), options)
             .map_err(|error| error.to_string())?;
         let projections = Arc::clone(&stepped.projections);

@@ -112,8 +112,8 @@ impl Operator {
         }
         let (operator, role) = (Arc::clone(self), machines[0].role);
         let lost: Vec<MachineId> = machines.iter().map(|machine| machine.id).collect();
-        // The last full node can be removed only after its replacement has joined.
-        let joins_first = self.full_nodes().is_empty();
+        // The last full node, and a voter beside write nodes, can be removed only after its replacement has joined.
+        let joins_first = self.world.has_write_nodes || self.random.chance(500);
         self.start(async move {
             if joins_first {
                 tokio::time::sleep(operator.random.milliseconds(0, 2000)).await;
@@ -301,7 +301,7 @@ impl Operator {
         let asking = self.world.ask(process, asking);
         let answer = tokio::time::timeout(TIMEOUT, asking).await.ok().flatten();
         let outcome = answer.as_ref().map(|answer| answer.as_ref().map(|_| ()));
-        self.world.tasks.note(format!("{question:?}: {outcome:?}"));
+        self.world.tasks.note(format!("{question:?} to node {machine}: {outcome:?}"));
         answer
     }
 }

@@ -112,6 +112,9 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
                 continue;
             }
         };
+        if let Err(error) = process.projections().flush() {
+            history.wrong(format!("machine {id} cannot flush its projections: {error}"));
+        }
         let rows = rows(&machine.disk);
         match &first {
             None => first = Some((id, entries, rows)),
@@ -267,5 +270,6 @@ fn rebuild_projections(feed: Arc<dyn Feed>) -> Result<StoredRows, String> {
     let mut stepped =
         Projections::stepped(root, feed, options).map_err(|error| error.to_string())?;
     while stepped.step().map_err(|error| error.to_string())? {}
+    stepped.projections.flush().map_err(|error| error.to_string())?;
     Ok(rows(&disk))
 }

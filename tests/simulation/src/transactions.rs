@@ -4,7 +4,7 @@
 //! Read-only transactions read as of a timestamp that is closed in all shards, as a session's transactions do.
 
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{AggregateId, Command, RotationId, Schedule};
@@ -26,7 +26,6 @@ const WRONG_CLOCK_MICROSECONDS: i64 = 86_400_000_000;
 pub(crate) struct Transactions {
     transactions: Mutex<Vec<Transaction>>,
     last: AtomicU32,
-    ignores_readers: AtomicBool,
 }
 
 /// The planned reads and appends of a transaction.
@@ -66,16 +65,7 @@ impl Transactions {
 
     /// Records a read-only transaction.
     pub(crate) fn record_reader(&self, operations: Vec<Operation>) {
-        if !self.ignores_readers.load(Ordering::Relaxed) {
-            self.push(Transaction { operations, end: End::Committed });
-        }
-    }
-
-    /// Stops recording read-only transactions if a clock jumps back by `years`, which exceeds the tolerated offset. Until its
-    /// node yields, that node can give a change an earlier timestamp than a change that it depends on. A reader as of a
-    /// timestamp between the two then sees only the later change. Seed 118 shows this known fault.
-    pub(crate) fn note_clock_jump(&self, years: i64) {
-        self.ignores_readers.fetch_or(years < 0, Ordering::Relaxed);
+        self.push(Transaction { operations, end: End::Committed });
     }
 
     fn push(&self, transaction: Transaction) {

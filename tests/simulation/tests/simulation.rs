@@ -87,6 +87,8 @@ fn nodes_converge_without_data_loss_under_all_faults() {
         let seeds = reports.iter().filter(|(_, report)| report.batched[counter] > 0).count();
         assert!(seeds >= 20, "only {seeds} seeds had {name}");
     }
+    let recoveries = reports.iter().filter(|(_, report)| report.dropped > 0).count();
+    assert!(recoveries >= 20, "only {recoveries} recoveries dropped a transaction");
     let lone =
         (0..SEEDS).filter(|seed| Options { seed: *seed, ..Options::default() }.is_single_node());
     assert!(lone.count() >= 48, "one seed in four simulates a single node");
@@ -130,7 +132,7 @@ fn same_seed_reproduces_the_same_run() {
 }
 
 /// The planted bugs, each with the seed to try first. Other seeds follow, because any code change alters a seed's
-/// execution. `Bug::LeaderRestored` is absent, because no seed is known to detect it.
+/// execution.
 const PLANTED: &[(Bug, u64)] = &[
     (Bug::AckBeforeSync, 3),
     (Bug::VoteNotSynced, 0),
@@ -165,6 +167,8 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::KeyFencesSkipped, 2),
     (Bug::ReplicaIdReused, 0),
     (Bug::OutcomeAssumed, 2),
+    (Bug::LeaderRestored, 0),
+    (Bug::TornKept, 0),
 ];
 
 #[test]

@@ -54,7 +54,7 @@ fn write_file(mut file: IngestionWriter<'_>, changes: Scan<'_>) -> Result<Comple
 }
 
 /// Writes changes atomically as an ordinary batch. They are durable only after the column family is flushed.
-pub(super) fn write_to_memtable<'c>(
+fn write_to_memtable<'c>(
     db: &Arc<Db>,
     family: Family,
     changes: impl Iterator<Item = Change<'c>>,

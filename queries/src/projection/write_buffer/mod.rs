@@ -59,9 +59,10 @@ impl View {
 #[derive(Debug)]
 pub(super) struct WriteBuffer {
     shared: Arc<Shared>,
-    /// Whether batches go straight to the database. An in-memory database belongs to a simulation, which cannot have a
-    /// flush thread.
-    writes_through: bool,
+    /// Whether the database is in memory. It then belongs to a simulation, which cannot have a flush thread, so a flush
+    /// is deferred until a caller waits for it.
+    is_simulated: bool,
+    deferred: Mutex<Option<Runs>>,
     bytes_max: usize,
     flush_thread: Mutex<Option<JoinHandle<()>>>,
 }
@@ -112,18 +113,14 @@ impl State {
 impl WriteBuffer {
     /// Creates an empty buffer for a column family. Nothing else may write to that family.
     pub(super) fn new(db: Arc<Db>, family: Family, options: &DbOptions) -> Self {
-        let writes_through = options.memory.is_some();
-        let stored = if writes_through {
-            Stored::Current(Arc::clone(&db), family)
-        } else {
-            Stored::Snapshot(db.snapshot(), family)
-        };
+        let stored = Stored::Snapshot(db.snapshot(), family);
         let latest = View::new(Layers::of(stored));
         let state = State { latest, flushing: Vec::new(), is_full: false, failure: None };
         let shared = Shared { db, family, state: Mutex::new(state), flush_ended: Condvar::new() };
         Self {
             shared: Arc::new(shared),
-            writes_through,
+            is_simulated: options.memory.is_some(),
+            deferred: Mutex::new(None),
             bytes_max: ACTIVE_BYTES_MAX.min(options.write_buffer_bytes / 2),
             flush_thread: Mutex::new(None),
         }
@@ -136,14 +133,16 @@ impl WriteBuffer {
 
     /// Returns the rows after the latest batch, for a read that no write can overlap.
     pub(super) fn latest(&self) -> Arc<Layers> {
-        self.shared.state.lock().latest.layers()
+        let layers = self.shared.state.lock().latest.layers();
+        if !self.is_simulated {
+            return layers;
+        }
+        let stored = Stored::Current(Arc::clone(&self.shared.db), self.shared.family);
+        Arc::new(Layers { stored, ..Layers::clone(&layers) })
     }
 
     /// Returns the rows after the latest batch. Later writes do not affect them.
     pub(super) fn view(&self) -> View {
-        if self.writes_through {
-            return View::new(Layers::of(self.shared.snapshot()));
-        }
         self.shared.state.lock().latest.clone()
     }
 
@@ -159,11 +158,7 @@ impl WriteBuffer {
 
     /// Adds a batch atomically. `tables` has one non-empty list for each changed table, in key order.
     pub(super) fn write(&self, tables: Vec<SortedChanges>) -> Result<()> {
-        let Shared { db, family, state, .. } = &*self.shared;
-        if self.writes_through {
-            let changes = tables.iter().flat_map(SortedChanges::iter);
-            return flush::write_to_memtable(db, *family, changes);
-        }
+        let Shared { db, state, .. } = &*self.shared;
         self.wait_for_capacity()?;
         if !state.lock().is_flushing() {
             // After a failed compaction, RocksDB rejects even an empty batch. This reports a corrupt file now instead
@@ -198,6 +193,10 @@ impl WriteBuffer {
     pub(super) fn begin_flush(&self) -> bool {
         let mut flush_thread = self.flush_thread.lock();
         let Some(frozen) = self.shared.state.lock().freeze() else { return false };
+        if self.is_simulated {
+            *self.deferred.lock() = Some(frozen);
+            return true;
+        }
         join(flush_thread.take());
         let shared = Arc::clone(&self.shared);
         let builder = std::thread::Builder::new().name("projections-flush".to_owned());
@@ -221,9 +220,6 @@ impl WriteBuffer {
 
     /// Makes all previous writes durable.
     pub(super) fn flush(&self) -> Result<()> {
-        if self.writes_through {
-            return self.shared.db.flush(&[self.shared.family]);
-        }
         self.wait_for_flush()?;
         self.begin_flush();
         self.wait_for_flush()
@@ -236,6 +232,10 @@ impl WriteBuffer {
     }
 
     fn wait_while(&self, condition: impl Fn(&State) -> bool) -> Result<()> {
+        if self.is_simulated && condition(&self.shared.state.lock()) {
+            let deferred = self.deferred.lock().take();
+            deferred.into_iter().for_each(|frozen| self.shared.flush_while_full(frozen));
+        }
         let mut state = self.shared.state.lock();
         self.shared.flush_ended.wait_while(&mut state, |state| condition(state));
         state.check()
