@@ -103,7 +103,12 @@ impl SteadyClock {
             (self.is_detached.load(Ordering::Acquire), state.peers == Peers::Absent);
         // Without peers, the wall clock may well be right. Half speed lets it catch up with the estimate.
         let expected = state.estimate.extrapolated(if is_detached && is_alone { 2 } else { 1 });
-        let undone = state.jump.take_if(|(before, _)| !self.differ(wall, before.extrapolated(1)));
+        let undone = state.jump.take_if(|(before, jumped_to)| {
+            // The clock may have been a little slow before it jumped.
+            let (course, slack) =
+                (before.extrapolated(1), jumped_to.saturating_sub(before.0) / 100);
+            !self.differ(wall, wall.clamp(course, course.saturating_add(slack)))
+        });
         if let Some((_, jumped_to)) = undone {
             let is_pending = wall < state.wrong_from;
             state.wrong_from = if is_pending { state.wrong_from.min(jumped_to) } else { jumped_to };

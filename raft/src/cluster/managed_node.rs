@@ -16,7 +16,7 @@ use crate::node::Node;
 use crate::replica::type_config::MachineId;
 use crate::shard::ShardStatus;
 
-/// How long a node may take to catch up before it decides about a removal. It outlasts an election.
+/// How long a node may take to catch up. It outlasts an election.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The domain-independent interface through which the cluster manages the control node and the data node.

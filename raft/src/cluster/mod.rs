@@ -391,21 +391,23 @@ impl Inner {
         }
     }
 
-    /// Records the protocol version that all members support as the cluster's level, if this node leads the system shard.
-    async fn raise_level(&self) {
-        let state = self.view.state();
-        if state.last < self.machine.id {
-            return;
-        }
-        self.apply_members();
+    /// Makes the protocol version that all members support permanent, if it exceeds `raised`. The leader of the system
+    /// shard stores it in the cluster state. While some member cannot read that, only this node remembers it.
+    async fn raise_level(&self, raised: &mut u16) {
+        let Some(system) = self.control.status().pop() else { return };
         let level = self.control.protocol_level();
-        // Older releases cannot store the level, but this node can remember it.
-        self.network.raise_level(level);
-        let leads = || self.control.status().iter().all(|shard| shard.leading);
-        if level > state.level
-            && level >= Feature::StoredLevel.version()
-            && leads()
-            && let Err(error) = self.execute(Command::RaiseLevel(level, state.last)).await
+        // An outdated member list could lack a node of an older release.
+        if level > *raised && system.leader.is_some() && self.control.catch_up().await.is_ok() {
+            self.view.wait_for(&self.control.applied(), DEADLINE).await;
+            self.apply_members();
+            *raised = self.control.protocol_level();
+            self.network.raise_level(*raised);
+        }
+        let state = self.view.state();
+        if *raised > state.level
+            && *raised >= Feature::StoredLevel.version()
+            && system.leading
+            && let Err(error) = self.execute(Command::RaiseLevel(*raised, state.last)).await
         {
             tracing::info!(%error, "could not record the protocol level");
         }
@@ -413,14 +415,14 @@ impl Inner {
 
     /// Reconciles shard memberships and balances leaders until the cluster is closed.
     async fn reconcile(self: Arc<Self>) {
-        let mut stopped = self.stop.subscribe();
+        let (mut stopped, mut raised) = (self.stop.subscribe(), 0);
         loop {
             let state = self.view.state();
             let tending = async {
                 let mut changed = false;
                 self.yield_leaderships().await;
                 self.count_shards(&state).await;
-                self.raise_level().await;
+                self.raise_level(&mut raised).await;
                 self.apply_write_nodes(&self.view.state());
                 // Members of both types store the system shard.
                 let write_nodes = [&Voters::new(), &state.write_nodes];

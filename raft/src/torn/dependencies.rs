@@ -175,7 +175,7 @@ impl Suffix {
         survey.each_entry(log, shard, from..self.from, |index, payload| {
             let entry = Entry::decode_verified(payload)?;
             let attempt = entry.step.attempt();
-            // A prepare stands for its outcome, because its aggregates are reserved in between.
+            // A prepare has the order of its outcome, because its aggregates are reserved in between.
             if attempt.is_some_and(|attempt| survey.attempts[&attempt].commit.is_none()) {
                 return Ok(());
             }
