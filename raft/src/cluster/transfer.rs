@@ -44,6 +44,10 @@ impl<D: Domain> Node<D> {
             target.map(|(replica, _)| *replica)
         };
         let target = target.ok_or_else(unavailable)?;
+        // openraft would reject writes until another election, which a sole voter never holds.
+        if target == shard.replica_id {
+            return Ok(());
+        }
         replica.trigger().transfer_leader(target).await.map_err(|_| shard.closed())
     }
 }
