@@ -79,21 +79,26 @@ impl TornRepair {
         let mut dependencies = Dependencies::new(log, &survey);
         let effects = dependencies.effects()?;
         let mut repair = Self { transactions: dependencies.describe(&effects), ..Self::default() };
+        let effect = |unit| effects.get(&unit).copied();
+        let is_aborted = |attempt| {
+            survey.attempts[&attempt].commit.is_none()
+                || effect(Unit::Attempt(attempt)).is_some_and(|it| it != RepairEffect::KeptInPart)
+        };
         for shard in log.shards() {
-            survey.each_entry(
-                log,
-                shard,
-                dependencies.affected_from(shard)..u64::MAX,
-                |index, payload| {
-                    let effect = |unit| effects.get(&unit).copied();
-                    let replaced =
-                        replacement((shard, index), &Entry::decode_verified(payload)?, &effect);
-                    let replaced =
-                        replaced.map_err(|error| StoreError::Corrupted(error.to_string()))?;
-                    repair.payloads.extend(replaced.map(|payload| ((shard, index), payload)));
-                    Ok(())
-                },
-            )?;
+            let affected = dependencies.affected_from(shard)..u64::MAX;
+            survey.each_entry(log, shard, affected, |index, payload| {
+                let entry = Entry::decode_verified(payload)?;
+                // A leader replays the open prepares when it starts, and this one may build on dropped events.
+                let is_open = survey.open_prepares.contains(&(shard, index));
+                let replaced = if is_open && entry.step.attempt().is_some_and(is_aborted) {
+                    Some(placeholder(index, &entry))
+                } else {
+                    replacement((shard, index), &entry, &effect)
+                        .map_err(|error| StoreError::Corrupted(error.to_string()))?
+                };
+                repair.payloads.extend(replaced.map(|payload| ((shard, index), payload)));
+                Ok(())
+            })?;
         }
         Ok(repair)
     }
@@ -121,6 +126,14 @@ pub async fn record_whole(store: &DirectoryStore) -> Result<(), StoreError> {
     submit_and_wait(&*store.shard_log(), record).await
 }
 
+/// Returns an entry without any effect to replace `entry`. It is an abort, because readers expect an ordinary entry to
+/// have events.
+fn placeholder(index: LogIndex, entry: &Entry) -> Bytes {
+    let attempt = Attempt::new(entry.timestamp, index.0);
+    let abort = CommitStep::Decision { attempt, commit: false, parts: EntryCounts::default() };
+    EntryBuilder::new().finish_step(entry.timestamp, entry.sequence, &abort)
+}
+
 /// Returns the new payload of an entry, or `None` if it stays. Every entry keeps its sequence number.
 fn replacement(
     (shard, index): (ShardId, LogIndex),
@@ -129,8 +142,6 @@ fn replacement(
 ) -> Result<Option<Bytes>, EntryError> {
     let without_events =
         |step| EntryBuilder::new().finish_step(entry.timestamp, entry.sequence, &step);
-    let abort =
-        |attempt| CommitStep::Decision { attempt, commit: false, parts: EntryCounts::default() };
     if entry.step == CommitStep::Events {
         let statements = entry.events.iter().map(|event| event.metadata);
         let dropped: BTreeSet<u16> =
@@ -143,9 +154,8 @@ fn replacement(
             let metadata = builder.metadata(&entry.metadata[usize::from(event.metadata)])?;
             builder.push(event.aggregate, event.version, event.kind, event.payload, metadata)?;
         }
-        // Readers expect an ordinary entry to have events.
         return Ok(Some(if builder.is_empty() {
-            without_events(abort(Attempt::new(entry.timestamp, index.0)))
+            placeholder(index, entry)
         } else {
             builder.finish(entry.timestamp, entry.sequence)
         }));
@@ -162,6 +172,10 @@ fn replacement(
             Entry { step: CommitStep::Decision { attempt, commit, parts }, ..entry.clone() }
                 .encode()?
         }
-        _ => without_events(abort(attempt)),
+        _ => without_events(CommitStep::Decision {
+            attempt,
+            commit: false,
+            parts: EntryCounts::default(),
+        }),
     }))
 }

@@ -21,6 +21,8 @@ pub(super) struct Survey {
     pub(super) attempts: BTreeMap<Attempt, Steps>,
     /// The entries whose events never take effect: void entries and aborted prepares.
     ineffective: BTreeSet<(ShardId, LogIndex)>,
+    /// The prepares that have no outcome.
+    pub(super) open_prepares: BTreeSet<(ShardId, LogIndex)>,
     /// The index at which each shard was last converted.
     converted_at: BTreeMap<ShardId, LogIndex>,
 }
@@ -76,6 +78,9 @@ impl Survey {
     fn note_step(&mut self, shard: ShardId, index: LogIndex, entry: &EntryReader) {
         let Some(attempt) = entry.step().attempt() else { return };
         let steps = self.attempts.entry(attempt).or_default();
+        if let CommitStep::Outcome { prepared, .. } = entry.step() {
+            self.open_prepares.remove(&(shard, *prepared));
+        }
         match entry.step() {
             CommitStep::Events | CommitStep::Decision { commit: false, .. } => return,
             CommitStep::Outcome { commit: false, prepared, .. } => {
@@ -84,7 +89,10 @@ impl Survey {
                 self.ineffective.insert((shard, *prepared));
                 return;
             }
-            CommitStep::Prepare { .. } => steps.stored.push(shard),
+            CommitStep::Prepare { .. } => {
+                steps.stored.push(shard);
+                self.open_prepares.insert((shard, index));
+            }
             CommitStep::Decision { .. } => {
                 steps.has_decision = true;
                 steps.stored.extend((!entry.is_empty()).then_some(shard));
