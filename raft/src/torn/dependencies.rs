@@ -67,9 +67,16 @@ impl<'l> Dependencies<'l> {
         while self.suffixes.iter().any(|it| spread(it.parts.iter().rev(), &mut needed)) {}
         dropped.extend(self.with_dependents(&old - &needed)?);
         let kept = old.intersection(&needed).map(|unit| (*unit, RepairEffect::KeptInPart));
-        let dropped = dropped.iter().map(|unit| match torn.contains(unit) {
-            true => (*unit, RepairEffect::DroppedAsTorn),
-            false => (*unit, RepairEffect::DroppedAsDependent),
+        let dropped = dropped.iter().map(|unit| {
+            let is_torn = torn.contains(unit);
+            (
+                *unit,
+                if is_torn {
+                    RepairEffect::DroppedAsTorn
+                } else {
+                    RepairEffect::DroppedAsDependent
+                },
+            )
         });
         Ok(kept.chain(dropped).collect())
     }

@@ -57,7 +57,7 @@ impl Survivor {
             };
             let is_torn = process.projections().status().open_transactions > 0;
             let mut copy = self.0.lock().expect("nothing panics while it holds the copy");
-            let replaces = |old: &LogCopy| is_torn > old.is_torn || (is_torn && random.chance(100));
+            let replaces = |old: &LogCopy| is_torn && (!old.is_torn || random.chance(100));
             if copy.as_ref().is_none_or(replaces) && !machine.is_damaged() {
                 let machine = Machine::alone(Some(&machine), &site, random.split());
                 *copy = Some(LogCopy { machine, committed: committed(&process), is_torn });

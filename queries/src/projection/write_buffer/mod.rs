@@ -234,7 +234,9 @@ impl WriteBuffer {
     fn wait_while(&self, condition: impl Fn(&State) -> bool) -> Result<()> {
         if self.is_simulated && condition(&self.shared.state.lock()) {
             let deferred = self.deferred.lock().take();
-            deferred.into_iter().for_each(|frozen| self.shared.flush_while_full(frozen));
+            if let Some(frozen) = deferred {
+                self.shared.flush_while_full(frozen);
+            }
         }
         let mut state = self.shared.state.lock();
         self.shared.flush_ended.wait_while(&mut state, |state| condition(state));
