@@ -216,6 +216,8 @@ impl Database {
             );
             if let Some(membership) = membership {
                 membership.close().await;
+                drop(membership);
+                super::repair::wait_for_system_shard(&config.path).await;
             }
             store.close();
             drop((store, log, archive));

@@ -9,7 +9,9 @@
 use std::path::Path;
 use std::time::Duration;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::db::{CorruptFile, Db};
+use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_engine::rebuild::{DERIVED_FAMILIES, delete_derived};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::delete_projections;
@@ -81,7 +83,7 @@ pub(super) async fn repair(config: &DatabaseConfig) -> Result<()> {
 /// Like [`repair`], but waits while the log is locked. The tasks of the failed open may still be ending.
 pub(super) async fn repair_after_failed_open(config: &DatabaseConfig) -> Result<()> {
     let log = config.path.join(LOG_DIRECTORY).display().to_string();
-    let locked = rotabase_engine::db::StoreError::Locked(log).to_string();
+    let locked = StoreError::Locked(log).to_string();
     let deadline = tokio::time::Instant::now() + RELEASE_TIMEOUT;
     loop {
         match repair(config).await {
@@ -90,5 +92,16 @@ pub(super) async fn repair_after_failed_open(config: &DatabaseConfig) -> Result<
             }
             repaired => return repaired,
         }
+    }
+}
+
+/// Waits until the tasks of a closed cluster membership have released the system shard's directory.
+pub(super) async fn wait_for_system_shard(data: &Path) {
+    let path = data.join(crate::cluster::CLUSTER_DIRECTORY);
+    let deadline = tokio::time::Instant::now() + RELEASE_TIMEOUT;
+    while matches!(LogStore::open(&path, &LogOptions::default()), Err(StoreError::Locked(_)))
+        && tokio::time::Instant::now() < deadline
+    {
+        tokio::time::sleep(RELEASE_POLL).await;
     }
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::cluster::{Cluster, eventually, free_port};
 use rotabase_tests::server::{Server, binary, make_sharded};
 use rotabase_tests::tool::{self, ProgramOutput};
 
@@ -95,10 +95,17 @@ fn torn_directory_and_backup_of_91ed30c_keep_all_later_writes() {
         rotabase(&["restore", "--from", path("backup").to_str().unwrap()], &path("restored"));
     assert!(!restored.success && restored.err.contains("not restored whole"), "{restored:?}");
 
-    for name in ["data", "restored"] {
-        let mut server = Server::start_on(&path(name), &[]);
-        let report =
-            if name == "data" { server.wait_for_log("kept part") } else { restored.out.clone() };
+    tool::run(Command::new("cp").arg("-a").arg(path("data")).arg(path("member")), "")
+        .expect_success();
+    let peer = format!("127.0.0.1:{}", free_port());
+    for (name, arguments) in [("data", &[][..]), ("member", &["--peer", &peer]), ("restored", &[])]
+    {
+        let mut server = Server::start_on(&path(name), arguments);
+        let report = if name == "restored" {
+            restored.out.clone()
+        } else {
+            server.wait_for_log("kept part")
+        };
         for effect in ["dropped transaction", "builds on a dropped", "kept part of transaction"] {
             assert!(report.contains(effect), "{effect} in {report}");
         }
