@@ -50,8 +50,8 @@ pub(crate) async fn wait_until_latest(
 pub(crate) enum WriteInput {
     /// The statement may look its keys up in this node's state.
     Local,
-    /// A lookup in this node's state has missed a row.
-    Missed,
+    /// This node's state does not suffice.
+    Insufficient,
     /// The statement sees all acknowledged writes.
     Latest,
 }
@@ -59,6 +59,15 @@ pub(crate) enum WriteInput {
 impl WriteInput {
     pub(crate) fn new(access: &Access) -> Self {
         if may_lag(access) { Self::Local } else { Self::Latest }
+    }
+
+    /// Like [`Self::new`], for an UPDATE or a DELETE. A transaction sends the leaders no command that changed nothing in
+    /// the local state, so they could not reject it.
+    pub(crate) fn of_change(access: &Access) -> Self {
+        match Self::new(access) {
+            Self::Local if access.transaction.open().is_some() => Self::Insufficient,
+            input => input,
+        }
     }
 
     /// Waits until an attempt can run `planned`.
@@ -88,7 +97,7 @@ impl WriteInput {
         {
             return Ok(false);
         }
-        *self = Self::Missed;
+        *self = Self::Insufficient;
         Ok(true)
     }
 }

@@ -62,7 +62,10 @@ pub(crate) async fn insert(
     let mut context = if let Some(snapshot) = airports {
         exec_context_on(access, snapshot, statement, parameters)
     } else {
-        if depends_on_other_rows(target, insert, planned) {
+        // A transaction decides conflicts locally, and omits the commands that changed nothing there.
+        if depends_on_other_rows(target, insert, planned)
+            || (in_transaction && insert.on_conflict.is_some())
+        {
             require_latest(access, statement).await?;
         }
         wait_for_input(access, (target, insert), looks, statement).await?;

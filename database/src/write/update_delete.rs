@@ -119,7 +119,7 @@ pub(crate) async fn update_or_delete(
     let target = target_of(access, work.table(), work.privilege())?;
     let planned = bound.rows()?;
     let (mut parameters, mut locked) = (parameters, LockedRows::new());
-    let mut input = WriteInput::new(access);
+    let mut input = WriteInput::of_change(access);
     let (changes, context) = loop {
         input.wait(access, planned, statement).await?;
         let mut context = exec_context(access, statement, parameters)?;

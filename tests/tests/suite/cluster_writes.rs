@@ -33,6 +33,25 @@ async fn a_write_sees_rows_that_another_node_has_acknowledged() {
     }
 }
 
+#[tokio::test]
+async fn a_transaction_can_revert_a_change_that_another_node_has_acknowledged() {
+    let cluster = Cluster::start_with_shards(3, 2);
+    let (first, second) = (cluster.node(1).connect().await, cluster.node(2).connect().await);
+    first.batch_execute("INSERT INTO airplanes (registration) VALUES ('D-AIZA')").await.unwrap();
+    let set = |value| {
+        format!("UPDATE airplanes SET aircraft_type = {value} WHERE registration = 'D-AIZA'")
+    };
+    for round in 0..60 {
+        first.batch_execute(&set("'777'")).await.unwrap();
+        second.batch_execute(&format!("BEGIN; {}; COMMIT", set("NULL"))).await.unwrap();
+        let typed = second.query_one(
+            "SELECT count(aircraft_type) FROM airplanes FOR SYSTEM_TIME AS OF now()",
+            &[],
+        );
+        assert_eq!(typed.await.unwrap().get::<_, i64>(0), 0, "round {round}");
+    }
+}
+
 #[test]
 fn notes_and_keys_work_on_all_nodes_while_members_are_unknown() {
     let mut cluster = Cluster::start_with_shards(3, 2);
