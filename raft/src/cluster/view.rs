@@ -77,14 +77,15 @@ async fn follow(view: std::sync::Weak<View>, mut subscription: Subscription) {
     loop {
         let Some(folding) = view.upgrade() else { return };
         let folded = folding.fold_next(&mut subscription).await;
+        let mut is_alive = folding.changes();
         drop(folding);
         match folded {
             Ok(true) => {}
-            Ok(false) => {
-                if subscription.changed().await.is_err() {
-                    return;
-                }
-            }
+            // The subscription keeps the log open, so it must not outlive the view.
+            Ok(false) => tokio::select! { biased;
+                changed = subscription.changed() => if changed.is_err() { return },
+                _ = is_alive.wait_for(|_| false) => return,
+            },
             Err(StoreError::Io(error)) => {
                 tracing::warn!(%error, "could not read the cluster events");
                 tokio::time::sleep(READ_RETRY).await;
