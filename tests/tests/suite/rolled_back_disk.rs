@@ -100,7 +100,9 @@ fn a_write_node_that_lost_a_moved_shard_reports_a_rollback() {
     for node in [1, 2, 3] {
         cluster.restart(node);
     }
-    cluster.node(3).wait_for_log(REMOVE);
+    // The snapshot may predate the addresses of the other members.
+    let remedy = "rotabase cluster remove 3 --peer";
+    cluster.node(3).wait_for_log(remedy);
     let (status, body) = cluster.node(3).http("/readyz");
-    assert!(status.contains("503") && body.contains(REMOVE), "{status} {body}");
+    assert!(status.contains("503") && body.contains(remedy), "{status} {body}");
 }

@@ -10,7 +10,7 @@ fn new_peer() -> String {
 }
 
 #[test]
-fn a_write_node_starts_only_by_joining_a_fully_upgraded_cluster() {
+fn a_write_node_starts_only_by_joining_a_cluster() {
     let mut cluster = Cluster::start_with_shards(1, 1);
     let (seed, upstream) = (cluster.peer(1).to_owned(), cluster.node(1).address());
     let data = cluster.data(1).with_file_name("write");
@@ -28,8 +28,8 @@ fn a_write_node_starts_only_by_joining_a_fully_upgraded_cluster() {
         assert!(error.contains(reason), "{error}");
     }
 
-    // A member that has never connected counts as using the oldest protocol. This one is admitted, and then fails to
-    // create its directory `cluster`.
+    // A member that has never connected does not lower the protocol version. This one is admitted, and then fails
+    // to create its directory `cluster`.
     let silent = data.with_file_name("silent");
     std::fs::create_dir(&silent).unwrap();
     std::fs::write(silent.join("rotabase.toml"), "").unwrap();
@@ -37,15 +37,11 @@ fn a_write_node_starts_only_by_joining_a_fully_upgraded_cluster() {
     let failure =
         Server::try_start_on(&silent, &["--peer", &new_peer(), "--join", &seed]).unwrap_err();
     assert!(failure.contains("admitted to the cluster"), "{failure}");
-    eventually("the protocol version falls", || {
-        let (_, metrics) = cluster.node(1).http("/metrics");
-        let version = metrics.lines().find_map(|it| it.strip_prefix("rotabase_protocol_version "));
-        version.filter(|it| it.parse::<u16>().unwrap() < 6).map(drop).ok_or(metrics.clone())
-    });
-    let joining = ["--peer", &new_peer(), "--join", &seed];
-    let error = refusal(&joining);
-    assert!(error.contains("protocol"), "{error}");
+    let (_, metrics) = cluster.node(1).http("/metrics");
+    let version = metrics.lines().find_map(|it| it.strip_prefix("rotabase_protocol_version "));
+    assert!(version.unwrap().parse::<u16>().unwrap() >= 7, "{metrics}");
     cluster.command(1, &["remove", "2"]).expect_success();
+    let joining = ["--peer", &new_peer(), "--join", &seed];
 
     std::fs::write(data.join("rotabase.toml"), "node_type = \"write\"\n").unwrap();
     let writer = eventually("the write node joins", || Server::try_start_on(&data, &joining));
