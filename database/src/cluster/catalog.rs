@@ -43,6 +43,15 @@ impl Publisher for Cluster {
     }
 }
 
+/// Returns whether this node knows the database's former cluster IDs. A node that has just joined may not.
+pub(crate) fn knows_origins(database: &Database) -> Result<bool> {
+    let Some(cluster) = database.shared().membership() else { return Ok(true) };
+    let state = cluster.state();
+    let catalog = state.catalog.as_deref().map(roles::parse).transpose()?;
+    let (published, known) = (catalog.map(|it| it.origins).unwrap_or_default(), database.origins());
+    Ok(state.last >= cluster.machine().id && published.iter().all(|it| known.contains(it)))
+}
+
 /// Installs each new revision of the cluster's catalog on this node, until `stop` is signalled.
 pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch::Receiver<bool>) {
     let mut changes = cluster.changes();

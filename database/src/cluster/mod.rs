@@ -18,7 +18,7 @@ mod member;
 mod options;
 mod security;
 
-pub(crate) use catalog::{attach, follow, publish_initial_catalog, publish_origins};
+pub(crate) use catalog::{attach, follow, knows_origins, publish_initial_catalog, publish_origins};
 #[expect(deprecated, reason = "released programs use this name")]
 pub use log_repair::is_damaged;
 pub use log_repair::is_marked_for_repair;

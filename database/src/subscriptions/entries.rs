@@ -21,7 +21,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::RowSubscription;
 use tokio::time::Instant;
 
-use super::cut_off::CutOffTimer;
+use super::cut_off::{CutOffTimer, RECHECK_INTERVAL};
 use super::start::parse_token;
 use crate::copy::output::Encoder;
 use crate::database::Database;
@@ -98,6 +98,10 @@ struct ReplicationStream {
 impl ReplicationStream {
     async fn step(&mut self) -> Result<CopyStep> {
         if let Some(begun) = self.begun.take() {
+            while !crate::cluster::knows_origins(&self.database)? {
+                self.cut_off.check(&self.database)?;
+                self.statement.wait(tokio::time::sleep(RECHECK_INTERVAL)).await?;
+            }
             return self.greet(begun).map(CopyStep::Rows);
         }
         loop {
