@@ -199,7 +199,7 @@ fn row(change: &ChangeRow, description: &str, filter: &Filter, role: &str) -> Ma
     let is_undone = !change.undone_by.is_empty();
     html! {
         tr.ended[is_undone] data-other[change.by != role] {
-            td data-sort=(change.at) { (time::done(&change.at)) }
+            td data-sort=(time::sort_key(&change.at)) { (time::done(&change.at)) }
             td { a href=(filter.address().with("by", &change.by)) { (change.by) } div.quiet { (change.application) } }
             td { a.whole href={ "/changes/" (change.id) } { (description) } " " (undo_links(change)) }
             td.number { @if change.extent.legs > 0 { (grouped(change.extent.legs)) } }

@@ -19,6 +19,13 @@ pub(super) fn instant(at: &str) -> String {
     at.strip_suffix("+00").unwrap_or(at).replace(' ', "T") + "Z"
 }
 
+/// Pads the fraction of a second in PostgreSQL's UTC text, because the browser compares its digits as an integer.
+pub(super) fn sort_key(at: &str) -> String {
+    let at = at.strip_suffix("+00").unwrap_or(at);
+    let (seconds, fraction) = at.split_once('.').unwrap_or((at, ""));
+    format!("{seconds}.{fraction:0<6}")
+}
+
 /// Parses the year, month and day at the start of an ISO date or timestamp.
 fn civil(at: &str) -> Option<[i64; 3]> {
     let part = |from: usize, to: usize| at.get(from..to)?.parse::<i64>().ok();
@@ -137,5 +144,11 @@ mod tests {
         let intervals = ["01:45:00", "00:00:30", "1 day 01:00:00"];
         assert_eq!(intervals.map(interval), ["1:45", "00:00:30", "1 day 01:00:00"]);
         assert_eq!([10, -90].map(shift), ["+10 min", "−1:30"]);
+    }
+
+    #[test]
+    fn sort_keys_have_fractions_of_one_length() {
+        assert_eq!(sort_key("2026-12-21 23:20:24.81+00"), "2026-12-21 23:20:24.810000");
+        assert_eq!(sort_key("2026-12-21 23:20:24+00"), "2026-12-21 23:20:24.000000");
     }
 }
