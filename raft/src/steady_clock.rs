@@ -125,6 +125,19 @@ impl SteadyClock {
         wall
     }
 
+    /// Returns how much time has certainly passed since `time`. A jump ahead since then does not count, and nothing
+    /// counts in a cluster until most clocks have agreed with the local one.
+    pub(crate) fn certain_age(&self, time: i64) -> Duration {
+        let now = self.now();
+        let state = self.state.lock();
+        let reached = match state.jump {
+            _ if state.peers == Peers::Undecided => time,
+            Some((before, jumped_to)) if time < jumped_to => before.extrapolated(1),
+            _ => now,
+        };
+        Duration::from_micros(u64::try_from(reached.saturating_sub(time)).unwrap_or(0))
+    }
+
     /// Moves the estimate to a timestamp that is far ahead of it. Returns `false` if that timestamp is known to be wrong.
     pub(crate) fn follow(&self, time: i64) -> bool {
         let mut state = self.state.lock();
@@ -223,6 +236,17 @@ pub(crate) mod tests {
         }
         assert!(!clock.follow(3 * YEAR));
         assert!(clock.follow(2 * YEAR) && clock.now() == 2 * YEAR);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unconfirmed_clock_adds_nothing_to_an_age() {
+        let (hour, (wall, clock)) = (Duration::from_secs(3600), clock());
+        wall.set(2 * YEAR);
+        assert_eq!(clock.certain_age(YEAR - HOUR), hour);
+        clock.set_has_peers(true);
+        assert_eq!(clock.certain_age(2 * YEAR - HOUR), Duration::ZERO);
+        clock.confirm(2 * YEAR);
+        assert_eq!(clock.certain_age(2 * YEAR - HOUR), hour);
     }
 
     #[tokio::test(start_paused = true)]

@@ -66,12 +66,11 @@ pub(super) fn check_locally(database: &Database, key: &IdempotencyKey) -> Result
 }
 
 /// Fails unless the key is unused, or its last use is older than `idempotency_key_retention`. No key expires while the
-/// node's clock is known to be wrong.
+/// node's clock may be wrong.
 fn reject_if_retained(database: &Database, last_use: Option<KeyUse>) -> Result<()> {
     let Some(KeyUse { change, timestamp }) = last_use else { return Ok(()) };
     let config = &database.shared().config;
-    let age = database.node().now_microseconds().saturating_sub(timestamp.microseconds());
-    let age = Duration::from_micros(u64::try_from(age).unwrap_or(0));
+    let age = database.node().certain_age(timestamp);
     if age > config.idempotency_key_retention && database.excessive_clock_offset().is_none() {
         return Ok(());
     }

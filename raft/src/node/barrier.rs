@@ -54,6 +54,11 @@ impl<D: Domain> Node<D> {
         self.inner.clock.now_microseconds()
     }
 
+    /// Returns how much time has passed since a timestamp, without the part that may be due to a wrong clock.
+    pub fn certain_age(&self, timestamp: Timestamp) -> Duration {
+        self.inner.clock.steady().certain_age(timestamp.microseconds())
+    }
+
     /// Returns whether a timestamp is in the future. Events can still have such timestamps if a clock was wrong.
     pub fn is_in_future(&self, instant: Timestamp) -> bool {
         instant > self.inner.clock.tick()
