@@ -168,7 +168,7 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::ReplicaIdReused, 0),
     (Bug::OutcomeAssumed, 2),
     (Bug::LeaderRestored, 0),
-    (Bug::TornKept, 0),
+    (Bug::TornKept, 18),
 ];
 
 #[test]
