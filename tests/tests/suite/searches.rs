@@ -260,3 +260,17 @@ async fn subqueries_in_the_filter_of_an_aggregated_scan_match_row_execution() {
     let failing = "flight_number + 1 = (SELECT flight_number FROM legs)";
     client.refused(&count("legs", failing), "21000").await;
 }
+
+#[tokio::test]
+async fn cast_to_character_ignores_trailing_spaces_on_every_access_path() {
+    let (_server, client, _) = super::transactions::two().await;
+    client.run("INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+        SELECT 'XX', g, '2027-01-01', CASE WHEN g < 3 THEN 'HAM' ELSE 'CGN' END, 'JFK', '2027-01-01 10:00Z', '2027-01-01 11:00Z'
+        FROM generate_series(1, 3000) g").await;
+    for _ in 0..3 {
+        let legs = "SELECT count(*) FROM legs WHERE departure_airport::bpchar IN ('HAM ', 'LAX  ')";
+        assert_eq!(client.one(legs).await, "2");
+        let airports = "SELECT count(*) FROM airports WHERE code::bpchar IN ('FRA ', 'MUC  ')";
+        assert_eq!(client.one(airports).await, "2");
+    }
+}

@@ -8,7 +8,7 @@ use crate::exec::environment::Env;
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::operators::{BoxOperator, Operator};
 use crate::exec::{BATCH_BYTES_MAX, Batch};
-use crate::plan::{Expr, Plan};
+use crate::plan::{Expr, Plan, references};
 use crate::types::size::heap_bytes;
 
 struct Project {
@@ -19,6 +19,8 @@ struct Project {
     moved: Option<Vec<usize>>,
     /// The output positions of computed variable-length values. Only their sizes count toward [`BATCH_BYTES_MAX`].
     long: Vec<usize>,
+    /// Whether an expression is volatile. Its side effects must be limited to the rows that the parent asks for.
+    is_volatile: bool,
     /// An input batch and its first unprocessed row, if the previous output batch reached its size limit.
     rest: Option<(Batch, usize)>,
 }
@@ -33,11 +35,12 @@ pub(crate) fn build(
     let may_be_long = |expr: &Expr| !matches!(expr, Expr::Column(..)) && expr.ty().row().length < 0;
     let long = (0..).zip(expressions).filter(|(_, expr)| may_be_long(expr));
     let long = long.map(|(place, _)| place).collect();
+    let is_volatile = !expressions.iter().all(references::is_repeatable);
     let expressions = builder.expressions(expressions)?;
     let moved = expressions.iter().map(Compiled::column).collect::<Option<Vec<_>>>();
     let moved =
         moved.filter(|columns| columns.iter().collect::<BTreeSet<_>>().len() == columns.len());
-    Ok(Box::new(Project { input, expressions, moved, long, rest: None }))
+    Ok(Box::new(Project { input, expressions, moved, long, is_volatile, rest: None }))
 }
 
 impl Operator for Project {
@@ -50,9 +53,10 @@ impl Operator for Project {
             },
         };
         let width = self.expressions.len();
-        let mut values = Vec::with_capacity(width * (batch.rows - first));
+        let end = if self.is_volatile { batch.rows.min(first + env.rows) } else { batch.rows };
+        let mut values = Vec::with_capacity(width * (end - first));
         let (mut next, mut bytes) = (first, 0);
-        while next < batch.rows && bytes < BATCH_BYTES_MAX {
+        while next < end && bytes < BATCH_BYTES_MAX {
             let row = &mut batch.values[next * batch.width..(next + 1) * batch.width];
             match &self.moved {
                 Some(columns) => {

@@ -9,6 +9,7 @@
 //! | `GROUP BY ALL a` | `GROUP BY a` |
 //! | `GROUPING SETS (GROUPING SETS (..))` | `GROUPING SETS ("grouping sets"(..))` |
 //! | `GROUPING SETS (())` | `GROUPING SETS (rollup())`, which can be nested |
+//! | `ROLLUP ((a)::date)`, also in `CUBE` and `GROUPING SETS` | `ROLLUP (((a)::date))` |
 //!
 //! The quoted names carry [`MARK`](super::rewrite::MARK). This pass runs before names are classified.
 
@@ -17,7 +18,7 @@ use std::borrow::Cow;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::keyword::{is_name, word_of};
-use super::rewrite::marked;
+use super::rewrite::{after_parentheses, marked};
 use super::token_cursor::TokenCursor;
 use crate::error::Result;
 
@@ -38,6 +39,9 @@ enum Parenthesis {
     /// The body of a CTE: the parenthesis follows `AS` or `MATERIALIZED`.
     WithQuery,
     GroupingSets,
+    RollupOrCube,
+    /// An added parenthesis, which ends with the grouping item that it encloses.
+    GroupingItem,
     Other,
 }
 
@@ -66,17 +70,27 @@ pub(super) fn rewrite_clauses<'a>(cursor: &TokenCursor<'a>) -> Result<Cow<'a, [T
 impl Rewriter<'_> {
     fn step(&mut self) -> Result<()> {
         match (self.cursor.peek(), self.cursor.word(), self.cursor.word_nth(1)) {
-            (Some(Token::LParen), ..) => {
+            (Some(Token::Comma | Token::RParen), ..)
+                if self.open.last() == Some(&Parenthesis::GroupingItem) =>
+            {
+                self.open.pop();
+                self.push(Token::RParen, self.span());
+            }
+            (Some(Token::LParen | Token::LBracket), ..) => {
                 if self.is_empty_set() {
                     self.push(word("rollup"), self.span());
+                } else if self.begins_longer_item() {
+                    self.open.push(Parenthesis::GroupingItem);
+                    self.push(Token::LParen, self.span());
                 }
                 self.open.push(match self.out.last().and_then(word_of) {
                     Some("as" | "materialized") => Parenthesis::WithQuery,
+                    Some("rollup" | "cube") => Parenthesis::RollupOrCube,
                     _ => Parenthesis::Other,
                 });
                 self.copy(1);
             }
-            (Some(Token::RParen), ..) => {
+            (Some(Token::RParen | Token::RBracket), ..) => {
                 self.copy(1);
                 if self.open.pop() == Some(Parenthesis::WithQuery) {
                     self.search()?;
@@ -100,6 +114,15 @@ impl Rewriter<'_> {
             _ => self.copy(1),
         }
         Ok(())
+    }
+
+    /// Whether a grouping item begins with this parenthesis and continues after its end. `sqlparser` would take the
+    /// parentheses for the whole item.
+    fn begins_longer_item(&self) -> bool {
+        matches!(self.open.last(), Some(Parenthesis::GroupingSets | Parenthesis::RollupOrCube))
+            && self.out.last().is_some_and(|it| matches!(it.token, Token::LParen | Token::Comma))
+            && after_parentheses(self.cursor.rest())
+                .is_some_and(|it| !matches!(it.token, Token::RParen | Token::Comma))
     }
 
     fn span(&self) -> Span {

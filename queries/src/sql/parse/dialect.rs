@@ -24,6 +24,7 @@ use sqlparser::tokenizer::{Token, Word};
 
 use super::limits::separates_expressions;
 use super::operand::parse_simple_operand;
+use super::rewrite::{LIST_ITEM, MARK};
 use crate::types::context::Cancel;
 
 /// The name of the wrapper around the first bound of a `BETWEEN SYMMETRIC`.
@@ -191,6 +192,10 @@ impl Dialect for RotabaseDialect {
                 if separates_expressions(word.keyword) || word.keyword == Keyword::END =>
             {
                 Some(parser.expected_ref("an expression", parser.peek_token_ref()))
+            }
+            Token::Word(word) if word.quote_style == Some(MARK) && word.value == LIST_ITEM => {
+                parser.next_token();
+                Some(parser.parse_prefix())
             }
             Token::Minus | Token::Plus => Some(parse_sign(parser)),
             Token::Tilde => Some(parse_unary(parser, UnaryOperator::BitwiseNot)),

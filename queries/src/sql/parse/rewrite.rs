@@ -11,6 +11,7 @@
 //! | `json_to_record(..) AS (a int)` | `json_to_record(..) AS json_to_record(a int)` |
 //! | `ONLY t` | `t`: there is no inheritance |
 //! | `IN (VALUES ..)`, `ANY (VALUES ..)` | `IN (SELECT * FROM (VALUES ..) AS ..)` |
+//! | `IN ((SELECT ..), ..)` | `IN ("list item" (SELECT ..), ..)`, with the prefix [`LIST_ITEM`] |
 //! | `OVER (.. EXCLUDE TIES)` | `OVER ("exclude ties" ..)`, a window name that starts with [`EXCLUDE`] |
 //! | `BETWEEN 'x'::interval PRECEDING` | `BETWEEN ('x'::interval) PRECEDING` |
 //! | `x.*`, `(x).*` | `x."*"`, `(x)."*"`, a field named [`ALL_FIELDS`] |
@@ -38,6 +39,8 @@ pub(crate) const EXCLUDE: &str = "exclude ";
 const FRAME_OFFSET_TOKENS_MAX: usize = 64;
 /// The placeholder column that encodes an empty select list.
 pub(crate) const NOTHING: &str = "nothing";
+/// The prefix of an `IN` list that begins with a subquery. Without it, `sqlparser` expects only that subquery.
+pub(super) const LIST_ITEM: &str = "list item";
 /// The field name that encodes the `*` of `x.*`.
 pub(crate) const ALL_FIELDS: &str = "*";
 
@@ -161,13 +164,41 @@ impl Rewriter<'_> {
     fn open(&mut self) {
         let values = self.word(1) == Some("values")
             && matches!(self.previous(), Some("in" | "any" | "some" | "all" | "exists" | "array"));
+        let is_list = self.previous() == Some("in") && self.begins_list_with_query();
         self.closers.push((self.out.len(), values));
         self.copy(1);
+        if is_list {
+            self.push(marked(LIST_ITEM.to_owned()));
+        }
         if values {
             for token in [keyword("select"), Token::Mul, keyword("from"), Token::LParen] {
                 self.push(token);
             }
         }
+    }
+
+    /// Whether the current parenthesis begins with a parenthesized query, and is not itself a query.
+    fn begins_list_with_query(&self) -> bool {
+        let continues_query = |next: &TokenWithSpan| {
+            next.token == Token::RParen
+                || matches!(
+                    word_of(next),
+                    Some(
+                        "union"
+                            | "intersect"
+                            | "except"
+                            | "order"
+                            | "limit"
+                            | "offset"
+                            | "fetch"
+                            | "for"
+                    )
+                )
+        };
+        let depth = (1..self.tokens.len()).take_while(|ahead| self.is_paren(*ahead)).count();
+        depth > 0
+            && matches!(self.word(depth + 1), Some("select" | "values" | "with" | "table"))
+            && after_parentheses(&self.tokens[self.at + 1..]).is_some_and(|it| !continues_query(it))
     }
 
     fn close(&mut self) {
@@ -378,6 +409,16 @@ impl Rewriter<'_> {
         }
         self.at += count;
     }
+}
+
+/// Returns the token after the parentheses with which `tokens` begin.
+pub(super) fn after_parentheses(tokens: &[TokenWithSpan]) -> Option<&TokenWithSpan> {
+    let mut depth = 0_isize;
+    let end = tokens.iter().position(|it| {
+        depth += isize::from(it.token == Token::LParen) - isize::from(it.token == Token::RParen);
+        depth == 0
+    })?;
+    tokens.get(end + 1)
 }
 
 fn keyword(word: &str) -> Token {

@@ -7,6 +7,8 @@ use crate::plan::{Call, Expr, size};
 use crate::sql::bind::binder::Binder;
 use crate::sql::bind::hints::with_name_hint;
 use crate::types::datetime::interval;
+use crate::types::functions::ScalarFunction;
+use crate::types::functions::define::f;
 use crate::types::functions::{
     CoercionContext, CoercionStep, common_type, length_coercion, resolve_cast,
 };
@@ -56,6 +58,9 @@ impl Binder<'_> {
                 }
                 let from = if from == PgType::Unknown { PgType::Text } else { from };
                 Ok(resolve_cast(from, to, context).map(|coercion| {
+                    if to == PgType::Bpchar && coercion.steps.is_empty() {
+                        return as_character(expr);
+                    }
                     let converted = coercion.steps.into_iter().fold(expr, apply_step);
                     retype(converted, to)
                 }))
@@ -273,6 +278,23 @@ pub(crate) fn is_relative(literal: &str, ty: PgType) -> bool {
     timely && {
         let lower = literal.to_ascii_lowercase();
         RELATIVE_TIMES.iter().any(|word| lower.contains(word))
+    }
+}
+
+/// Casts text to `character` with a call. The value stays the same but compares differently, so a relabelled column would
+/// wrongly match the indexes and keys of the text.
+fn as_character(expr: Expr) -> Expr {
+    static AS_CHARACTER: ScalarFunction =
+        f(0, "bpchar", &[PgType::Text], PgType::Bpchar, |_, a| Ok(a[0].clone()));
+    let call = |expr| Call {
+        function: &AS_CHARACTER,
+        arguments: vec![expr],
+        ty: PgType::Bpchar,
+        position: None,
+    };
+    match expr {
+        Expr::Literal(..) => retype(expr, PgType::Bpchar),
+        expr => Expr::Call(call(expr)),
     }
 }
 

@@ -49,6 +49,12 @@ impl Groups {
         equal.min_by_key(|key| self.targets[*key].unwrap_or(usize::MAX))
     }
 
+    /// Returns the key that satisfies `is_equal` for an expression of type `ty`. A cast such as `x::varchar` only changes
+    /// the type of `x`, so a key of that type is preferred.
+    fn find_typed(&self, ty: PgType, is_equal: impl Fn(&Expr) -> bool) -> Option<usize> {
+        self.find(|key| key.ty() == ty && is_equal(key)).or_else(|| self.find(is_equal))
+    }
+
     /// Returns the key that refers to a target, if any.
     fn of_target(&self, target: usize) -> Option<usize> {
         self.targets.iter().position(|it| *it == Some(target))
@@ -236,10 +242,11 @@ impl Binder<'_> {
         let at = self.text.at_expr(item);
         check_group_calls(&bound, &self.scopes.level().sets).map_err(|error| error.at(at))?;
         check_comparable(bound.ty(), "equality").map_err(|error| error.at(at))?;
-        let target = target.or_else(|| targets.iter().position(|it| same(&it.expr, &bound)));
+        let is_key = |expr: &Expr| expr.ty() == bound.ty() && same(expr, &bound);
+        let target = target.or_else(|| targets.iter().position(|it| is_key(&it.expr)));
         let known = match target {
             Some(target) => groups.of_target(target),
-            None => groups.find(|key| same(key, &bound)),
+            None => groups.find(is_key),
         };
         let key = known.unwrap_or_else(|| groups.add(bound, target));
         check_count(groups.expressions.len())?;
@@ -473,11 +480,11 @@ impl GroupRewrite<'_> {
                 _ => {}
             }
             let found = match column {
-                Some(column) => {
-                    self.groups.find(|it| matches!(it, Expr::Column(it, _) if *it == column))
-                }
+                Some(column) => self
+                    .groups
+                    .find_typed(expr.ty(), |it| matches!(it, Expr::Column(it, _) if *it == column)),
                 None if level == 0 && !matches!(expr, Expr::Literal(..) | Expr::Parameter(..)) => {
-                    self.groups.find(|group| same(group, expr))
+                    self.groups.find_typed(expr.ty(), |group| same(group, expr))
                 }
                 None => None,
             };
@@ -499,7 +506,7 @@ impl GroupRewrite<'_> {
         let Some(grouping) = grouping else { return Ok(places.to_vec()) };
         let mut found = Vec::with_capacity(grouping.arguments.len());
         for (argument, at) in grouping.arguments.iter().zip(&grouping.positions) {
-            let place = self.groups.find(|group| same(group, argument));
+            let place = self.groups.find_typed(argument.ty(), |group| same(group, argument));
             found.push(place.ok_or_else(|| {
                 let message =
                     "arguments to GROUPING must be grouping expressions of the associated query level";

@@ -2,13 +2,13 @@
 //! operations to submodules.
 
 mod cte;
-mod distinct_on;
 pub(crate) mod from;
 mod group;
 mod join_columns;
 pub(crate) mod lock_marker;
 mod locking;
 mod null_extension;
+mod postponed;
 mod recursive_term;
 pub(crate) mod row_locking;
 mod search_cycle;

@@ -1,22 +1,30 @@
-//! `DISTINCT ON` in a query with `ORDER BY` and set-returning functions.
+//! Sorts and picks rows before the select list is computed.
 //!
-//! If no key contains a set-returning call, PostgreSQL picks the rows first and runs the calls on the picked rows.
+//! As in PostgreSQL, volatile and set-returning calls run after `ORDER BY` and `DISTINCT ON`, unless they are keys. They
+//! then run in the sorted order, and only for the rows that are returned.
 
 use std::sync::Arc;
 
 use super::sorted;
 use super::target::Target;
+use crate::plan::references::is_repeatable;
 use crate::plan::{Expr, OutputColumn, Plan, PlanNode, SortKey};
 use crate::sql::bind::expression::call::has_placeholder;
 use crate::sql::bind::scope::SETS;
 
-/// Whether the set-returning calls among the targets run after `DISTINCT ON`.
-pub(super) fn postpones_sets(targets: &[Target], on: &[usize], order: &[SortKey]) -> bool {
+/// Whether some targets are computed after the sort by `order` and after `DISTINCT ON` the targets `on`.
+pub(super) fn postpones_targets(targets: &[Target], on: &[usize], order: &[SortKey]) -> bool {
+    if order.is_empty() {
+        return false;
+    }
     let returns_set = |target: &Target| has_placeholder(&target.expr, SETS..);
-    let ordered = order.iter().filter_map(target_of);
-    !order.is_empty()
-        && targets.iter().any(returns_set)
-        && !ordered.chain(on.iter().copied()).any(|place| returns_set(&targets[place]))
+    let keys: Vec<usize> = order.iter().filter_map(target_of).chain(on.iter().copied()).collect();
+    let is_postponed = |(place, target): (usize, &Target)| {
+        (!on.is_empty() && returns_set(target))
+            || (!is_repeatable(&target.expr) && !keys.contains(&place))
+    };
+    targets.iter().enumerate().any(is_postponed)
+        && !keys.iter().any(|place| returns_set(&targets[*place]))
 }
 
 /// Sorts the rows and keeps the first row for each distinct combination of values in the columns `on`. Also returns the
@@ -42,9 +50,9 @@ pub(super) fn first_rows(
     (Plan { node: PlanNode::Distinct { input, on }, columns }, order)
 }
 
-/// Applies `DISTINCT ON` before the select list is computed. The keys are appended to the input row and their targets
-/// are changed to refer to those columns, so that each key is evaluated once.
-pub(super) fn first_input_rows(
+/// Applies `ORDER BY` and `DISTINCT ON`, if `on` is not empty, before the select list is computed. The keys are appended
+/// to the input row and their targets are changed to refer to those columns, so that each key is evaluated once.
+pub(super) fn ordered_input_rows(
     plan: Plan,
     targets: &mut [Target],
     on: &[usize],
@@ -67,7 +75,8 @@ pub(super) fn first_input_rows(
     let key = |key: &SortKey| {
         Some(SortKey { expression: targets[target_of(key)?].expr.clone(), ..key.clone() })
     };
-    first_rows(keyed, &on, order.iter().filter_map(key).collect()).0
+    let order = order.iter().filter_map(key).collect();
+    if on.is_empty() { sorted(keyed, order) } else { first_rows(keyed, &on, order).0 }
 }
 
 fn target_of(key: &SortKey) -> Option<usize> {

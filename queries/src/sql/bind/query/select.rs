@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, Distinct, Expr as Ast, NamedWindowExpr, OrderByExpr, Select};
 
-use super::distinct_on::{first_input_rows, first_rows, postpones_sets};
 use super::from::FromItem;
 use super::group::{GroupRewrite, Groups, aggregated, expand_grouped_set_calls};
+use super::postponed::{first_rows, ordered_input_rows, postpones_targets};
 use super::target::{Target, check_count};
 use super::{Limits, Tail, Untyped, check_comparable, group_items, sorted};
 use crate::error::{Result, SqlError, SqlState};
@@ -308,15 +308,17 @@ impl Binder<'_> {
         for target in &mut targets[..visible] {
             fields.push(std::mem::take(&mut target.fields));
         }
-        plan = match distinct {
-            DistinctMode::On(on) if postpones_sets(&targets, &on, &order) => {
-                let picked = first_input_rows(plan, &mut targets, &on, &order);
-                limits.of(projected(picked, targets, columns.clone(), sets), order)
-            }
-            distinct => {
-                let plan = projected(plan, targets, columns.clone(), sets);
-                apply_distinct_order_limit(plan, distinct, order, visible, limits)
-            }
+        let on = match &distinct {
+            DistinctMode::None => Some(&[][..]),
+            DistinctMode::On(on) => Some(on.as_slice()),
+            DistinctMode::Rows => None,
+        };
+        plan = if let Some(on) = on.filter(|on| postpones_targets(&targets, on, &order)) {
+            let ordered = ordered_input_rows(plan, &mut targets, on, &order);
+            limits.of(projected(ordered, targets, columns.clone(), sets), order)
+        } else {
+            let plan = projected(plan, targets, columns.clone(), sets);
+            apply_distinct_order_limit(plan, distinct, order, visible, limits)
         };
         self.last_columns = QueryColumns { fields, positions };
         Ok(first_columns(plan, &columns[..visible]))
