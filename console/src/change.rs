@@ -227,6 +227,7 @@ async fn violations_of(session: &mut Session, change: &ChangeRequest) -> Outcome
 }
 
 /// Returns the id of the latest change with this correlation id within the past interval `within`, such as `1 minute`.
+/// A change that only records its idempotency key does not count.
 pub(crate) async fn change_of(
     session: &mut Session,
     correlation: &str,
@@ -234,6 +235,7 @@ pub(crate) async fn change_of(
 ) -> Outcome<Option<String>> {
     const SQL: &str =
         "SELECT id FROM changes WHERE changed_at > now() - $1::interval AND correlation_id = $2
+        AND (idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0)
         ORDER BY changed_at DESC LIMIT 1";
     let values = [within, correlation].map(|it| Some(it.to_owned()));
     let rows = texts(session, SQL, &values).await?;

@@ -142,7 +142,7 @@ impl Notification {
                     Ok(AggregateId::Airplane(_)) => _ = self.kinds.insert("airplanes"),
                     Ok(AggregateId::Airport(_)) => _ = self.kinds.insert("airports"),
                     // Reporting undecodable events is the job of `verify`.
-                    Err(_) => {}
+                    Ok(AggregateId::IdempotencyKey(_)) | Err(_) => {}
                 }
             }
             if let Some((position, _)) = committed.events().last() {

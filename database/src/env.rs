@@ -9,6 +9,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use parking_lot::Mutex;
 use rotabase_engine::db::{Disk, DiskSpace};
 use rotabase_engine::env::{Clock, Random};
+use rotabase_queries::exec::Threads;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Microseconds between 1970-01-01 and 2000-01-01.
 const UNIX_TO_2000_MICROSECONDS: i64 = 946_684_800_000_000;
@@ -87,6 +89,26 @@ impl Random for SystemRandom {
             }),
         );
         stock.pop().expect("the buffer was just filled")
+    }
+}
+
+/// The threads of a Tokio runtime, whose workers must not block.
+#[derive(Debug)]
+pub(crate) struct TokioThreads;
+
+impl Threads for TokioThreads {
+    fn run_blocking(&self, work: &mut dyn FnMut()) {
+        match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+            _ => work(),
+        }
+    }
+
+    fn assert_may_block(&self) {
+        // `block_on` panics within an asynchronous task.
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.block_on(std::future::ready(()));
+        }
     }
 }
 

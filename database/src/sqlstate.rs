@@ -254,6 +254,7 @@ fn key_of(id: &AggregateId) -> (&'static str, &'static str) {
         AggregateId::Airplane(_) => ("airplanes", "registration"),
         AggregateId::Rotation(_) => ("rotations", "id"),
         AggregateId::Flight(_) => ("legs", "flight"),
+        AggregateId::IdempotencyKey(_) => ("changes", "idempotency_key"),
     }
 }
 
@@ -280,6 +281,7 @@ fn noun(id: &AggregateId) -> &'static str {
         AggregateId::Airplane(_) => "airplane",
         AggregateId::Rotation(_) => "rotation",
         AggregateId::Flight(_) => "flight",
+        AggregateId::IdempotencyKey(_) => "idempotency key",
     }
 }
 

@@ -23,7 +23,7 @@ use rotabase_raft::type_config::MachineId;
 
 use crate::database::DatabaseState;
 use crate::replica::ReplicationStreams;
-use crate::roles::{Attribute, Objects, PUBLIC_ROLE, Privilege, Role};
+use crate::roles::{Attribute, Objects, PUBLIC_ROLE, Role};
 use crate::storage;
 
 /// A callback that terminates the session with a process id, and returns whether it existed.
@@ -188,7 +188,7 @@ impl SystemState for RunningSystem {
                 rows.extend(privileges.iter().map(|privilege| GrantRow {
                     role: name.clone(),
                     table: table.clone(),
-                    privilege: privilege_name(*privilege),
+                    privilege: privilege.keyword(),
                 }));
             }
         }
@@ -476,15 +476,6 @@ fn attribute_name(attribute: Attribute) -> &'static str {
         Attribute::Replication => "REPLICATION",
         Attribute::BypassRls => "BYPASSRLS",
         Attribute::NoInherit => "NOINHERIT",
-    }
-}
-
-fn privilege_name(privilege: Privilege) -> &'static str {
-    match privilege {
-        Privilege::Select => "SELECT",
-        Privilege::Insert => "INSERT",
-        Privilege::Update => "UPDATE",
-        Privilege::Delete => "DELETE",
     }
 }
 

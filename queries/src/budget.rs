@@ -4,9 +4,11 @@
 //! fails for size: it skips a rewrite that would copy too much, which leaves a correct plan. The limits on the text itself
 //! are in [`crate::sql`].
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
 
 use crate::error::{Result, SqlError, SqlState};
+use crate::memory_pool::{MemoryPool, PoolShare};
 use crate::types::context::Cancel;
 
 /// The most nodes that binding one statement may create, views included. Nodes measure weighted size: an expression, a
@@ -26,10 +28,17 @@ const COPIED_NODES_MAX: usize = 1_000_000;
 /// The maximum bytes of text, and the maximum nodes, that a [brief](PlanningBudget::brief) budget allows.
 const BRIEF_WORK_MAX: usize = 16 << 10;
 
+/// The estimated memory of one node, in the bound plan and in its optimised copy together.
+const NODE_BYTES: usize = 200;
+
+/// The unit in which planning draws on the node's memory.
+const DRAW_BYTES: usize = 64 << 10;
+
 /// Counts the work of preparing one statement.
 #[derive(Debug, Default)]
 pub struct PlanningBudget {
     cancel: Option<Cancel>,
+    memory: Option<RefCell<PoolShare>>,
     is_brief: bool,
     outgrown: Cell<bool>,
     nodes: Cell<usize>,
@@ -39,9 +48,28 @@ pub struct PlanningBudget {
 }
 
 impl PlanningBudget {
-    /// Creates a full budget. Work fails with SQLSTATE 57014 once `cancel` is set.
-    pub fn cancellable(cancel: Cancel) -> Self {
-        Self { cancel: Some(cancel), ..Self::default() }
+    /// Creates a full budget. Work fails with SQLSTATE 57014 once `cancel` is set, and with 53200 if `pool` is exhausted.
+    pub fn full(cancel: Cancel, pool: &Arc<MemoryPool>) -> Self {
+        let memory = Some(RefCell::new(PoolShare::new(pool)));
+        Self { cancel: Some(cancel), memory, ..Self::default() }
+    }
+
+    /// Takes the memory that the work has drawn, for a result that keeps using it.
+    pub fn take_memory(&self) -> Option<PoolShare> {
+        let memory = self.memory.as_ref()?;
+        let empty = PoolShare::new(memory.borrow().pool());
+        Some(memory.replace(empty))
+    }
+
+    /// Draws on the node's memory until the work has at least `bytes`, or fails with 53200.
+    #[inline]
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<()> {
+        match &self.memory {
+            Some(memory) if memory.borrow().bytes() < bytes => {
+                memory.borrow_mut().resize(bytes.next_multiple_of(DRAW_BYTES))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Creates a budget of a few milliseconds, for threads that must not block. If [`Self::is_outgrown`] is true
@@ -114,6 +142,7 @@ impl PlanningBudget {
                 "A plan may have {PLAN_NODES_MAX} expressions and columns, including those of views."
             )));
         }
+        self.reserve(self.nodes.get() * NODE_BYTES)?;
         self.check_interrupt()
     }
 
@@ -136,7 +165,9 @@ impl PlanningBudget {
     pub(crate) fn allows_copy(&self, nodes: usize) -> bool {
         let total = self.copied_nodes.get().saturating_add(nodes);
         self.note_work(total);
-        let allowed = total <= COPIED_NODES_MAX && !self.is_interrupted();
+        let allowed = total <= COPIED_NODES_MAX
+            && !self.is_interrupted()
+            && self.reserve((self.nodes.get() + total) * NODE_BYTES).is_ok();
         if allowed {
             self.copied_nodes.set(total);
         }

@@ -22,6 +22,7 @@ pub mod catalog;
 pub mod column;
 pub mod exec;
 mod instant;
+pub mod memory_pool;
 pub mod optimize;
 pub mod plan;
 pub mod planning;

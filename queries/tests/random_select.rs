@@ -123,3 +123,26 @@ fn optimising_random_queries_does_not_change_their_rows() {
     }
     assert!(compared > 100, "{compared} queries are of few tables");
 }
+
+#[test]
+fn tiny_and_varying_memory_budgets_do_not_change_the_rows_of_random_queries() {
+    let (catalog, directory) = (common::catalog(), tempfile::tempdir().unwrap());
+    let mut compared = 0;
+    for seed in SEEDS {
+        let query = random_select(seed);
+        let Ok(plan) = common::plan(&catalog, &query) else { continue };
+        let plan = Arc::new(optimize(plan));
+        let Ok(expected) = common::run(&plan, &common::context()) else { continue };
+        let expected = common::comparable(&query, expected);
+        let context = |bytes| crate::spilling::context(directory.path(), bytes);
+        let tiny = common::run(&plan, &context(2000));
+        for found in [tiny, common::run_with_varying_budget(&plan, &context(6000), 7)] {
+            if found.as_ref().is_err_and(|error| error.state.0 == "53200") {
+                continue;
+            }
+            assert_eq!(common::comparable(&query, found.unwrap()), expected, "{seed}: {query}");
+            compared += 1;
+        }
+    }
+    assert!(compared > 600, "{compared} runs fitted their budget");
+}

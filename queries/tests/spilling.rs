@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rotabase_queries::exec::{BATCH_BYTES_MAX, Cursor, ExecContext};
+use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::optimize::optimize;
 
 use crate::common;
@@ -30,7 +31,7 @@ const QUERIES: [&str; 18] = [
     "SELECT n FROM generate_series(1, 20000) g(n) ORDER BY n % 100 DESC, n",
 ];
 
-fn context(directory: &Path, memory: usize) -> ExecContext {
+pub(crate) fn context(directory: &Path, memory: usize) -> ExecContext {
     let mut context = common::context();
     let resources = Arc::make_mut(&mut context.resources);
     resources.memory_bytes_max = memory;
@@ -53,6 +54,54 @@ fn spilled_results_match_in_memory_results() {
         assert_eq!(common::run(&plan, &context(directory.path(), 100_000)).unwrap(), again);
     }
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "no file is left");
+}
+
+#[test]
+fn no_key_is_returned_twice_if_memory_is_freed_while_spilling() {
+    let catalog = common::catalog();
+    let directory = tempfile::tempdir().unwrap();
+    for query in QUERIES {
+        let plan = Arc::new(optimize(common::plan(&catalog, query).unwrap()));
+        let expected = common::comparable(query, common::run(&plan, &common::context()).unwrap());
+        let context = context(directory.path(), 300_000);
+        let found = common::run_with_varying_budget(&plan, &context, 1500).unwrap();
+        assert!(common::comparable(query, found) == expected, "{query}");
+    }
+}
+
+#[test]
+fn sort_spills_or_fails_when_the_pool_of_the_node_runs_out() {
+    let directory = tempfile::tempdir().unwrap();
+    let query = "SELECT repeat('x', 10000) || g FROM generate_series(1, 3000) g ORDER BY 1";
+    let plan = Arc::new(optimize(common::plan(&common::catalog(), query).unwrap()));
+    let (mut context, pool) = (context(directory.path(), 256 << 20), MemoryPool::new(24 << 20));
+    Arc::make_mut(&mut context.resources).memory_pool = Arc::clone(&pool);
+    assert_eq!(common::run(&plan, &context).unwrap().len(), 3000);
+    assert_eq!(pool.used_bytes(), 0);
+    let mut others = PoolShare::new(&pool);
+    others.grow(22 << 20).unwrap();
+    assert_eq!(common::run(&plan, &context).unwrap_err().state.0, "53200");
+}
+
+#[test]
+fn window_results_count_toward_the_budget() {
+    let (catalog, directory) = (common::catalog(), tempfile::tempdir().unwrap());
+    let run = |call: &str| {
+        let query =
+            format!("SELECT count(w) FROM (SELECT {call} AS w FROM generate_series(1, 2000) g) s");
+        let plan = Arc::new(optimize(common::plan(&catalog, &query).unwrap()));
+        common::run(&plan, &context(directory.path(), 2 << 20)).map_err(|error| error.state.0)
+    };
+    for call in ["json_agg(g) OVER (ORDER BY g)", "lead(repeat('x', 5000) || g, 0) OVER ()"] {
+        assert_eq!(run(call), Err("53200"), "{call}");
+    }
+    // Rows with equal frames share a value, and separate partitions spill.
+    for call in [
+        "json_agg(g) OVER ()",
+        "string_agg(repeat('x', 100), '') OVER (PARTITION BY g / 50 ORDER BY g)",
+    ] {
+        assert_eq!(run(call).unwrap(), ["2000"], "{call}");
+    }
 }
 
 #[test]

@@ -135,6 +135,8 @@ pub struct Config {
     #[serde(deserialize_with = "texts")]
     pub session_defaults: BTreeMap<String, String>,
 
+    /// The memory in bytes that the server may use. Default 0: the memory of the host or of the server's cgroup.
+    pub memory_limit_bytes: u64,
     /// The memory budget in bytes for the storage engine's block caches and write buffers. Default 268435456.
     pub storage_cache_bytes: usize,
     /// The size in bytes of the aggregate cache. Default 268435456.
@@ -213,6 +215,7 @@ impl Default for Config {
             tls_required: false,
             consistency: Consistency::Session,
             session_defaults: BTreeMap::new(),
+            memory_limit_bytes: 0,
             storage_cache_bytes: 256 << 20,
             aggregate_cache_bytes: 256 << 20,
             work_bytes: 256 << 20,
@@ -356,6 +359,9 @@ impl Config {
             if bytes < 1 << 20 {
                 return unsound(setting, "must be at least 1048576");
             }
+        }
+        if (1..64 << 20).contains(&self.memory_limit_bytes) {
+            return unsound("memory_limit_bytes", "must be 0 or at least 67108864");
         }
         if self.tls_certificate.is_some() != self.tls_key.is_some() {
             return unsound("tls_certificate", "tls_certificate and tls_key must be set together");

@@ -57,6 +57,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("tls_required", None, false, "Whether clients must use TLS. Unix socket connections are exempt.", None),
     info("consistency", None, false, "Default read consistency of sessions: session, eventual or strong.", None),
     info("session_defaults", None, false, "Default settings for new sessions, such as { timezone = \"Europe/Berlin\" }.", None),
+    info("memory_limit_bytes", Some("B"), true, "Memory, in bytes, that the server may use. Statements, cursors and transactions share half of it. With 0, it is the memory of the host or of the server's cgroup.", None),
     info("storage_cache_bytes", Some("B"), true, "Memory, in bytes, for the storage engine's block cache and write buffers.", None),
     info("aggregate_cache_bytes", Some("B"), true, "Memory, in bytes, for the aggregate cache.", None),
     info("work_bytes", Some("B"), false, "Maximum memory, in bytes, for the sorts and hash tables of one statement.", None),

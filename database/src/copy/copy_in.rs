@@ -7,7 +7,6 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::AggregateKind;
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
 use rotabase_raft::{PIECE_REQUESTS_MAX, Request, WriteError};
 use tokio::sync::mpsc;
@@ -23,6 +22,7 @@ use crate::session::access::Access;
 use crate::session::api::{CopyInFormat, Notice, Severity};
 use crate::session::running;
 use crate::sqlstate;
+use crate::write::target_of;
 
 /// The number of commands per chunk. It is large so that the shards get similar shares, although the records of one
 /// aggregate are usually adjacent.
@@ -61,23 +61,12 @@ impl CopyIn {
     }
 }
 
-/// Fails unless the session may copy into the table. For `airplane_rotations`, UPDATE on `airplanes` also suffices, as
-/// it did before that table existed.
-fn check_insert(access: &Access, schema: &RelationSchema) -> Result<()> {
-    let may = access.names.check_privilege(Privilege::Insert, schema.schema, schema.name);
-    if may.is_err() && schema.name == "airplane_rotations" {
-        let changes = access.names.check_privilege(Privilege::Update, PUBLIC, "airplanes");
-        return changes.or(may);
-    }
-    may
-}
-
-/// Starts a COPY FROM STDIN, after checking privileges.
+/// Starts a COPY FROM STDIN, after checking the privileges that any input needs. [`CommandSink`] checks the others.
 pub(crate) fn copy_from(access: &Access, copy: &CopyFrom) -> Result<(CopyIn, CopyInFormat)> {
     let (name, columns) = match &copy.target {
         CopyTarget::Table { table, columns } => {
             let schema = table.schema();
-            check_insert(access, schema)?;
+            access.names.check_write(Privilege::Insert, target_of(table)?)?;
             if copy.options.on_conflict == CopyConflict::Update {
                 access.names.check_privilege(Privilege::Update, schema.schema, schema.name)?;
             }
@@ -197,13 +186,13 @@ impl CommandStream {
                         .find_refusals(converter.snapshot.clone(), table_of(&copy.target));
                 }
                 let (reader, entry) = (spooled.reader()?, Arc::clone(entry));
-                let reading = blocking(move || converter.run(reader, &entry));
+                let reading = blocking(statement.watched(move || converter.run(reader, &entry)));
                 (table_of(&copy.target), tokio::spawn(reading))
             }
             CommandSource::Plan { table, plan } => {
                 let (snapshot, plan) = (basis.clone(), Arc::clone(plan));
-                let planning =
-                    blocking(move || CommandSink::new(chunks).planned(&snapshot, &*plan));
+                let sink = CommandSink::new(chunks, access.names.effects());
+                let planning = blocking(statement.watched(move || sink.planned(&snapshot, &*plan)));
                 (*table, tokio::spawn(planning))
             }
         };

@@ -16,7 +16,6 @@ use rotabase_queries::sql::{
     CopyConflict, CopyFormat, CopyFrom, CopyHeader, CopyOptions, CopyTarget, LEG_ROTATIONS_COLUMNS,
     SsimLoad,
 };
-use rotabase_queries::tables::command::Target;
 use rotabase_queries::types::binary::recode;
 use rotabase_queries::types::datetime::DateOrder;
 use rotabase_queries::types::{Datum, Encoding, PgType, text};
@@ -37,11 +36,12 @@ use super::table::{TableRows, layouts};
 use super::warnings::{Airports, SuspiciousValues, is_ambiguous_date};
 use crate::leg_ids::LegIdSource;
 use crate::read::{exec_context, newest_snapshot};
+use crate::roles::Effects;
 use crate::session::access::Access;
 use crate::session::api::{Notice, Severity};
 use crate::session::running;
 use crate::ssim_merge::{self, LoadOptions};
-use crate::write::SEVERAL_ROTATIONS_FEATURE;
+use crate::write::{SEVERAL_ROTATIONS_FEATURE, target_of};
 
 const READ_BYTES: usize = 256 << 10;
 
@@ -102,10 +102,12 @@ pub(crate) struct CommandSink {
     airports: Airports,
     /// The current source of leg ids, which is copied into each chunk when the chunk is sent.
     pub(crate) leg_ids: LegIdSource,
+    /// The effects of the commands, whose privileges are checked at the end.
+    pub(crate) effects: Effects,
 }
 
 impl CommandSink {
-    pub(crate) fn new(chunks: mpsc::Sender<Chunk>) -> Self {
+    pub(crate) fn new(chunks: mpsc::Sender<Chunk>, effects: Effects) -> Self {
         Self {
             chunks,
             chunk: Chunk::default(),
@@ -116,12 +118,14 @@ impl CommandSink {
             notices: Vec::new(),
             airports: Airports::default(),
             leg_ids: LegIdSource::Generated,
+            effects,
         }
     }
 
     /// Runs `plan`, sends its commands and returns its notices.
     pub(crate) fn planned(mut self, snapshot: &Snapshot, plan: &Planning) -> Result<ReadRows> {
         plan(snapshot, &mut self)?;
+        std::mem::take(&mut self.effects).check()?;
         self.flush()?;
         Ok(ReadRows { rows: 0, notices: self.notices })
     }
@@ -133,6 +137,9 @@ impl CommandSink {
         requests: impl IntoIterator<Item = Request<Schedule>>,
     ) -> Result<()> {
         for request in requests {
+            if let Some(command) = &request.command {
+                self.effects.note(request.id, command);
+            }
             self.check_refusal(line, &request)?;
             if !self.faults.is_empty() {
                 continue;
@@ -187,6 +194,7 @@ impl CommandSink {
     /// Flushes the commands and returns the notices. If there were bad records, returns the first error, with all
     /// recorded ones in its detail.
     fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<Notice>> {
+        std::mem::take(&mut self.effects).check()?;
         if self.faults.is_empty() {
             self.flush()?;
             self.notices.extend(self.airports.notice(snapshot)?);
@@ -245,7 +253,7 @@ impl CopyConverter {
         let shared = access.database.shared();
         Ok(Self {
             copy: copy.clone(),
-            output: CommandSink::new(chunks),
+            output: CommandSink::new(chunks, access.names.effects()),
             settings: access.settings.shared(),
             now: access.now(),
             snapshot,
@@ -270,9 +278,7 @@ impl CopyConverter {
             }
             CopyTarget::Messages => self.load_messages(reader)?,
             CopyTarget::Table { table, columns } => {
-                let name = table.schema().name;
-                let target = Target::of_table(name)
-                    .ok_or_else(|| SqlError::internal("COPY target is not a writable table"))?;
+                let (name, target) = (table.schema().name, target_of(&table)?);
                 let layouts = if self.copy.named { vec![columns.clone()] } else { layouts(target) };
                 let text = self.begin(reader, (name, target.columns()), layouts)?;
                 let mut rows = TableRows::new(&table, target, &columns, &text.shape, &mut self)?;

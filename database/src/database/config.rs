@@ -106,6 +106,9 @@ pub struct DatabaseConfig {
     pub storage_cache_bytes: usize,
     /// The maximum number of open files, for the log and for the projections each.
     pub open_files_max: i32,
+    /// The memory in bytes that the process may use. Statements, cursors and transactions share half of it. With 0, the
+    /// default, it is the memory of the host or of the process's cgroup.
+    pub memory_limit_bytes: u64,
     /// The size in bytes of the aggregate cache.
     pub aggregate_cache_bytes: usize,
     /// The memory limit in bytes for one statement's sorts and hash tables.
@@ -153,6 +156,14 @@ impl DatabaseConfig {
         self.shards.unwrap_or(default)
     }
 
+    /// Returns the memory in bytes that the process may use.
+    pub(crate) fn memory_limit(&self) -> u64 {
+        match self.memory_limit_bytes {
+            0 => crate::node::host_memory::available_bytes(),
+            bytes => bytes,
+        }
+    }
+
     /// Returns the session defaults that apply when the database is opened.
     pub(crate) fn session_defaults(&self) -> SessionDefaults {
         SessionDefaults {
@@ -170,6 +181,7 @@ impl DatabaseConfig {
             shards: None,
             storage_cache_bytes: 128 << 20,
             open_files_max: OPEN_FILES_DEFAULT,
+            memory_limit_bytes: 0,
             aggregate_cache_bytes: 128 << 20,
             work_bytes: 256 << 20,
             spill_bytes: 16 << 30,

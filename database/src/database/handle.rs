@@ -17,6 +17,7 @@ use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::{Catalog, Entry, ServerSettingRow, System};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Resources;
+use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::{ProjectionStatus, Projections};
 use rotabase_queries::relation::Relation;
 use rotabase_raft::cluster::Cluster;
@@ -42,7 +43,6 @@ use crate::replica::Replica;
 use crate::roles::{ObjectStore, Objects};
 use crate::sqlstate;
 use crate::system::{Reload, RunningSystem, Terminate};
-use crate::transaction::open::BlockMemory;
 use crate::write_node::time_zones::TimeZoneCopies;
 use rotabase_backup::Archive;
 
@@ -106,8 +106,8 @@ pub(crate) struct DatabaseState {
     pub(crate) sessions: Arc<Registry>,
     pub(crate) channels: Arc<Channels>,
     pub(crate) advisory: Arc<AdvisoryLocks>,
-    /// The memory accounting of all open transactions.
-    pub(crate) blocks: BlockMemory,
+    /// The memory of all statements, cursors and transactions.
+    pub(crate) memory: Arc<MemoryPool>,
     /// The log positions acknowledged to this node's sessions.
     pub(crate) acknowledged: Acknowledged,
     /// Log positions that cover all acknowledged changes of airport time zones. An insert of legs waits for them before
@@ -525,6 +525,8 @@ impl DatabaseState {
             clock: Arc::clone(&self.config.clock),
             random: Arc::clone(&self.config.random),
             memory_bytes_max: defaults.work_bytes,
+            memory_pool: Arc::clone(&self.memory),
+            threads: Some(&crate::env::TokioThreads),
             spill_directory: Some(Arc::clone(&self.spill_directory)),
             spill_bytes_max: defaults.spill_bytes,
             spill_reserve: self.spill_reserve.clone(),

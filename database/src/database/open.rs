@@ -15,7 +15,9 @@ use rotabase_engine::log::{Identity, LogStore};
 use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::System;
+use rotabase_queries::catalog::with_system_relations;
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::{
     Folded, ProjectionOptions, Projections, Retention, delete_projections,
 };
@@ -43,6 +45,7 @@ use crate::env::are_on_one_disk;
 use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::node::acknowledged::Acknowledged;
 use crate::node::channels::Channels;
+use crate::node::memory_guard::MemoryGuard;
 use crate::node::plan_cache::Plans;
 use crate::node::template_cache::Templates;
 use crate::replica::Replica;
@@ -50,7 +53,6 @@ use crate::roles::ObjectStore;
 use crate::session::panics::panic_error;
 use crate::sqlstate::utc;
 use crate::system::RunningSystem;
-use crate::transaction::open::BlockMemory;
 use crate::write_node::time_zones::{self, TimeZoneCopies};
 
 /// How often an offline check looks at the progress of the projections.
@@ -260,11 +262,11 @@ impl Database {
             NodeType::Full => open_projections(&path, node.feed(), options)?,
             NodeType::Write => Projections::absent(&path, node.shards())?,
         };
-        let relations = crate::flight_series::all_relations(&projections);
-        let base = rotabase_queries::catalog::with_system_relations(relations);
+        let base = with_system_relations(crate::flight_series::all_relations(&projections));
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
-        let watcher = Watcher::start(&reserve, &config.clock, config.clock_offset_max)?;
+        let (sessions, memory_limit) = (Arc::default(), config.memory_limit());
+        let watcher = Watcher::start(&reserve, &config, MemoryGuard::new(memory_limit, &sessions))?;
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
         let shared = DatabaseState {
             _watcher: watcher,
@@ -293,10 +295,10 @@ impl Database {
             reserve,
             spill_directory: Arc::from(std::env::temp_dir()),
             copies: Progress::default(),
-            sessions: Arc::default(),
+            sessions,
             channels,
             advisory: Arc::default(),
-            blocks: BlockMemory::default(),
+            memory: MemoryPool::new(usize::try_from(memory_limit / 2).unwrap_or(usize::MAX)),
             plans: Plans::default(),
             templates: Templates::default(),
             unapplied_leg_ids: UnappliedLegIds::default(),

@@ -16,8 +16,9 @@ use tokio::sync::watch;
 
 use crate::env::SystemRandom;
 
-/// The maximum number of threads for blocking work: queries and file access.
-const BLOCKING_THREADS_MAX: usize = 128;
+/// The maximum number of threads for blocking work: queries and file access. Each session that waits for an advisory
+/// lock occupies one, so the number exceeds any practical number of sessions. Threads are started on demand.
+const BLOCKING_THREADS_MAX: usize = 16_384;
 
 /// Creates a runtime that can run statements, with one worker per core and at least two.
 pub fn new_runtime() -> std::io::Result<Runtime> {

@@ -1,4 +1,4 @@
-//! Polls for low disk space and clock jumps while a database is open.
+//! Polls for low disk space, low memory and clock jumps while a database is open.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -9,7 +9,13 @@ use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::Clock;
 use rotabase_queries::error::{Result, SqlError};
 
-/// The interval between checks.
+use super::config::DatabaseConfig;
+use crate::node::memory_guard::MemoryGuard;
+
+/// The interval between checks while statements run in a large process.
+const SHORT_PERIOD: Duration = Duration::from_millis(10);
+
+/// The usual interval between checks.
 const PERIOD: Duration = Duration::from_millis(200);
 
 /// Runs the checks until it is dropped. It has its own thread because a query for free space can block.
@@ -22,14 +28,14 @@ pub(crate) struct Watcher {
 impl Watcher {
     pub(super) fn start(
         reserve: &Arc<DiskReserve>,
-        clock: &Arc<dyn Clock>,
-        clock_offset_max: Duration,
+        DatabaseConfig { clock, clock_offset_max, .. }: &DatabaseConfig,
+        mut memory: MemoryGuard,
     ) -> Result<Self> {
         let stop = Arc::<(Mutex<bool>, Condvar)>::default();
         let mut seen = WatcherState {
             reserve: Arc::clone(reserve),
             clock: Arc::clone(clock),
-            clock_offset_max,
+            clock_offset_max: *clock_offset_max,
             is_full: false,
             has_failed: false,
             clocks: (clock.now_microseconds(), Instant::now()),
@@ -42,7 +48,7 @@ impl Watcher {
             while !*stopped {
                 seen.check_disk();
                 seen.check_clock();
-                wake.wait_for(&mut stopped, PERIOD);
+                wake.wait_for(&mut stopped, if memory.check() { SHORT_PERIOD } else { PERIOD });
             }
         });
         let thread = started

@@ -264,7 +264,12 @@ fn register_caches(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
                 .map_or(0.0, |watched| float(number(watched.database.node().aggregate_stats())))
         });
     }
-    let gauges: [Gauge; 6] = [
+    let gauges: [Gauge; 7] = [
+        (
+            "rotabase_statement_memory_bytes",
+            "Memory held by statements, cursors and open transactions, in bytes.",
+            |it| u64::try_from(it.database.shared().memory.used_bytes()).unwrap_or(u64::MAX),
+        ),
         (
             "rotabase_projection_cache_bytes",
             "Memory used by the block cache of the projections, in bytes.",

@@ -10,6 +10,7 @@ use rustix::process::{Resource, getrlimit};
 
 use super::metrics::float;
 use crate::metrics::Metrics;
+use crate::node::host_memory::resident_bytes;
 
 /// The unit of the CPU times in `/proc`, which is independent of the kernel's timer frequency.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -57,11 +58,4 @@ fn cpu_ticks() -> Option<u64> {
     // The process name may contain any character. The user and system times are the 12th and 13th fields after it.
     let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
     times.map(|ticks| ticks.parse::<u64>().ok()).sum()
-}
-
-fn resident_bytes() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kilobytes: u64 = line.trim().trim_end_matches("kB").trim_end().parse().ok()?;
-    Some(kilobytes * 1024)
 }

@@ -2,16 +2,22 @@
 //!
 //! The check before a commit sees only a retry that gets that far. The first attempt can also make the retry fail, or
 //! leave it nothing to change. Such a retry looks the key up afterwards, and reports the duplicate instead.
+//!
+//! A write that changes nothing still uses its key, because a retry might find something to change. It stores one event
+//! that only carries the key.
 
-use rotabase_engine::schedule::Schedule;
+use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::IdempotencyKey;
 use rotabase_queries::sql::Bound;
-use rotabase_raft::{KeyError, WriteError};
+use rotabase_raft::{Feature, KeyError, Request, WriteError};
+use uuid::Uuid;
 
 use super::lookup::check_locally;
 use crate::database::COMMAND_DEADLINE;
+use crate::leg_ids::LegIdSource;
 use crate::session::access::{Access, RunningWrite};
+use crate::session::api::Severity;
 use crate::session::running;
 use crate::sqlstate;
 use crate::unique_keys::{self, KeyIndex as _};
@@ -54,7 +60,7 @@ pub(crate) fn end_statement(access: &mut Access, has_succeeded: bool) -> bool {
     is_affected && access.settings.idempotency_key().is_some()
 }
 
-/// Replaces the result of a write that stored nothing with the duplicate error, if its key is used.
+/// Completes a write that stored nothing: records its key, or replaces its result with the duplicate error.
 pub(crate) async fn finish<T>(
     access: &mut Access,
     result: Result<T>,
@@ -64,7 +70,42 @@ pub(crate) async fn finish<T>(
         Err(error) => Err(explain_failure(access, error, statement).await),
         // The statement saw only changes that this node has applied. COMMIT finds all others.
         Ok(done) if access.transaction.open().is_some() => check_known_uses(access).map(|()| done),
-        Ok(done) => confirm_unused(access, statement).await.map(|()| done),
+        Ok(done) => record_key(access, statement).await.map(|()| done),
+    }
+}
+
+/// Stores the session's key for a write that has changed nothing. Fails if the key is used.
+pub(crate) async fn record_key(access: &mut Access, statement: &running::Statement) -> Result<()> {
+    let Some(key) = session_key(access)? else { return Ok(()) };
+    let database = &access.database;
+    if !database.node().supports(Feature::RecordedKeys) {
+        confirm_unused(access, statement).await?;
+        let message = "the idempotency key was not recorded, because for a write that changes nothing this requires a newer version on all nodes of the cluster";
+        access.notices.warn(SqlState::WARNING, message);
+        return Ok(());
+    }
+    let id = AggregateId::IdempotencyKey(Uuid::from_u128(key.lock_hash()));
+    let requests = (vec![Request::new(id, Command::RecordKey)], LegIdSource::Generated);
+    let (store, timeouts) =
+        ((database.node(), database), running::write_timeouts(statement.timeout()));
+    match unique_keys::execute(store, requests, access.metadata(), timeouts, false).await {
+        Ok(outcome) => {
+            access.visibility.note_written(&outcome.positions);
+            access.key.is_spent = true;
+            Ok(())
+        }
+        Err(error) => Err(lookup_failed(access, error, statement).await),
+    }
+}
+
+/// Warns that a local key ends with a statement or an implicit transaction that has not written.
+pub(crate) fn warn_if_unused(access: &mut Access) {
+    if !access.key.is_spent && !access.key.transaction_writes {
+        let message =
+            "the idempotency key was not used, because a local setting ends with its transaction";
+        let warning = SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+            .with_hint("Run BEGIN first, and then SET LOCAL rotabase.idempotency_key.");
+        access.notices.add(Severity::Warning, warning);
     }
 }
 
@@ -106,10 +147,19 @@ pub(crate) async fn confirm_unused(
     let Err(error) = statement.wait(checking).await?.unwrap_or(Err(WriteError::Deadline)) else {
         return Ok(());
     };
+    Err(lookup_failed(access, error, statement).await)
+}
+
+/// Converts the error of a lookup, and records if it found a duplicate.
+async fn lookup_failed(
+    access: &mut Access,
+    error: WriteError<Schedule>,
+    statement: &running::Statement,
+) -> SqlError {
     if is_used(&error) {
         note_duplicate(access, statement).await;
     }
-    Err(sqlstate::write_error(error))
+    sqlstate::write_error(error)
 }
 
 /// Fails if this node has applied a change with the session's key.

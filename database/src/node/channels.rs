@@ -13,14 +13,12 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Notifications;
+use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
 use rotabase_queries::exec::notifications::{REQUESTED_NOTIFICATIONS_MAX, too_many};
 use rotabase_queries::projection::ViolationListener;
 
 use crate::session::api::Notification;
 use crate::session::wakeup::Wakeup;
-
-/// The channel on which the database announces each new violation.
-pub(crate) const VIOLATIONS_CHANNEL: &str = "schedule_violations";
 
 /// The maximum number of channels that a session may listen on. Uncommitted `LISTEN` statements do not count.
 pub(crate) const CHANNELS_MAX: usize = 10_000;
@@ -294,7 +292,7 @@ mod tests {
     }
 
     fn notify(session: &mut SessionChannels, channel: &str, payload: &str) {
-        session.shown.request(channel, payload).expect("a notification");
+        session.shown.request(channel, payload, || false).expect("a notification");
         session.take_requested().expect("room");
     }
 

@@ -11,7 +11,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::Statement;
 
 use crate::session::redaction::without_password;
-use crate::session::running::CancelState;
+use crate::session::running::{CancelSignal, CancelState};
 
 /// All open sessions of a node, keyed by a serial number.
 #[derive(Debug, Default)]
@@ -131,6 +131,11 @@ impl Registry {
         let sessions = self.sessions.lock();
         let known = sessions.1.values().find(|known| known.pid == pid);
         known.map(|known| look(&known.open.lock())).unwrap_or_default()
+    }
+
+    /// Returns the signals of all running statements.
+    pub(crate) fn running_statements(&self) -> Vec<Arc<CancelSignal>> {
+        self.sessions.lock().1.values().filter_map(|known| known.running.current()).collect()
     }
 
     /// Cancels the running statement of session `pid`. Returns whether that session exists.

@@ -21,7 +21,7 @@ use rotabase_raft::{
 use uuid::Uuid;
 
 use crate::leg_ids::{self, LegIdSource};
-use crate::read::{blocking, lock_wait_ended, newest_snapshot};
+use crate::read::{blocking_for, lock_wait_ended, newest_snapshot};
 use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
@@ -84,8 +84,15 @@ struct Procedure<'s, T> {
 impl<T: Send + 'static> Procedure<'_, T> {
     async fn compute(&self, snapshot: Snapshot) -> Result<Work<T>> {
         let (compute, cancel) = (Arc::clone(&self.compute), self.statement.cancel());
-        let computed = blocking(move || compute(&snapshot, &cancel)).await;
-        computed.map_err(|error| self.statement.explain(error))
+        let mut effects = self.access.names.effects();
+        let computed = blocking_for(self.statement, move || {
+            let (commands, done) = compute(&snapshot, &cancel)?;
+            for request in &commands {
+                effects.note(request.id, &request.command);
+            }
+            effects.check().map(|()| (commands, done))
+        });
+        computed.await
     }
 
     /// Adds the commands to the open transaction. COMMIT validates the whole transaction, so they carry no expected

@@ -36,7 +36,6 @@ pub(super) async fn undo(
         let stopped = || cancel.check().is_err();
         match undo::undo(snapshot, &ids, &stopped)? {
             Ok(undoing) => {
-                privileges.check(&undoing.statements)?;
                 refuse_repairs(snapshot, &ids)?;
                 Ok((undoing.commands, ()))
             }
@@ -50,7 +49,7 @@ pub(super) async fn undo(
     store(access, statement, changes, compute).await
 }
 
-/// The privileges of the session's role that matter for an undo.
+/// The privileges of the session's role that decide how an obstacle to an undo is reported.
 struct UndoPrivileges {
     /// The statements that the role must not run, each with its error.
     denied: BTreeMap<(Target, Statement), SqlError>,
@@ -61,8 +60,13 @@ struct UndoPrivileges {
 impl UndoPrivileges {
     /// Collects the privileges of the current role. Fails with 42501 if the role can change none of the tables.
     fn of(access: &Access) -> Result<Self> {
-        let check = |privilege, table| access.names.check_privilege(privilege, PUBLIC, table);
-        let tables = [Target::Airports, Target::Airplanes, Target::Rotations, Target::Legs];
+        let tables = [
+            Target::Airports,
+            Target::Airplanes,
+            Target::AirplaneRotations,
+            Target::Rotations,
+            Target::Legs,
+        ];
         let statements = [
             (Statement::Insert, Privilege::Insert),
             (Statement::Update, Privilege::Update),
@@ -71,7 +75,7 @@ impl UndoPrivileges {
         let mut denied = BTreeMap::new();
         for table in tables {
             for (statement, privilege) in statements {
-                if let Err(error) = check(privilege, table.table()) {
+                if let Err(error) = access.names.check_write(privilege, table) {
                     denied.insert((table, statement), error);
                 }
             }
@@ -81,7 +85,8 @@ impl UndoPrivileges {
             let hint = "An undo requires the privileges of the statements that reverse the change.";
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(hint));
         }
-        let may_read = |table| check(Privilege::Select, table).is_ok();
+        let may_read =
+            |table| access.names.check_privilege(Privilege::Select, PUBLIC, table).is_ok();
         let readable = tables.into_iter().filter(|it| may_read("changes") && may_read(it.table()));
         Ok(Self { denied, readable: readable.collect() })
     }

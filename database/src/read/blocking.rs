@@ -19,6 +19,14 @@ pub(crate) async fn blocking<T: Send + 'static>(
     }
 }
 
+/// Like [`blocking`], for a part of a running statement. A cancellation is reported with its reason.
+pub(crate) async fn blocking_for<T: Send + 'static>(
+    statement: &running::Statement,
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    blocking(statement.watched(work)).await.map_err(|error| statement.explain(error))
+}
+
 /// Waits for a permit to run a query. The wait can be cancelled.
 pub(crate) async fn permit(
     permits: &Arc<Semaphore>,

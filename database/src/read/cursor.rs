@@ -49,7 +49,7 @@ pub(crate) async fn declare_cursor(
     let rows = run(bound, context, statement, permits).await?;
     let (hold, binary) = (declare.hold, declare.binary);
     let kind = CursorKind { backward, hold, binary, formats: Formats::Text, tag: "SELECT" };
-    let mut cursor = Cursor::new(RowCursor::new(rows), kind);
+    let mut cursor = Cursor::new(RowCursor::new(rows), kind, &access.resources.memory_pool);
     if declare.hold {
         cursor.read_all().await?;
     }
@@ -139,6 +139,10 @@ impl Session {
         };
         let tag = if prepared.command == "INSERT" { "INSERT 0" } else { prepared.command };
         let (backward, hold, binary) = (Backward::Never, false, false);
-        Ok(Cursor::new(source, CursorKind { backward, hold, binary, formats, tag }))
+        Ok(Cursor::new(
+            source,
+            CursorKind { backward, hold, binary, formats, tag },
+            &self.access.resources.memory_pool,
+        ))
     }
 }

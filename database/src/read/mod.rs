@@ -11,7 +11,7 @@ mod row_locks;
 mod snapshot;
 mod write_input;
 
-pub(crate) use blocking::{blocking, permit};
+pub(crate) use blocking::{blocking, blocking_for, permit};
 pub(crate) use cursor::declare_cursor;
 pub(crate) use past::{check_present, load_past_snapshots, snapshot_as_of};
 pub(crate) use query::{Stream, collect, query};

@@ -13,14 +13,18 @@ use futures::future::BoxFuture;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::explain::Measured;
-use rotabase_queries::exec::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, Cursor, ExecContext};
+use rotabase_queries::exec::{
+    BATCH_BYTES_MAX, BATCH_ROWS, Batch, Cursor, ExecContext, UNPOOLED_BYTES,
+};
+use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
 use rotabase_raft::WriteError;
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use super::blocking::{blocking, permit};
+use super::blocking::{blocking_for, permit};
 use super::pace::time_limit;
 use super::snapshot::reading;
 use crate::session::access::{Access, Measuring};
@@ -31,6 +35,8 @@ use crate::sqlstate;
 
 /// The maximum number of input rows of one write. Their size is also limited, by [`STATEMENT_BYTES_MAX`].
 const COMMAND_ROWS_MAX: usize = 2_000_000;
+
+const SELECTED: RowsTag = RowsTag::Counted("SELECT");
 
 /// Executes a query.
 pub(crate) async fn query(
@@ -46,22 +52,41 @@ pub(crate) async fn query(
     }
     let mut context = reading(access, &rows.instants, &statement, parameters).await?;
     let columns = Arc::clone(&rows.plan.columns);
-    let tag = RowsTag::Counted("SELECT");
     if let Some(direct) = &rows.direct {
         let mut batch = Batch::of_width(columns.len());
         let (done, unread) =
             direct.run(context, &mut batch).map_err(|error| statement.explain(error))?;
         if done {
-            return Ok(Execution::Rows(ResultRows::complete(columns, tag, batch)));
+            return complete(access, columns, batch);
         }
         context = unread;
     }
     if let Some(batch) = run_inline(rows, &context) {
-        return Ok(Execution::Rows(ResultRows::complete(columns, tag, batch)));
+        return complete(access, columns, batch);
     }
     let permits = Arc::clone(&access.database.shared().queries);
     let stream = Box::pin(Stream::open(rows, context, statement, permits)).await?;
-    Ok(Execution::Rows(stream.into_rows(columns, tag)))
+    Ok(Execution::Rows(stream.into_rows(columns, SELECTED)))
+}
+
+/// Returns the result of a query that has run on the connection's task. A suspended portal can keep it indefinitely, so a
+/// large one draws on the node's memory.
+fn complete(access: &Access, columns: Arc<[OutputColumn]>, batch: Batch) -> Result<Execution> {
+    let bytes = if batch.rows > 1 { batch.bytes() } else { 0 };
+    let mut rows = ResultRows::complete(columns, SELECTED, batch);
+    if bytes > UNPOOLED_BYTES {
+        rows.memory.insert(PoolShare::new(&access.resources.memory_pool)).grow(bytes)?;
+    }
+    Ok(Execution::Rows(rows))
+}
+
+/// Waits for a permit to run a plan, if it `needs` one.
+async fn permit_if(
+    needs: bool,
+    permits: &Arc<Semaphore>,
+    statement: &running::Statement,
+) -> Result<Option<OwnedSemaphorePermit>> {
+    if needs { permit(permits, statement).await.map(Some) } else { Ok(None) }
 }
 
 /// Runs a plan on the connection's task if its recent executions were quick, and returns all its rows. Returns `None` if
@@ -129,11 +154,6 @@ pub(crate) async fn collect(
         gather(Cursor::open(plan, context.clone())?).map_err(|error| statement.explain(error))?
     } else if let Some(batch) = run_inline(planned, &context) {
         batch.into_rows()
-    } else if planned.literal {
-        // As in `Stream::open`, a plan that reads nothing needs no permit.
-        let context = context.clone();
-        let rows = Box::pin(blocking(move || gather(Cursor::open(plan, context)?))).await;
-        rows.map_err(|error| statement.explain(error))?
     } else {
         Box::pin(collect_on_thread(access, planned, context.clone(), statement)).await?
     };
@@ -148,13 +168,14 @@ async fn collect_measured(
     statement: &running::Statement,
     measuring: &Measuring,
 ) -> Result<Vec<Vec<Datum>>> {
-    let _permit = permit(&access.database.shared().queries, statement).await?;
+    let _permit =
+        permit_if(planned.needs_permit, &access.database.shared().queries, statement).await?;
     let plan = Arc::clone(&planned.plan);
     let run = move || {
         let (cursor, measured) = Measured::open(plan, context)?;
         Ok((gather(cursor)?, measured))
     };
-    let (rows, measured) = blocking(run).await.map_err(|error| statement.explain(error))?;
+    let (rows, measured) = blocking_for(statement, run).await?;
     *measuring.lock() = Some(measured);
     Ok(rows)
 }
@@ -165,13 +186,14 @@ async fn collect_on_thread(
     context: ExecContext,
     statement: &running::Statement,
 ) -> Result<Vec<Vec<Datum>>> {
-    let _permit = permit(&access.database.shared().queries, statement).await?;
+    let _permit =
+        permit_if(planned.needs_permit, &access.database.shared().queries, statement).await?;
     let plan = Arc::clone(&planned.plan);
-    let gathered = blocking(move || {
+    let gathered = blocking_for(statement, move || {
         let started = Instant::now();
         Ok((gather(Cursor::open(plan, context)?)?, started.elapsed()))
     });
-    let (rows, duration) = gathered.await.map_err(|error| statement.explain(error))?;
+    let (rows, duration) = gathered.await?;
     planned.pace.note((rows.len() < BATCH_ROWS).then_some(duration));
     Ok(rows)
 }
@@ -203,6 +225,9 @@ pub(crate) struct Stream {
     first: VecDeque<Batch>,
     statement: running::Statement,
     permits: Arc<Semaphore>,
+    needs_permit: bool,
+    /// The node's memory for the batches that the client has not consumed yet.
+    memory: PoolShare,
 }
 
 impl Stream {
@@ -213,11 +238,11 @@ impl Stream {
         statement: running::Statement,
         permits: Arc<Semaphore>,
     ) -> Result<Self> {
-        // A plan that reads no relation takes no permit. The queries that hold the permits may be waiting for it, for
-        // example to release an advisory lock.
-        let permit = if planned.literal { None } else { Some(permit(&permits, &statement).await?) };
+        let needs_permit = planned.needs_permit;
+        let permit = permit_if(needs_permit, &permits, &statement).await?;
+        let memory = PoolShare::new(&context.resources.memory_pool);
         let plan = Arc::clone(&planned.plan);
-        let opened = blocking(move || {
+        let opened = blocking_for(&statement, move || {
             let _permit = permit;
             let started = Instant::now();
             let mut cursor = Cursor::open(plan, context)?;
@@ -234,27 +259,26 @@ impl Stream {
                 }
             }
             Ok((Some(cursor), first, None))
-        })
-        .await;
-        match opened {
-            Ok((cursor, first, duration)) => {
-                planned.pace.note(duration);
-                Ok(Self { cursor, first, statement, permits })
-            }
-            Err(error) => Err(statement.explain(error)),
-        }
+        });
+        let (cursor, first, duration) = opened.await?;
+        planned.pace.note(duration);
+        let mut stream = Self { cursor, first, statement, permits, needs_permit, memory };
+        stream.hold(stream.first.iter().map(Batch::bytes).sum())?;
+        Ok(stream)
+    }
+
+    fn hold(&mut self, bytes: usize) -> Result<()> {
+        self.memory.resize(bytes.saturating_sub(UNPOOLED_BYTES))
     }
 
     /// Converts the stream into a result for the protocol layer.
-    pub(crate) fn into_rows(
-        mut self,
-        columns: Arc<[rotabase_queries::plan::OutputColumn]>,
-        tag: RowsTag,
-    ) -> ResultRows {
+    pub(crate) fn into_rows(mut self, columns: Arc<[OutputColumn]>, tag: RowsTag) -> ResultRows {
         let first = self.first.pop_front();
         if self.cursor.is_none() && self.first.is_empty() {
             let batch = first.unwrap_or(Batch { width: columns.len(), ..Batch::default() });
-            return ResultRows::complete(columns, tag, batch);
+            let mut rows = ResultRows::complete(columns, tag, batch);
+            rows.memory = Some(self.memory);
+            return rows;
         }
         ResultRows::streamed(columns, tag, first, Box::new(self))
     }
@@ -264,15 +288,15 @@ impl Stream {
             return Ok(Some(first));
         }
         let Some(mut cursor) = self.cursor.take() else { return Ok(None) };
-        let permit = permit(&self.permits, &self.statement).await?;
-        let (cursor, batch) = blocking(move || {
+        let permit = permit_if(self.needs_permit, &self.permits, &self.statement).await?;
+        let (cursor, batch) = blocking_for(&self.statement, move || {
             let _permit = permit;
             let batch = cursor.next()?;
             Ok((cursor, batch))
         })
-        .await
-        .map_err(|error| self.statement.explain(error))?;
+        .await?;
         self.cursor = Some(cursor);
+        self.hold(batch.as_ref().map_or(0, Batch::bytes))?;
         Ok(batch)
     }
 }

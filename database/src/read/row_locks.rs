@@ -87,7 +87,7 @@ pub(crate) async fn run_locking_queries(
         access.transaction.unlock_rows();
     }
     locked?;
-    plan_part(bound, statement, resolved).await
+    plan_part(access, bound, statement, resolved).await
 }
 
 /// Reads rows and locks them, and repeats until every row read is locked and unchanged.
@@ -109,7 +109,7 @@ async fn lock_and_read(
     loop {
         let plan = locking.plan_without(&others);
         let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
-        let keyed = plan_part(bound, statement, Bound::Query(parts)).await?;
+        let keyed = plan_part(access, bound, statement, Bound::Query(parts)).await?;
         let planned = keyed.rows()?;
         input.wait(access, planned, statement).await?;
         let mut context = exec_context(access, statement, parameters.to_vec())?;

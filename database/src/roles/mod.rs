@@ -3,6 +3,7 @@
 //! It changes rarely and every statement reads it, so it is cached as an immutable value. A change writes a new file,
 //! syncs it, renames it into place, and then replaces the cached value.
 
+mod effects;
 mod membership;
 mod privileges;
 mod role;
@@ -23,6 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::definitions::Pending;
 
+pub(crate) use effects::Effects;
 pub use membership::PUBLIC_ROLE;
 pub use role::{Attribute, Membership, Privilege, Role};
 

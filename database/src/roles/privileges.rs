@@ -9,6 +9,7 @@ use rotabase_queries::catalog::{View, is_read_with_legs};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, RequiredPrivileges, Requirement};
+use rotabase_queries::tables::Target;
 
 use super::{Objects, Privilege};
 
@@ -24,10 +25,25 @@ impl Objects {
         let follows_legs = privilege == Privilege::Select && is_read_with_legs(table);
         if self.allows(role, privilege, table)
             || (follows_legs && self.allows(role, privilege, "legs"))
+            || (privilege == Privilege::Truncate && self.allows(role, Privilege::Delete, table))
         {
             return Ok(());
         }
         Err(denied("table", table))
+    }
+
+    /// Like [`Self::check_table`], for an effect of a COPY or a procedure. UPDATE on `airplanes` also allows changing
+    /// assignments, as it does through the column `rotation_id`.
+    pub(crate) fn check_write(
+        &self,
+        role: &str,
+        privilege: Privilege,
+        table: Target,
+    ) -> Result<()> {
+        if table == Target::AirplaneRotations && self.allows(role, Privilege::Update, "airplanes") {
+            return Ok(());
+        }
+        self.check_table(role, privilege, table.table())
     }
 
     /// Removes all grants on a view. Grants are stored by name and would otherwise apply to the next view of that name.
@@ -46,6 +62,7 @@ impl Privilege {
             sql::Privilege::Insert => Some(Self::Insert),
             sql::Privilege::Update => Some(Self::Update),
             sql::Privilege::Delete => Some(Self::Delete),
+            sql::Privilege::Truncate => Some(Self::Truncate),
             _ => None,
         }
     }

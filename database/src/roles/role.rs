@@ -13,6 +13,20 @@ pub enum Privilege {
     Insert,
     Update,
     Delete,
+    Truncate,
+}
+
+impl Privilege {
+    /// Returns the privilege's SQL keyword.
+    pub(crate) fn keyword(self) -> &'static str {
+        match self {
+            Self::Select => "SELECT",
+            Self::Insert => "INSERT",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+            Self::Truncate => "TRUNCATE",
+        }
+    }
 }
 
 /// A role attribute other than LOGIN and SUPERUSER.

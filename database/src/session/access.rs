@@ -12,7 +12,7 @@ use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Resources;
 use rotabase_queries::exec::explain::Measured;
-use rotabase_raft::{Outcome, Request};
+use rotabase_raft::{Feature, Outcome, Request};
 use uuid::Uuid;
 
 use super::catalog::SessionCatalog;
@@ -145,13 +145,18 @@ impl Access {
     /// Returns whether every node of the cluster can read the data of the planning features: notes, undo records, time
     /// zones and airplanes with several rotations.
     pub(crate) fn cluster_supports_planning(&self) -> bool {
-        self.database.node().supports(rotabase_raft::Feature::Planning)
+        self.database.node().supports(Feature::Planning)
     }
 
     /// Fails with 55000 during a rolling upgrade while some node cannot read the data of the planning feature named by
     /// `what`.
     pub(crate) fn require_planning(&self, what: &str) -> Result<()> {
-        if self.cluster_supports_planning() {
+        self.require(Feature::Planning, what)
+    }
+
+    /// Fails with 55000 during a rolling upgrade while some node lacks `feature`, which `what` needs.
+    pub(crate) fn require(&self, feature: Feature, what: &str) -> Result<()> {
+        if self.database.node().supports(feature) {
             return Ok(());
         }
         let message = format!("{what} requires a newer version on all nodes of the cluster");

@@ -17,6 +17,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Batch, Settings};
+use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::Effect;
 use rotabase_queries::types::{Datum, PgType};
@@ -204,6 +205,8 @@ pub struct ResultRows {
     /// The column formats to use if the client does not specify any.
     pub formats: Formats,
     ready: Option<Batch>,
+    /// The node's memory for a large complete result.
+    pub(crate) memory: Option<PoolShare>,
     /// The mutex only makes `ResultRows` `Sync`: a session may own it and is shared by reference across awaits.
     source: Option<Mutex<Box<dyn RowSource>>>,
 }
@@ -215,7 +218,14 @@ pub type Rows = ResultRows;
 impl ResultRows {
     /// Creates a result from a single complete batch.
     pub fn complete(columns: Arc<[OutputColumn]>, tag: RowsTag, batch: Batch) -> Self {
-        Self { columns, tag, formats: Formats::Text, ready: Some(batch), source: None }
+        Self {
+            columns,
+            tag,
+            formats: Formats::Text,
+            ready: Some(batch),
+            memory: None,
+            source: None,
+        }
     }
 
     /// Creates a result whose rows are produced on demand by `source`, after the optional batch `first`.
@@ -226,7 +236,7 @@ impl ResultRows {
         source: Box<dyn RowSource>,
     ) -> Self {
         let source = Some(Mutex::new(source));
-        Self { columns, tag, formats: Formats::Text, ready: first, source }
+        Self { columns, tag, formats: Formats::Text, ready: first, memory: None, source }
     }
 
     /// Takes the buffered batch, if there is one, without waiting.

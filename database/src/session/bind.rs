@@ -141,6 +141,7 @@ async fn bind_again(
 /// Plans `part`, a statement nested in the running statement `whole`, such as a data-modifying CTE or the statement
 /// under `EXPLAIN`.
 pub(crate) async fn plan_part(
+    access: &Access,
     whole: &Arc<BoundStatement>,
     statement: &running::Statement,
     part: Bound,
@@ -151,8 +152,10 @@ pub(crate) async fn plan_part(
         return planned.map(Arc::new);
     }
     let whole = Arc::clone(whole);
-    Box::pin(in_background(statement, move |budget| whole.with_bound(part, budget).map(Arc::new)))
-        .await
+    Box::pin(in_background(access, statement, move |budget| {
+        whole.with_bound(part, budget).map(Arc::new)
+    }))
+    .await
 }
 
 /// Returns whether the catalog and the settings that a statement was bound with are still current.

@@ -11,8 +11,9 @@ use rotabase_queries::as_of::{Instant, instants};
 use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{DirectPlan, KeyLookup, Settings, direct};
+use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::optimize::{StatisticsVersions, optimize_within, relations};
-use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute};
+use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute, may_wait};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Shape, Statement, Template};
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
@@ -105,6 +106,8 @@ pub(crate) struct BoundStatement {
     /// Whether it was too large to be planned on the connection's task.
     pub(crate) is_large: bool,
     with: Arc<BoundWith>,
+    /// The node's memory for a large plan.
+    _memory: Option<PoolShare>,
 }
 
 /// The inputs of binding other than the statement text.
@@ -146,6 +149,9 @@ pub(crate) struct Planned {
     pub(crate) literal: bool,
     /// Whether its rows are literal and so quick to compute that the connection's task can do it.
     pub(crate) inline: bool,
+    /// Whether it counts toward the limit on running queries. A plan that reads nothing or that can wait for a lock does
+    /// not, because the lock's holder may need to run a query first.
+    pub(crate) needs_permit: bool,
     /// The relations that the plan reads.
     pub(crate) relations: Vec<Arc<RelationSchema>>,
     /// The points in time of the plan's AS OF clauses.
@@ -167,6 +173,7 @@ impl Planned {
             keys: KeyLookup::of(&plan),
             literal,
             inline: literal && budget.is_brief() && is_quick_to_compute(&plan),
+            needs_permit: !literal && !may_wait(&plan),
             instants: instants(&plan),
             statistics: statistics.relevant_to(&plan),
             pace: Arc::default(),
@@ -208,6 +215,7 @@ impl BoundStatement {
             planning_microseconds,
             is_large,
             with,
+            _memory: budget.take_memory(),
         })
     }
 
@@ -238,6 +246,7 @@ impl BoundStatement {
             planning_microseconds: self.planning_microseconds,
             is_large: self.is_large,
             with: Arc::clone(&self.with),
+            _memory: budget.take_memory(),
         })
     }
 

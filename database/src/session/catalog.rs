@@ -9,10 +9,11 @@ use parking_lot::Mutex;
 use rotabase_queries::catalog::{Catalog, PUBLIC, System};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::RequiredPrivileges;
+use rotabase_queries::tables::Target;
 
 use super::settings::is_for_superusers;
 use crate::database::Database;
-use crate::roles::{Attribute, Objects, PUBLIC_ROLE, Privilege, Role};
+use crate::roles::{Attribute, Effects, Objects, PUBLIC_ROLE, Privilege, Role};
 
 /// The maximum number of changes to roles and views in one transaction.
 const CHANGES_MAX: usize = 1000;
@@ -206,6 +207,19 @@ impl SessionCatalog {
             return Ok(());
         }
         self.objects().check_table(&self.user, privilege, table)
+    }
+
+    /// Fails with 42501 unless a COPY or a procedure of the current role may have this effect.
+    pub(crate) fn check_write(&self, privilege: Privilege, table: Target) -> Result<()> {
+        self.objects().check_write(&self.user, privilege, table)
+    }
+
+    /// Starts collecting the effects of a COPY or a procedure, to check them against the current role.
+    pub(crate) fn effects(&self) -> Effects {
+        if self.is_superuser() {
+            return Effects::default();
+        }
+        Effects::of_role(self.objects(), &self.user)
     }
 
     /// Returns 42501 unless the session's role and the owners of views have the privileges that a statement requires.

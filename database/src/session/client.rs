@@ -31,6 +31,7 @@ use super::prepare::unbound;
 use super::redaction::redact_violation;
 use super::running::CancelState;
 use super::server_defaults::AdoptedDefaults;
+use super::settings::IDEMPOTENCY_KEY;
 use super::templates::{instantiate, parse_query_string};
 use super::visibility::reveals_concurrent_write;
 use super::wakeup::Wakeup;
@@ -118,7 +119,7 @@ impl Session {
         result
     }
 
-    /// Reports a used idempotency key in place of the result of a write that stored nothing.
+    /// Records the idempotency key of a write that stored nothing, or reports that it is used.
     async fn finish_keyed<T>(&mut self, result: Result<T>) -> Result<T> {
         let statement = self.running.begin(self.access.settings.statement_timeout());
         idempotency::finish(&mut self.access, result, &statement).await
@@ -246,6 +247,9 @@ impl Session {
         let access = &mut self.access;
         for RequestedSetting { name, value, local } in access.settings.shared().requested.take() {
             if local && !access.settings.in_transaction() {
+                if name == IDEMPOTENCY_KEY && value.is_some_and(|key| !key.is_empty()) {
+                    idempotency::warn_if_unused(access);
+                }
                 continue;
             }
             access.names.check_may_set(&name)?;
@@ -323,7 +327,6 @@ impl Session {
     fn fail_transaction(&mut self) {
         // Discard the `set_config` calls of the failed statement.
         self.access.settings.shared().requested.take();
-        self.access.settings.keep_idempotency_key();
         if self.access.transaction.is_idle() {
             self.drop_implicit();
         } else {
@@ -348,7 +351,7 @@ impl Session {
         let bound = current_form(access, &prepared.statement)?.into_owned();
         let allowed = check_writable(access, bound.bound.tag()).is_ok()
             && access.names.check_statement(&bound.privileges).is_ok();
-        (allowed && takes_series(access, &bound)).then_some(bound)
+        (allowed && takes_series(&bound)).then_some(bound)
     }
 
     async fn execute_runs(

@@ -10,8 +10,10 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Batch;
+use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::FetchDirection;
+use rotabase_queries::types::size::bytes_of;
 
 use super::api::{ResultRows, RowsTag};
 use super::portals::{Formats, RowCursor, cannot_run};
@@ -58,6 +60,8 @@ pub(crate) struct Cursor {
     source: RowCursor,
     /// All rows read so far, if the cursor buffers them.
     kept: Option<Batch>,
+    /// The node's memory for the buffered rows.
+    memory: PoolShare,
     /// The number of the current row, counted from 1. Position 0 is before the first row.
     position: usize,
     /// The total number of rows, once it is known. The position after the last row is one greater.
@@ -73,11 +77,20 @@ impl std::fmt::Debug for Cursor {
 
 impl Cursor {
     /// Creates a cursor over `source`, which may already have returned some rows.
-    pub(crate) fn new(source: RowCursor, kind: CursorKind) -> Self {
+    pub(crate) fn new(source: RowCursor, kind: CursorKind, pool: &Arc<MemoryPool>) -> Self {
         let columns = Arc::clone(&source.rows.columns);
         let kept = matches!(kind.backward, Backward::Kept).then(|| Batch::of_width(columns.len()));
         let position = usize::try_from(source.given).unwrap_or(usize::MAX);
-        Self { columns, kind, source, kept, position, last: None, failed: false }
+        Self {
+            columns,
+            kind,
+            source,
+            kept,
+            memory: PoolShare::new(pool),
+            position,
+            last: None,
+            failed: false,
+        }
     }
 
     pub(crate) fn columns(&self) -> &Arc<[OutputColumn]> {
@@ -103,12 +116,12 @@ impl Cursor {
     pub(crate) async fn read_all(&mut self) -> Result<()> {
         let Some(kept) = &mut self.kept else {
             let mut rows = Batch::of_width(self.columns.len());
-            self.source.pass(usize::MAX, Some(&mut rows)).await?;
+            self.source.pass(usize::MAX, Some(&mut rows), &mut self.memory).await?;
             let rows = ResultRows::complete(Arc::clone(&self.columns), FETCHED, rows);
             self.source = RowCursor::new(rows);
             return Ok(());
         };
-        self.source.pass(usize::MAX, Some(&mut *kept)).await?;
+        self.source.pass(usize::MAX, Some(&mut *kept), &mut self.memory).await?;
         self.last = Some(kept.rows);
         Ok(())
     }
@@ -233,10 +246,15 @@ impl Cursor {
             return Ok(0);
         }
         let passed = match &mut self.kept {
-            None => self.source.pass(count, rows.as_mut()).await?,
+            None => {
+                let mut fetched = PoolShare::new(self.memory.pool());
+                self.source.pass(count, rows.as_mut(), &mut fetched).await?
+            }
             Some(kept) => {
                 let end = self.position.saturating_add(count);
-                self.source.pass(end.saturating_sub(kept.rows), Some(&mut *kept)).await?;
+                self.source
+                    .pass(end.saturating_sub(kept.rows), Some(&mut *kept), &mut self.memory)
+                    .await?;
                 let end = end.min(kept.rows);
                 copy(kept, self.position..end, rows);
                 end - self.position
@@ -294,7 +312,7 @@ impl Cursor {
         self.source = RowCursor::new(again(timeout).await?);
         self.kind.backward = Backward::Kept;
         let mut kept = Batch::of_width(self.columns.len());
-        self.source.pass(self.position, Some(&mut kept)).await?;
+        self.source.pass(self.position, Some(&mut kept), &mut self.memory).await?;
         if self.last.take().is_some() {
             self.last = Some(kept.rows);
             self.position = self.position.min(kept.rows + 1);
@@ -317,8 +335,14 @@ fn copy(from: &Batch, rows: std::ops::Range<usize>, to: &mut Option<Batch>) {
 }
 
 impl RowCursor {
-    /// Advances by up to `count` rows, appends them to `rows` if given, and returns their number.
-    async fn pass(&mut self, count: usize, mut rows: Option<&mut Batch>) -> Result<usize> {
+    /// Advances by up to `count` rows, and returns their number. If `rows` is given, appends them to it and adds their
+    /// size to `memory`.
+    async fn pass(
+        &mut self,
+        count: usize,
+        mut rows: Option<&mut Batch>,
+        memory: &mut PoolShare,
+    ) -> Result<usize> {
         let mut passed = 0;
         while passed < count {
             if self.next == self.batch.rows {
@@ -337,6 +361,7 @@ impl RowCursor {
                 }
                 let width = self.batch.width;
                 let values = &mut self.batch.values[self.next * width..end * width];
+                memory.grow(bytes_of(values))?;
                 rows.values.extend(values.iter_mut().map(std::mem::take));
                 rows.rows += end - self.next;
             }

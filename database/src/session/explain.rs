@@ -15,7 +15,7 @@ use super::api::{Execution, ResultRows, RowsTag};
 use super::bind::plan_part;
 use super::bound::BoundStatement;
 use super::client::Session;
-use crate::read::{blocking, reading};
+use crate::read::{blocking_for, reading};
 
 impl Session {
     /// Executes EXPLAIN. `bound` is the whole statement, including the EXPLAIN.
@@ -33,7 +33,7 @@ impl Session {
             }
             explained => {
                 let planning = self.running.begin(self.access.settings.statement_timeout());
-                let bound = plan_part(bound, &planning, explained.clone()).await?;
+                let bound = plan_part(&self.access, bound, &planning, explained.clone()).await?;
                 planning.carry_time_over();
                 self.explain_bound(options, &bound, parameters, in_sequence).await
             }
@@ -50,7 +50,9 @@ impl Session {
         let mut shown = Arc::clone(bound);
         if bound.has_locking_queries {
             let planning = self.running.begin(self.access.settings.statement_timeout());
-            shown = plan_part(bound, &planning, bound.bound.clone().without_locking()).await?;
+            shown =
+                plan_part(&self.access, bound, &planning, bound.bound.clone().without_locking())
+                    .await?;
             planning.carry_time_over();
         }
         let Some(rows) = &shown.rows else {
@@ -84,7 +86,7 @@ impl Session {
             }
             None => explain(&plan, &context, &options),
         };
-        let text = blocking(explained).await.map_err(|error| statement.explain(error))?;
+        let text = blocking_for(&statement, explained).await?;
         let values: Vec<Datum> = text.into_iter().map(Datum::text).collect();
         let batch = Batch { width: 1, rows: values.len(), values };
         let tag = RowsTag::Fixed("EXPLAIN".to_owned());

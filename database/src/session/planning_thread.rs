@@ -12,7 +12,7 @@ use rotabase_queries::sql::{self, Statement};
 
 use super::access::Access;
 use super::running::{self, CancelState};
-use crate::read::blocking;
+use crate::read::blocking_for;
 
 /// Runs `work` on the current thread. Returns `None` if it needs more than a few milliseconds.
 pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Option<Result<T>> {
@@ -23,12 +23,12 @@ pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Opt
 
 /// Runs `work` on a blocking thread as a part of a running statement.
 pub(crate) async fn in_background<T: Send + 'static>(
+    access: &Access,
     statement: &running::Statement,
     work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let cancel = statement.cancel();
-    let result = blocking(move || work(&PlanningBudget::cancellable(cancel))).await;
-    result.map_err(|error| statement.explain(error))
+    let budget = PlanningBudget::full(statement.cancel(), &access.resources.memory_pool);
+    blocking_for(statement, move || work(&budget)).await
 }
 
 /// Runs `work` on a blocking thread before its statement runs. The time counts towards that statement's timeout.
@@ -38,7 +38,7 @@ pub(crate) async fn before_statement<T: Send + 'static>(
     work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let statement = running.begin(access.settings.statement_timeout());
-    let value = in_background(&statement, work).await?;
+    let value = in_background(access, &statement, work).await?;
     statement.check()?;
     statement.carry_time_over();
     Ok(value)
@@ -58,6 +58,6 @@ pub(crate) async fn parse(
         return sql::parse(text);
     }
     let text = text.to_owned();
-    Box::pin(before_statement(access, running, move |budget| sql::parse_within(&text, budget)))
+    Box::pin(before_statement(access, running, move |budget| sql::parse_retained(&text, budget)))
         .await
 }

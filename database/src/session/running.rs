@@ -1,10 +1,10 @@
-//! Cancellation of running statements, by a cancel request or by `statement_timeout`.
+//! Cancellation of running statements, by a cancel request, by `statement_timeout` or for lack of memory.
 //!
 //! A cancel request applies from the client's request until its response, even if no statement has started yet. While a
 //! portal is suspended, its statement is not running: the timeout is stopped and a cancel request has no effect on it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::database::COMMAND_DEADLINE;
+use crate::node::host_memory::thread_id;
 
 /// Flag: the client is waiting for a response.
 const ASKED: u8 = 1;
@@ -47,7 +48,12 @@ pub(crate) struct CancelState {
 pub(crate) struct CancelSignal {
     cancel: Cancel,
     timed_out: AtomicBool,
+    is_out_of_memory: AtomicBool,
     notify: Notify,
+    /// The id of the blocking thread that works for the statement, or 0.
+    thread: AtomicU32,
+    /// The growth of the process in bytes that [`crate::node::memory_guard`] attributes to the statement.
+    grown: AtomicU64,
 }
 
 impl CancelState {
@@ -72,6 +78,11 @@ impl CancelState {
         statement
     }
 
+    /// Returns the signal of the running statement.
+    pub(crate) fn current(&self) -> Option<Arc<CancelSignal>> {
+        self.current.lock().clone()
+    }
+
     /// Cancels the running statement, and any statement that starts before the client gets its response.
     pub(crate) fn cancel(&self) {
         // Set the flag first, then read `current`. A starting statement does the reverse, so at least one side sees the
@@ -86,6 +97,26 @@ impl CancelState {
 }
 
 impl CancelSignal {
+    /// Returns the id of the blocking thread that currently works for the statement.
+    pub(crate) fn thread(&self) -> Option<u32> {
+        Some(self.thread.load(Ordering::Relaxed)).filter(|id| *id != 0)
+    }
+
+    pub(crate) fn grown_bytes(&self) -> u64 {
+        self.grown.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn add_growth(&self, bytes: u64) {
+        self.grown.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Makes the statement fail with 53200. Returns `false` if that was already requested.
+    pub(crate) fn stop_for_memory(&self) -> bool {
+        let is_first = !self.is_out_of_memory.swap(true, Ordering::Relaxed);
+        self.stop();
+        is_first
+    }
+
     fn stop(&self) {
         self.cancel.cancel();
         self.notify.notify_waiters();
@@ -96,6 +127,7 @@ impl CancelSignal {
     fn renew(&self) {
         self.cancel.renew();
         self.timed_out.store(false, Ordering::Relaxed);
+        self.is_out_of_memory.store(false, Ordering::Relaxed);
         // Consume a leftover permit from a notification that had no waiter.
         let _ = self.notify.notified().now_or_never();
     }
@@ -176,6 +208,17 @@ impl Statement {
         self.stop.cancel.clone()
     }
 
+    /// Wraps work for a blocking thread, so that the memory which it allocates is attributed to this statement.
+    pub(crate) fn watched<T, F: FnOnce() -> T>(&self, work: F) -> impl FnOnce() -> T + use<T, F> {
+        let stop = Arc::clone(&self.stop);
+        move || {
+            stop.thread.store(thread_id(), Ordering::Relaxed);
+            let result = work();
+            stop.thread.store(0, Ordering::Relaxed);
+            result
+        }
+    }
+
     /// Returns the statement's timeout, if it has one.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         self.timeout
@@ -194,16 +237,22 @@ impl Statement {
         self.cancel().check().map_err(|_| self.stopped())
     }
 
-    /// Replaces the executor's generic cancellation error with a timeout error if the statement timed out.
+    /// Replaces the executor's generic cancellation error if the statement timed out or ran out of memory.
     pub(crate) fn explain(&self, error: SqlError) -> SqlError {
-        if error.state == SqlState::QUERY_CANCELED && self.stop.timed_out.load(Ordering::Relaxed) {
-            return self.stopped();
-        }
-        error
+        let has_reason = self.stop.timed_out.load(Ordering::Relaxed)
+            || self.stop.is_out_of_memory.load(Ordering::Relaxed);
+        if error.state == SqlState::QUERY_CANCELED && has_reason { self.stopped() } else { error }
     }
 
-    /// Returns error 57014 with the reason for the cancellation.
+    /// Returns the error with the reason for the cancellation.
     pub(crate) fn stopped(&self) -> SqlError {
+        if self.stop.is_out_of_memory.load(Ordering::Relaxed) {
+            return SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
+                .with_detail(
+                    "The server is near its memory limit, and cancelled its largest statement.",
+                )
+                .with_hint("Process fewer rows at a time, or raise memory_limit_bytes.");
+        }
         let reason = if self.stop.timed_out.load(Ordering::Relaxed) {
             "statement timeout"
         } else {
@@ -218,6 +267,7 @@ impl Drop for Statement {
         let had_timer = self.timer.is_some();
         self.pause();
         if !had_timer && self.stop.cancel.is_unused() && Arc::strong_count(&self.stop) == 1 {
+            self.stop.grown.store(0, Ordering::Relaxed);
             *self.running.spare.lock() = Some(Arc::clone(&self.stop));
         }
     }

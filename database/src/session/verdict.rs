@@ -1,5 +1,7 @@
 //! Implements `rotabase.verdict`: after a write, a notice reports the violations that it added and resolved.
 
+use std::sync::Arc;
+
 use rotabase_engine::env::Timestamp;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -9,7 +11,7 @@ use super::access::Access;
 use super::api::Severity;
 use super::client::Session;
 use crate::database::Consistency;
-use crate::read::{blocking, permit};
+use crate::read::{blocking_for, permit};
 use crate::roles::Privilege;
 
 /// The maximum number of violations listed in the notice.
@@ -41,12 +43,12 @@ async fn verdict(session: &mut Session, (change, timestamp): (Uuid, Timestamp)) 
     let shared = database.shared();
     let permit = permit(&shared.queries, &statement).await?;
     let (snapshot, cancel) = (shared.projections.snapshot(), statement.cancel());
-    let bytes_max = resources.memory_bytes_max;
-    let verdict = blocking(move || {
+    let (bytes_max, pool) = (resources.memory_bytes_max, Arc::clone(&resources.memory_pool));
+    let verdict = blocking_for(&statement, move || {
         let _permit = permit;
-        snapshot.verdict_within(change, NAMED_MAX, &cancel, bytes_max)
+        snapshot.verdict_within(change, NAMED_MAX, &cancel, (bytes_max, &pool))
     });
-    let Some(verdict) = verdict.await.map_err(|error| statement.explain(error))? else {
+    let Some(verdict) = verdict.await? else {
         return Ok(());
     };
     let of = |number: usize| if number == 1 { "violation" } else { "violations" };

@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::projection::LegRow;
+use rotabase_queries::tables::Target;
 use rotabase_queries::tables::overruled_edits::overruled_fields;
 
 use super::flight::{LegChange, designated};
 use crate::sqlstate::describe;
+
+use crate::roles::{Effects, Privilege};
 
 /// The maximum number of legs listed in the notice's detail.
 const NAMED_MAX: usize = 20;
@@ -46,6 +49,13 @@ pub(super) struct ImportCounts {
 }
 
 impl ImportCounts {
+    /// Adds the UPDATE of legs that have changed only in their filed attributes, which no leg command shows.
+    pub(super) fn note_effects(&self, effects: &mut Effects) {
+        if self.changed > 0 {
+            effects.require(Target::Legs, Privilege::Update);
+        }
+    }
+
     /// Counts a leg of the file that a planner has cancelled and that stays cancelled.
     pub(super) fn kept_cancelled(&mut self) {
         self.same += 1;

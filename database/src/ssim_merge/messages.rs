@@ -10,6 +10,7 @@ use rotabase_engine::schedule::{Carrier, Filing, FilingLayer, FlightId, Leg, Leg
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{LegRow, Snapshot};
+use rotabase_queries::tables::Target;
 use rotabase_ssim::{
     ERRORS_MAX, Instruction, LayeredLeg, MessageErrorKind, MessageOutcome, MessageReport,
     MessageSchedule, Messages, MessagesRefused, PlannerEdit, SourceLeg, SsimAttributes, UtcOffsets,
@@ -25,6 +26,10 @@ use crate::copy::input::CommandSink;
 use crate::leg_ids::LegIdSource;
 use crate::session::api::Severity;
 use crate::sqlstate::describe;
+
+/// The cause of a refused message for a role that cannot read `legs`.
+const HIDDEN_CAUSE: &str =
+    "the action cannot be applied; the details require the SELECT privilege on legs";
 
 /// Calls `run` with the UTC offsets of the airports in `snapshot`.
 pub(crate) fn with_offsets<T>(
@@ -58,7 +63,7 @@ pub(crate) fn apply_messages(
         merge.load(flight, wiped.get(&flight.carrier), &mut schedule)?;
     }
     let MessageOutcome { mut filings, sources, report } =
-        run(instructions, schedule, snapshot, cancel)?;
+        run(instructions, schedule, snapshot, output.effects.may_read(Target::Legs), cancel)?;
     output.leg_ids = LegIdSource::FoundFree;
     let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
     for source in sources.iter().filter(|it| !it.is_continued) {
@@ -86,6 +91,7 @@ pub(crate) fn apply_messages(
     let options = &LoadOptions::default();
     Import { options, snapshot, is_empty: false, may_be_named: false, cancel }
         .rotations(&mut state, output)?;
+    state.tally.note_effects(&mut output.effects);
     state.tally.superseded = report.superseded;
     let ImportCounts { scheduled, retimed, changed, cancelled, .. } = state.tally;
     let affected = scheduled + retimed + changed + cancelled;
@@ -116,18 +122,22 @@ fn wiped_periods(
     Ok(wiped)
 }
 
-/// Applies all instructions to the filings.
+/// Applies all instructions to the filings. Errors describe stored legs only if the role `may_read` them.
 fn run(
     instructions: &[Instruction],
     mut schedule: MessageSchedule,
     snapshot: &Snapshot,
+    may_read: bool,
     cancel: &Cancel,
 ) -> Result<MessageOutcome> {
     let mut refused = MessagesRefused::default();
     with_offsets(snapshot, |offsets| {
         for instruction in instructions {
             cancel.check()?;
-            let Err(error) = schedule.apply(instruction, offsets) else { continue };
+            let Err(mut error) = schedule.apply(instruction, offsets) else { continue };
+            if !may_read {
+                HIDDEN_CAUSE.clone_into(&mut error.cause);
+            }
             let is_final = error.kind == MessageErrorKind::TooManyLegs;
             refused.add(error);
             if is_final {
@@ -139,7 +149,11 @@ fn run(
     let outcome = schedule.finish();
     // Other errors may only result from the missing zones.
     if !outcome.report.missing_zones.is_empty() {
-        return Err(missing_zones(&outcome.report.missing_zones));
+        let mut error = missing_zones(&outcome.report.missing_zones);
+        if !may_read {
+            "an airport has no time zone".clone_into(&mut error.message);
+        }
+        return Err(error);
     }
     if refused.count > 0 { Err(refusal(&refused)) } else { Ok(outcome) }
 }

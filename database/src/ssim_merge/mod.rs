@@ -119,6 +119,7 @@ pub(crate) fn load(
         load.carrier(carrier, period, of_carrier, &mut loaded, output)?;
     }
     load.rotations(&mut loaded, output)?;
+    loaded.tally.note_effects(&mut output.effects);
     output.notice(Severity::Notice, loaded.tally.notice(summary.legs));
     Ok(summary.legs)
 }

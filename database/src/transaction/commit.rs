@@ -417,8 +417,8 @@ fn describe(found: Conflict, newest: &Snapshot) -> SqlError {
         Conflict::Aggregate(AggregateId::Airplane(registration)) => {
             format!("Airplane {registration} has")
         }
-        Conflict::Aggregate(id @ AggregateId::Flight(_)) => {
-            format!("Flight {id} has")
+        Conflict::Aggregate(id @ (AggregateId::Flight(_) | AggregateId::IdempotencyKey(_))) => {
+            format!("{} {id} has", id.type_name())
         }
         Conflict::Aggregate(AggregateId::Rotation(id)) => {
             match newest.rotation(id).ok().flatten().and_then(|row| row.name) {

@@ -10,7 +10,7 @@ use super::current::Status;
 use super::modes::{default_modes, set_modes, show_modes};
 use super::open::{Modes, OpenTransaction, SavepointState};
 use super::store::store_transaction;
-use crate::idempotency::statements::clear_if_spent;
+use crate::idempotency::statements::{clear_if_spent, warn_if_unused};
 use crate::session::api::Execution;
 use crate::session::client::Session;
 use crate::session::running;
@@ -30,7 +30,7 @@ impl Session {
     fn open_transaction(&mut self, modes: Modes, implicit: bool) {
         self.access.settings.enter_transaction();
         self.portals.begin_transaction();
-        let memory = self.access.database.shared().blocks.clone();
+        let memory = &self.access.resources.memory_pool;
         let txn = OpenTransaction::new(self.access.now(), modes, implicit, memory);
         self.access.transaction.begin(txn);
     }
@@ -59,6 +59,9 @@ impl Session {
     pub(crate) async fn commit_implicit(&mut self) -> Result<()> {
         if !self.access.transaction.is_idle() || !self.access.in_transaction() {
             return Ok(());
+        }
+        if self.access.settings.has_local_idempotency_key() {
+            warn_if_unused(&mut self.access);
         }
         let statement = self.running.begin(self.access.settings.statement_timeout());
         Box::pin(self.commit_open(&statement)).await
@@ -108,9 +111,6 @@ impl Session {
             Ok(()) => store_transaction(&mut self.access, txn, statement).await,
             Err(error) => Err(error),
         };
-        if result.is_err() {
-            self.access.settings.keep_idempotency_key();
-        }
         self.transaction_ended(result.is_ok());
         result
     }

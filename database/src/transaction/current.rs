@@ -156,7 +156,8 @@ mod tests {
 
     use super::*;
     use crate::node::advisory_locks::AdvisoryLocks;
-    use crate::transaction::open::{BlockMemory, Modes};
+    use crate::transaction::open::Modes;
+    use rotabase_queries::memory_pool::MemoryPool;
 
     fn transaction() -> Transaction {
         Transaction::new(Arc::<AdvisoryLocks>::default().of_session(1))
@@ -165,7 +166,7 @@ mod tests {
     fn new_open(implicit: bool) -> OpenTransaction {
         let isolation = Isolation::ReadCommitted;
         let modes = Modes { isolation, read_only: false, deferrable: false };
-        OpenTransaction::new(0, modes, implicit, BlockMemory::default())
+        OpenTransaction::new(0, modes, implicit, &MemoryPool::unlimited())
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::commit::commit_transaction;
 use super::open::OpenTransaction;
 use crate::database::{Database, schedule_resolve_pending};
 use crate::definitions::{CommitInfo, Pending};
-use crate::idempotency::statements::{confirm_unused, explain_failure};
+use crate::idempotency::statements::{confirm_unused, explain_failure, record_key};
 use crate::session::access::Access;
 use crate::session::catalog::CatalogChanges;
 use crate::session::running;
@@ -33,16 +33,13 @@ pub(super) async fn store_transaction(
     }
     access.key.is_spent = false;
     let has_events = txn.as_ref().is_some_and(OpenTransaction::has_written);
-    if !has_events {
+    if !has_events && access.names.are_changed() {
         Box::pin(confirm_unused(access, statement)).await?;
     }
     match store_changes(access, txn, statement).await {
-        Err(error) if has_events => Err(Box::pin(explain_failure(access, error, statement)).await),
-        // The commands of a write node are decided only now, and may have emitted no event.
-        Ok(()) if has_events && !access.key.is_spent => {
-            Box::pin(confirm_unused(access, statement)).await
-        }
-        stored => stored,
+        Err(error) => Err(Box::pin(explain_failure(access, error, statement)).await),
+        Ok(()) if !access.key.is_spent => Box::pin(record_key(access, statement)).await,
+        Ok(()) => Ok(()),
     }
 }
 

@@ -8,10 +8,10 @@ mod views;
 
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
 use rotabase_queries::sql::{Discard, Utility};
 
 use crate::idempotency::statements::explain_failure;
-use crate::node::channels::VIOLATIONS_CHANNEL;
 use crate::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
 use crate::roles::Privilege;
 use crate::session::access::Access;
@@ -83,9 +83,7 @@ impl Session {
                 self.listening.listen(channel)?;
             }
             Utility::Unlisten(channel) => self.listening.unlisten(channel.as_deref())?,
-            Utility::Notify { channel, payload } => {
-                access.settings.shared().notifications.request(channel, payload)?;
-            }
+            Utility::Notify { channel, payload } => notify(access, channel, payload)?,
             Utility::Nothing("SET CONSTRAINTS") => {
                 if let Err(error) = check_deferred(access, statement).await {
                     return Err(explain_failure(access, error, statement).await);
@@ -142,4 +140,8 @@ fn define(access: &mut Access, utility: &Utility) -> Result<()> {
         _ => return Err(SqlError::internal("utility statement is not a definition")),
     }
     Ok(())
+}
+
+fn notify(access: &Access, channel: &str, payload: &str) -> Result<()> {
+    access.settings.shared().notifications.request(channel, payload, || access.names.is_superuser())
 }

@@ -6,6 +6,7 @@ use rotabase_queries::catalog::{Entry, PUBLIC};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions, pgbench_hint};
 use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_raft::Feature;
 
 use crate::roles::{self, Attribute, Objects, Privilege, Role, StoredView};
 use crate::scram::{SALT_BYTES, ScramVerifier};
@@ -246,6 +247,9 @@ pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
     let privileges = granted_privileges(grant);
     let names: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
     let grants = grant.grant;
+    if privileges.contains(&Privilege::Truncate) {
+        check_truncate(access, grants, &privileges, (&names, &tables))?;
+    }
     access.define(move |objects| {
         for name in &names {
             if name == "public" {
@@ -264,6 +268,26 @@ pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
         }
         Ok(())
     })
+}
+
+/// Refuses a grant of TRUNCATE that older nodes could not read, and warns about a REVOKE that leaves it in effect.
+fn check_truncate(
+    access: &mut Access,
+    grants: bool,
+    privileges: &BTreeSet<Privilege>,
+    (roles, tables): (&[String], &[String]),
+) -> Result<()> {
+    if grants {
+        return access.require(Feature::TruncatePrivilege, "GRANT TRUNCATE");
+    }
+    let objects = access.names.objects();
+    let may_delete =
+        |role: &String| tables.iter().any(|it| objects.allows(role, Privilege::Delete, it));
+    if !privileges.contains(&Privilege::Delete) && roles.iter().any(may_delete) {
+        let message = "TRUNCATE remains allowed, because the DELETE privilege includes it";
+        access.notices.warn(SqlState::WARNING, message);
+    }
+    Ok(())
 }
 
 /// The names of the relations in a `GRANT`. Grants are stored by name, so relations outside schema `public` are omitted:
@@ -335,6 +359,9 @@ impl GivenOptions {
 
 fn granted_privileges(grant: &Grant) -> BTreeSet<Privilege> {
     let all = [Privilege::Select, Privilege::Insert, Privilege::Update, Privilege::Delete];
-    let Some(named) = &grant.privileges else { return BTreeSet::from(all) };
+    let Some(named) = &grant.privileges else {
+        // DELETE implies TRUNCATE, so only REVOKE ALL must name it.
+        return all.into_iter().chain((!grant.grant).then_some(Privilege::Truncate)).collect();
+    };
     named.iter().copied().filter_map(Privilege::from_sql).collect()
 }

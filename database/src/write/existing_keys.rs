@@ -54,6 +54,6 @@ fn exists(id: &AggregateId, snapshot: &Snapshot) -> Result<bool> {
         AggregateId::Airport(code) => snapshot.airport(*code)?.is_some(),
         AggregateId::Airplane(registration) => snapshot.airplane(*registration)?.is_some(),
         AggregateId::Rotation(rotation) => snapshot.rotation(*rotation)?.is_some(),
-        AggregateId::Flight(_) => false,
+        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => false,
     })
 }

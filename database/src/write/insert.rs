@@ -26,7 +26,6 @@ use crate::read::{
     load_past_snapshots, lock_written, locks_written, read_snapshot, require_latest,
     wait_until_current, wait_until_readable,
 };
-use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::{BoundStatement, Planned};
@@ -44,7 +43,7 @@ pub(crate) async fn insert(
     statement: &running::Statement,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
-    let target = target_of(access, &insert.table, Privilege::Insert)?;
+    let target = target_of(&insert.table)?;
     let planned = bound.rows()?;
     // An INSERT that reads no existing data does not have to wait for the projections.
     let looks = !planned.relations.is_empty()

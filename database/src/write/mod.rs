@@ -26,6 +26,7 @@ pub(crate) use parts::StatementParts;
 pub(crate) use pipeline::{insert_pipelined, takes_series};
 pub(crate) use recompute::{in_one_write, recompute_if_stale};
 pub(crate) use submit::send;
+pub(crate) use target::target_of;
 pub(crate) use truncate::truncate;
 pub(crate) use update_delete::update_or_delete;
 pub(crate) use with::{needs_open_write, run_all_parts};

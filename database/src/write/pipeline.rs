@@ -20,7 +20,6 @@ use super::submit::{row_error, warn_of_suspicious_values};
 use super::target::target_of;
 use crate::database::COMMAND_DEADLINE;
 use crate::read::{collect, exec_context};
-use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
@@ -28,7 +27,7 @@ use crate::session::running;
 use crate::session::submit_error::SubmitError;
 
 /// Returns whether a statement's executions may be pipelined. The session must not be in a transaction.
-pub(crate) fn takes_series(access: &Access, bound: &BoundStatement) -> bool {
+pub(crate) fn takes_series(bound: &BoundStatement) -> bool {
     let Bound::Insert(insert) = &bound.bound else { return false };
     let Ok(planned) = bound.rows() else { return false };
     let plain = planned.literal
@@ -38,7 +37,7 @@ pub(crate) fn takes_series(access: &Access, bound: &BoundStatement) -> bool {
         && insert.returning.is_none()
         && !insert.columns.contains(&legs::ID);
     // On an error, fall back to sequential execution, which reports it.
-    plain && target_of(access, &insert.table, Privilege::Insert).is_ok()
+    plain && target_of(&insert.table).is_ok()
 }
 
 /// Removes and executes parameter sets from the front of `runs` for as long as each writes to a single aggregate, and
@@ -51,7 +50,7 @@ pub(crate) async fn insert_pipelined(
     begin: impl Fn(i64),
 ) -> Vec<Result<Execution>> {
     let Bound::Insert(insert) = &bound.bound else { return Vec::new() };
-    let target = match target_of(access, &insert.table, Privilege::Insert) {
+    let target = match target_of(&insert.table) {
         Ok(target) => target,
         Err(error) => return first_failed(runs, error),
     };

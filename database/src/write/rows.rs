@@ -110,16 +110,20 @@ impl StatementCommands {
         let mut batch =
             Batch { width, rows: 0, values: Vec::with_capacity(self.rows.len() * width) };
         let versioned_by = self.versioned_by();
-        for (ChangedRow { change, beside }, place) in self.rows.into_iter().zip(versioned_by) {
-            let mut row = change.row;
-            let version = decided.versions.get(place).copied().unwrap_or_default();
-            if let Some(column) = target.version_column() {
-                row[column] = Datum::Int8(version.to_i64());
+        let mut rows = self.rows.into_iter().zip(versioned_by);
+        evaluator.scope(|| {
+            for (ChangedRow { change, beside }, place) in &mut rows {
+                let mut row = change.row;
+                let version = decided.versions.get(place).copied().unwrap_or_default();
+                if let Some(column) = target.version_column() {
+                    row[column] = Datum::Int8(version.to_i64());
+                }
+                row.extend(beside);
+                evaluator.evaluate(&row, &mut batch.values)?;
+                batch.rows += 1;
             }
-            row.extend(beside);
-            evaluator.evaluate(&row, &mut batch.values)?;
-            batch.rows += 1;
-        }
+            Ok(())
+        })?;
         Ok(Execution::Rows(ResultRows::complete(
             Arc::clone(&returning.columns),
             RowsTag::Fixed(tag),

@@ -24,7 +24,7 @@ pub(crate) async fn truncate(
 ) -> Result<Execution> {
     access.notices.add_all(&truncate.notices);
     for delete in &truncate.deletes {
-        let table = plan_part(bound, statement, Bound::Delete(delete.clone())).await?;
+        let table = plan_part(access, bound, statement, Bound::Delete(delete.clone())).await?;
         if needs_open_write(&table.bound) && access.transaction.open().is_none() {
             in_one_write(access, &table, Vec::new(), statement).await?;
             continue;

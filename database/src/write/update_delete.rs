@@ -23,7 +23,6 @@ use super::target::target_of;
 use crate::read::{
     LockedRows, WriteInput, collect, exec_context, load_past_snapshots, lock_written, locks_written,
 };
-use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
@@ -48,13 +47,6 @@ impl UpdateOrDelete<'_> {
         match self {
             Self::Update(update) => &update.table,
             Self::Delete(delete) => &delete.table,
-        }
-    }
-
-    fn privilege(&self) -> Privilege {
-        match self {
-            Self::Update(_) => Privilege::Update,
-            Self::Delete(_) => Privilege::Delete,
         }
     }
 
@@ -116,7 +108,7 @@ pub(crate) async fn update_or_delete(
         Bound::Delete(delete) => UpdateOrDelete::Delete(delete),
         _ => return Err(SqlError::internal("statement is neither UPDATE nor DELETE")),
     };
-    let target = target_of(access, work.table(), work.privilege())?;
+    let target = target_of(work.table())?;
     let planned = bound.rows()?;
     let (mut parameters, mut locked) = (parameters, LockedRows::new());
     let mut input = WriteInput::of_change(access);

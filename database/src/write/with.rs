@@ -81,13 +81,14 @@ async fn run_parts(
 ) -> Result<Execution> {
     let mut known: Vec<MaterializedCte> = Vec::with_capacity(with.writes.len());
     for write in &with.writes {
-        let part = plan_part(bound, statement, with_known_rows(&write.statement, &known)).await?;
+        let part =
+            plan_part(access, bound, statement, with_known_rows(&write.statement, &known)).await?;
         let execution = run_part(access, &part, parameters.to_vec(), statement).await?;
         if let (Some(columns), Execution::Rows(rows)) = (write.statement.columns(), execution) {
             known.push((write.number, Arc::new(rows_of(rows, &columns).await?)));
         }
     }
-    let body = plan_part(bound, statement, with_known_rows(&with.body, &known)).await?;
+    let body = plan_part(access, bound, statement, with_known_rows(&with.body, &known)).await?;
     let execution = run_part(access, &body, parameters.to_vec(), statement).await?;
     let Execution::Rows(mut rows) = execution else { return Ok(execution) };
     // Collect all rows first, because any of them can fail and nothing may be committed before that.

@@ -4,11 +4,11 @@
 use rotabase_engine::db::StoreError;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
 use rotabase_queries::sql::{self, Bound, CopySource, Insert, Requirement, Utility};
 use rotabase_queries::tables::{Target, airplane_rotations, legs};
 
 use crate::database::Database;
-use crate::node::channels::VIOLATIONS_CHANNEL;
 use crate::session::bound::BoundStatement;
 
 /// Fails with 0A000 if a write node cannot run the statement.

@@ -96,4 +96,7 @@ pub enum Command {
         /// filing is still current.
         replaced: Option<u32>,
     },
+
+    /// Records the idempotency key of a write that has no other event.
+    RecordKey,
 }

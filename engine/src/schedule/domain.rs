@@ -29,6 +29,8 @@ pub enum AggregateState {
     Rotation(Rotation),
     /// The state of a flight.
     Flight(Flight),
+    /// An idempotency key, which has no state.
+    IdempotencyKey,
 }
 
 /// Defines the accessors for one aggregate type. On a type mismatch, the accessor for commands returns a refusal. The
@@ -64,6 +66,13 @@ pub(super) fn revised(current: i64, revision: i64) -> Decision {
     Decision::from_buf([Event::Revised { revision }])
 }
 
+fn record_key(id: AggregateId) -> Result<Decision, Refusal> {
+    match id {
+        AggregateId::IdempotencyKey(_) => Ok(Decision::from_buf([Event::KeyRecorded])),
+        _ => Err(Refusal::WrongAggregate(id)),
+    }
+}
+
 impl Domain for Schedule {
     type Id = AggregateId;
     type State = AggregateState;
@@ -77,6 +86,7 @@ impl Domain for Schedule {
             AggregateId::Airplane(_) => AggregateState::Airplane(Airplane::default()),
             AggregateId::Rotation(_) => AggregateState::Rotation(Rotation::default()),
             AggregateId::Flight(_) => AggregateState::Flight(Flight::default()),
+            AggregateId::IdempotencyKey(_) => AggregateState::IdempotencyKey,
         }
     }
 
@@ -116,7 +126,9 @@ impl Domain for Schedule {
                 AggregateState::Airport(airport) => airport.revise(id, *revision),
                 AggregateState::Airplane(airplane) => airplane.revise(id, *revision),
                 AggregateState::Rotation(rotation) => rotation.revise(id, *revision),
-                AggregateState::Flight(_) => Err(Refusal::WrongAggregate(id)),
+                AggregateState::Flight(_) | AggregateState::IdempotencyKey => {
+                    Err(Refusal::WrongAggregate(id))
+                }
             },
             Command::RequireRotation => state.rotation(id)?.require(id),
             Command::AddLeg(leg) => state.rotation(id)?.add_leg(id, leg),
@@ -138,6 +150,7 @@ impl Domain for Schedule {
             Command::FileFlight { filing, replaced } => {
                 state.flight(id)?.file(id, filing, *replaced)
             }
+            Command::RecordKey => record_key(id),
         }
     }
 
@@ -156,7 +169,8 @@ impl Domain for Schedule {
             | Command::RequireRotation
             | Command::AddLeg(_)
             | Command::ScheduleOpenLeg(_)
-            | Command::FileFlight { .. } => None,
+            | Command::FileFlight { .. }
+            | Command::RecordKey => None,
             _ => Some(0),
         }
     }
@@ -191,7 +205,9 @@ impl Domain for Schedule {
                 AggregateState::Airport(airport) => airport.revised(*revision),
                 AggregateState::Airplane(airplane) => airplane.revised(*revision),
                 AggregateState::Rotation(rotation) => rotation.revised(*revision),
-                AggregateState::Flight(_) => unreachable!("a flight has no revision"),
+                AggregateState::Flight(_) | AggregateState::IdempotencyKey => {
+                    unreachable!("the aggregate has no revision")
+                }
             },
 
             Event::RotationCreated { name } => state.rotation_mut().created(name.as_deref()),
@@ -211,6 +227,7 @@ impl Domain for Schedule {
             }
             Event::OpenLegCancelled { id } => state.flight_mut().cancelled(*id),
             Event::FlightFiled(filing) => state.flight_mut().filed(filing.clone()),
+            Event::KeyRecorded => {}
         }
     }
 
@@ -261,7 +278,7 @@ impl Domain for Schedule {
             (size_of::<(UtcTime, Leg)>() + size_of::<(LegId, UtcTime)>()) * 11 / 6;
         const FLIGHT_LEG_BYTES: usize = size_of::<Leg>() * 11 / 6;
         let owned = match state {
-            AggregateState::Airport(_) => 0,
+            AggregateState::Airport(_) | AggregateState::IdempotencyKey => 0,
             AggregateState::Airplane(airplane) => airplane
                 .registered()
                 .filter(|it| it.rotations.spilled())

@@ -97,6 +97,9 @@ pub enum Event {
     },
     /// An SSIM import changed a flight's filing. Holds the complete new filing.
     FlightFiled(Filing),
+
+    /// A write with an idempotency key changed nothing. The key itself is in the event's metadata.
+    KeyRecorded,
 }
 
 impl Event {

@@ -21,7 +21,10 @@ pub fn payload_json(event: &Event, out: &mut String) {
             object.optional("aircraft_type", aircraft_type.as_ref());
             object.text("minimum_ground_time", minimum_ground_time);
         }
-        Event::AirportRemoved | Event::AirplaneRemoved | Event::RotationRemoved => {}
+        Event::AirportRemoved
+        | Event::AirplaneRemoved
+        | Event::RotationRemoved
+        | Event::KeyRecorded => {}
         Event::RotationAssigned { rotation, .. } | Event::RotationUnassigned { rotation, .. } => {
             object.text("rotation_id", rotation);
         }

@@ -44,6 +44,8 @@ pub use value::{
 
 use std::fmt;
 
+use uuid::Uuid;
+
 /// The former name of [`AggregateState`].
 #[deprecated(note = "use `AggregateState`")]
 pub type State = AggregateState;
@@ -83,6 +85,8 @@ pub enum AggregateId {
     Rotation(RotationId),
     /// The open legs of a flight.
     Flight(FlightId),
+    /// An idempotency key, by the hash of its role and text. It has events only for writes that changed nothing.
+    IdempotencyKey(Uuid),
 }
 
 impl AggregateId {
@@ -93,6 +97,7 @@ impl AggregateId {
             Self::Airplane(_) => "Airplane",
             Self::Rotation(_) => "Rotation",
             Self::Flight(_) => "Flight",
+            Self::IdempotencyKey(_) => "IdempotencyKey",
         }
     }
 }
@@ -104,6 +109,7 @@ impl fmt::Display for AggregateId {
             Self::Airport(code) => code.fmt(f),
             Self::Airplane(registration) => registration.fmt(f),
             Self::Rotation(id) => id.fmt(f),
+            Self::IdempotencyKey(hash) => hash.fmt(f),
             Self::Flight(FlightId { carrier, number, suffix }) => {
                 write!(f, "{carrier}{number}{suffix}")
             }

@@ -69,6 +69,7 @@ fn newest(event_type: &EventType) -> Event {
         "LegRescheduled" => Event::LegRescheduled(Box::new(leg())),
         "LegRedesignated" => Event::LegRedesignated(Box::new(leg())),
         "OpenLegRedesignated" => Event::OpenLegRedesignated(Box::new(leg())),
+        "KeyRecorded" => Event::KeyRecorded,
         "Revised" => Event::Revised { revision: -300 },
         "LegRemoved" => Event::LegRemoved { id: leg().id },
         "OpenLegScheduled" => Event::OpenLegScheduled(Box::new(leg())),

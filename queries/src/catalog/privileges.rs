@@ -6,7 +6,7 @@ use super::state::{BOOTSTRAP_ROLE, RoleRow, SessionRow, SystemState};
 use super::{Entry, PUBLIC, is_read_with_legs};
 
 /// The privileges that can be granted on a table.
-pub(crate) const TABLE_PRIVILEGES: [&str; 4] = ["INSERT", "SELECT", "UPDATE", "DELETE"];
+pub(crate) const TABLE_PRIVILEGES: [&str; 5] = ["INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE"];
 
 /// Looks up a role by name.
 pub(crate) fn role(state: &dyn SystemState, name: &str) -> Option<RoleRow> {
@@ -60,7 +60,7 @@ impl VisibleSessions {
 }
 
 /// Whether `user` has `privilege` on a relation: as a superuser, or because `user` or a role that it inherits from owns
-/// the relation or has a grant. SELECT on `legs` also covers some built-in relations. Every role may select from
+/// the relation or has a grant. SELECT on `legs` also covers some built-in relations, and DELETE covers TRUNCATE. Every role may select from
 /// relations outside `public`.
 pub(crate) fn allows(
     state: &dyn SystemState,
@@ -83,6 +83,7 @@ pub(crate) fn allows(
     let has = |role: &String| {
         class.owner == super::role_oid(role)
             || granted(objects, class, role, privilege)
+            || (privilege == "TRUNCATE" && granted(objects, class, role, "DELETE"))
             || legs.is_some_and(|legs| granted(objects, legs, role, privilege))
     };
     effective_roles(state, user, false).iter().any(has)

@@ -173,6 +173,7 @@ impl Condition {
             let matters = match (id, &rotations) {
                 (AggregateId::Rotation(id), Some(rotations)) => rotations.contains(id),
                 (AggregateId::Rotation(_), None) => true,
+                (AggregateId::IdempotencyKey(_), _) => false,
                 (AggregateId::Airplane(id), Some(rotations)) => {
                     !judged.rotations_of(*id)?.is_disjoint(rotations)
                 }
@@ -325,7 +326,9 @@ impl Condition {
             let airplanes = match id {
                 AggregateId::Airplane(registration) => BTreeSet::from([registration]),
                 AggregateId::Rotation(rotation) => judged.airplanes(rotation)?,
-                AggregateId::Airport(_) | AggregateId::Flight(_) => continue,
+                AggregateId::Airport(_)
+                | AggregateId::Flight(_)
+                | AggregateId::IdempotencyKey(_) => continue,
             };
             for registration in airplanes {
                 beside.insert(AggregateId::Airplane(registration));
@@ -356,7 +359,9 @@ fn keys_of_airplanes(tracked: Tracked, judged: &ConflictCheck<'_>) -> Result<Vec
             AggregateId::Rotation(rotation) => {
                 judged.airplanes(*rotation)?.into_iter().map(|it| (it, Some(*rotation))).collect()
             }
-            AggregateId::Airport(_) | AggregateId::Flight(_) => Vec::new(),
+            AggregateId::Airport(_) | AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => {
+                Vec::new()
+            }
         };
         keys.extend(pairs.into_iter().map(|(registration, rotation)| {
             let rotation = rotation.filter(|_| tracked == Tracked::AirplaneRotations);
@@ -402,7 +407,9 @@ fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Resu
             return Ok(snapshot.rotation_legs(*rotation)?.iter().map(|leg| leg.id).collect());
         }
         AggregateId::Flight(flight) => flight,
-        AggregateId::Airport(_) | AggregateId::Airplane(_) => return Ok(Vec::new()),
+        AggregateId::Airport(_) | AggregateId::Airplane(_) | AggregateId::IdempotencyKey(_) => {
+            return Ok(Vec::new());
+        }
     };
     let context = ExecContext { snapshot: snapshot.clone(), ..condition.context.clone() };
     let access = Access::Index {

@@ -1,12 +1,15 @@
 //! The execution context of a statement (evaluation context, snapshot and resource limits), and the row batch type.
 
+use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
 
 use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::{Clock, Random};
 
+use super::memory::Budget;
 use crate::instant::PastSnapshots;
+use crate::memory_pool::MemoryPool;
 use crate::projection::Snapshot;
 use crate::types::Datum;
 use crate::types::context::{EvalContext, Sources};
@@ -49,6 +52,10 @@ pub struct Resources {
     /// The statement's total memory for sorts, hash tables and materialised rows, in bytes. Operators that can spill to
     /// disk do so to stay within it, and the others fail with 53200.
     pub memory_bytes_max: usize,
+    /// The node's memory for all statements.
+    pub memory_pool: Arc<MemoryPool>,
+    /// The threads that run the statement, or `None` if all of them may block.
+    pub threads: Option<&'static dyn Threads>,
     /// The directory for spill files. Without one, an operator that exceeds the memory limit fails with 53200.
     pub spill_directory: Option<Arc<Path>>,
     /// The total size of the statement's temporary files, in bytes. Exceeding it fails with 53400.
@@ -57,7 +64,29 @@ pub struct Resources {
     pub spill_reserve: Option<Arc<DiskReserve>>,
 }
 
+/// Threads of which some serve many sessions, and therefore must not block.
+pub trait Threads: Debug + Sync {
+    /// Calls `work` once on the current thread, after moving that thread's other sessions to another one.
+    fn run_blocking(&self, work: &mut dyn FnMut());
+
+    /// Panics if the current thread serves other sessions.
+    fn assert_may_block(&self);
+}
+
+impl Resources {
+    /// Creates the memory budget of one statement.
+    pub(crate) fn new_budget(&self) -> Arc<Budget> {
+        Budget::new(self.memory_bytes_max, &self.memory_pool)
+    }
+}
+
 impl Sources for Resources {
+    fn before_wait(&self) {
+        if let Some(threads) = self.threads.filter(|_| cfg!(debug_assertions)) {
+            threads.assert_may_block();
+        }
+    }
+
     fn now_microseconds(&self) -> i64 {
         self.clock.now_microseconds()
     }

@@ -10,7 +10,7 @@ use crate::exec::environment::{Env, Statement};
 use crate::exec::explain::Analysis;
 use crate::exec::large_values::LargeValues;
 use crate::exec::operators::BoxOperator;
-use crate::exec::{Batch, ExecContext};
+use crate::exec::{Batch, ExecContext, Reservation};
 use crate::plan::{Plan, PlanNode, references, size, walk};
 use crate::readers::without_readers;
 use crate::relation::RelationKind;
@@ -101,6 +101,12 @@ impl Cursor {
         let result = self.root.next(Env::new(&self.statement).with_row_hint(rows));
         self.finished = !matches!(result, Ok(Some(_)));
         result
+    }
+
+    /// Returns an empty reservation against the query's memory budget, with which a test competes with the operators.
+    #[doc(hidden)]
+    pub fn reservation(&self) -> Reservation {
+        self.statement.reservation()
     }
 
     /// Returns the plan being executed.

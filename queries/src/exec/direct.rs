@@ -49,7 +49,8 @@ enum DirectRows {
 
 /// Compiles an optimised plan for the direct path, or returns `None` if it does not qualify.
 pub fn direct(plan: &Plan) -> Option<DirectPlan> {
-    if size::of_plan(plan) > DIRECT_NODES_MAX {
+    // A volatile function can wait, and its side effects would be repeated after the plan bails out.
+    if size::of_plan(plan) > DIRECT_NODES_MAX || !references::is_repeatable_plan(plan) {
         return None;
     }
     let width = plan.columns.len();
@@ -93,10 +94,7 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
                 let rows = DirectRows::Read { source, filter, search };
                 return Some(DirectPlan { rows, projections, limit, offset, width });
             }
-            // Volatile functions are excluded because they can block, for example by sleeping or waiting for a lock.
-            PlanNode::Values(rows)
-                if rows.len() <= DIRECT_ROWS_MAX && references::is_repeatable_plan(plan) =>
-            {
+            PlanNode::Values(rows) if rows.len() <= DIRECT_ROWS_MAX => {
                 let row =
                     |row: &Vec<Expr>| row.iter().map(|it| compiled(it, &mut DirectHost)).collect();
                 let rows = DirectRows::Literal(rows.iter().map(row).collect::<Result<_>>().ok()?);

@@ -59,8 +59,13 @@ impl Statement {
 
     /// Returns an empty reservation against the memory budget.
     pub(crate) fn reservation(&self) -> Reservation {
-        let bytes_max = self.context.resources.memory_bytes_max;
-        Reservation::new(self.budget.get_or_init(|| Budget::new(bytes_max)))
+        Reservation::new(self.budget.get_or_init(|| self.context.resources.new_budget()))
+    }
+
+    /// Counts a computed value toward the statement's [large values](LargeValues::admit).
+    #[inline]
+    pub(crate) fn admit(&self, value: &Datum) -> Result<()> {
+        self.large_values.admit(value, &self.context.resources.memory_pool)
     }
 }
 

@@ -7,14 +7,15 @@ use crate::exec::ExecContext;
 use crate::exec::build::builder;
 use crate::exec::environment::{Env, Statement};
 use crate::exec::expression::{Compiled, eval_all};
-use crate::plan::{Expr, Plan};
+use crate::plan::{Expr, Plan, is_quick_expression};
 use crate::types::Datum;
 
-/// A list of expressions, compiled once and evaluated for many rows.
+/// A list of expressions, compiled once and evaluated for many rows. It can be used on any thread.
 #[derive(Debug)]
 pub struct Evaluator {
     statement: Arc<Statement>,
     expressions: Vec<Compiled>,
+    is_quick: bool,
 }
 
 impl Evaluator {
@@ -32,13 +33,26 @@ impl Evaluator {
         let statement = Statement::new(context.clone());
         let mut builder = builder(&statement, None);
         crate::exec::operators::cte::bring_into_scope(&mut builder, ctes)?;
+        let is_quick = expressions.iter().all(is_quick_expression);
         let expressions = builder.expressions(expressions)?;
-        Ok(Self { statement, expressions })
+        Ok(Self { statement, expressions, is_quick })
     }
 
     /// Evaluates each expression over `row` and appends the results to `out`.
     pub fn evaluate(&self, row: &[Datum], out: &mut Vec<Datum>) -> Result<()> {
-        eval_all(&self.expressions, row, &Env::new(&self.statement), out)
+        self.scope(|| eval_all(&self.expressions, row, &Env::new(&self.statement), out))
+    }
+
+    /// Runs `work`, which evaluates the expressions, without blocking other sessions. One scope for many rows is cheaper
+    /// than one for each.
+    pub fn scope(&self, mut work: impl FnMut() -> Result<()>) -> Result<()> {
+        let Some(threads) = self.statement.context.resources.threads.filter(|_| !self.is_quick)
+        else {
+            return work();
+        };
+        let mut result = Ok(());
+        threads.run_blocking(&mut || result = work());
+        result
     }
 }
 

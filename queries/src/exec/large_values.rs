@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 
 use crate::error::{Result, SqlError, SqlState};
+use crate::memory_pool::{MemoryPool, PoolShare};
 use crate::types::Datum;
 use crate::types::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::types::size::heap_bytes;
@@ -36,6 +37,8 @@ const JSONB_WEIGHT: usize = 3;
 #[derive(Debug, Default)]
 pub(crate) struct LargeValues {
     held: Mutex<Vec<(Allocation, usize)>>,
+    /// The part of the node's memory that covers `held`.
+    share: Mutex<Option<PoolShare>>,
     /// Whether the statement has computed any large value. Most statements never do.
     is_used: AtomicBool,
     /// Whether the statement runs on a connection's own thread.
@@ -81,24 +84,27 @@ impl LargeValues {
     }
 
     /// Counts a function's result toward the statement's large values if it has at least [`LARGE_BYTES_MIN`] bytes.
-    /// Fails with 54000 if a size limit is exceeded.
+    /// Fails with 54000 if a size limit is exceeded, and with 53200 if `pool` is exhausted.
     #[inline]
-    pub(crate) fn admit(&self, value: &Datum) -> Result<()> {
+    pub(crate) fn admit(&self, value: &Datum, pool: &Arc<MemoryPool>) -> Result<()> {
         match heap_bytes(value) {
             bytes if bytes < LARGE_BYTES_MIN => Ok(()),
             bytes if bytes > VALUE_BYTES_MAX => Err(too_long()),
-            bytes => self.track(value, weight(value, bytes)),
+            bytes => self.track(value, weight(value, bytes), pool),
         }
     }
 
-    fn track(&self, value: &Datum, bytes: usize) -> Result<()> {
+    fn track(&self, value: &Datum, bytes: usize, pool: &Arc<MemoryPool>) -> Result<()> {
         let Some(shared) = Allocation::of(value) else { return Ok(()) };
         self.is_used.store(true, Ordering::Relaxed);
         let mut held = self.held.lock();
         held.retain(|(it, _)| it.references() > 1 && it.address() != shared.address());
         held.push((shared, bytes));
         let total: usize = held.iter().map(|(_, bytes)| bytes).sum();
-        if total > HELD_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
+        if total > HELD_BYTES_MAX {
+            return Err(exceeded());
+        }
+        self.share.lock().get_or_insert_with(|| PoolShare::new(pool)).resize(total)
     }
 }
 

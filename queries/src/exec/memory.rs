@@ -1,24 +1,77 @@
 //! The memory and disk budgets of a statement. Sorts, hash tables and materialised rows reserve memory, and spill files
-//! reserve disk space.
+//! reserve disk space. The memory comes from the node's [`MemoryPool`].
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
+use parking_lot::Mutex;
 use rotabase_engine::db::DiskReserve;
 
 use crate::error::{Result, SqlError, SqlState};
+use crate::memory_pool::{MemoryPool, PoolShare};
+
+/// The memory that a statement may use without the pool, so that small statements still run when it is exhausted.
+pub const UNPOOLED_BYTES: usize = 64 << 10;
+
+/// The unit in which a statement draws on the pool. Smaller steps would make all statements contend for it.
+const DRAW_BYTES: usize = 256 << 10;
+
+/// An operator that can spill leaves a quarter of the pool to other uses, once it has this much. With less, it would
+/// write a file for every few rows.
+pub(crate) const SPILLING_BYTES_MIN: usize = 4 << 20;
 
 /// The memory limit and usage shared by all operators of a statement.
 #[derive(Debug)]
 pub(crate) struct Budget {
     used: AtomicUsize,
     max: usize,
+    /// The use up to which `share` is large enough.
+    covered: AtomicUsize,
+    share: Mutex<PoolShare>,
+    pool_max: usize,
 }
 
 impl Budget {
-    /// Creates a budget of `max` bytes.
-    pub(crate) fn new(max: usize) -> Arc<Self> {
-        Arc::new(Self { used: AtomicUsize::new(0), max })
+    /// Creates a budget of `max` bytes, which it draws from `pool` as they are needed.
+    pub(crate) fn new(max: usize, pool: &Arc<MemoryPool>) -> Arc<Self> {
+        Arc::new(Self {
+            used: AtomicUsize::new(0),
+            max,
+            covered: AtomicUsize::new(UNPOOLED_BYTES),
+            share: Mutex::new(PoolShare::new(pool)),
+            pool_max: pool.max_bytes(),
+        })
+    }
+
+    /// Adds `bytes`, unless the statement would use more than `max` or the pool more than `pool_max`.
+    fn try_add(&self, bytes: usize, max: usize, pool_max: usize) -> bool {
+        let used = self.used.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
+        let fits =
+            used <= max && (used <= self.covered.load(Ordering::Relaxed) || self.cover(pool_max));
+        if !fits {
+            self.used.fetch_sub(bytes, Ordering::Relaxed);
+        }
+        fits
+    }
+
+    fn release(&self, bytes: usize) {
+        let used = self.used.fetch_sub(bytes, Ordering::Relaxed) - bytes;
+        if self.covered.load(Ordering::Relaxed) > used + 2 * DRAW_BYTES {
+            self.cover(self.pool_max);
+        }
+    }
+
+    /// Adjusts the share of the pool to the current use. Returns whether the pool had enough memory.
+    fn cover(&self, pool_max: usize) -> bool {
+        let mut share = self.share.lock();
+        let pooled = self.used.load(Ordering::Relaxed).saturating_sub(UNPOOLED_BYTES);
+        let is_covered = share.try_resize(pooled.next_multiple_of(DRAW_BYTES), pool_max);
+        self.covered.store(share.bytes() + UNPOOLED_BYTES, Ordering::Relaxed);
+        is_covered
+    }
+
+    fn exhausted(&self) -> SqlError {
+        self.share.lock().pool().exhausted()
     }
 }
 
@@ -104,20 +157,23 @@ impl Reservation {
             return Ok(());
         }
         let max = self.budget.max;
+        if self.budget.used.load(Ordering::Relaxed).saturating_add(bytes) <= max {
+            return Err(self.budget.exhausted());
+        }
         Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").with_detail(format!(
             "The statement needs more than the {max} bytes that one statement may hold for sorting, hashing and materialised rows."
         )))
     }
 
     /// Reserves `bytes` more if the budget allows it, and returns whether it did.
-    pub(crate) fn try_grow(&mut self, bytes: usize) -> bool {
-        let before = self.budget.used.fetch_add(bytes, Ordering::Relaxed);
-        if before.saturating_add(bytes) > self.budget.max {
-            self.budget.used.fetch_sub(bytes, Ordering::Relaxed);
-            return false;
-        }
-        self.bytes += bytes;
-        true
+    pub fn try_grow(&mut self, bytes: usize) -> bool {
+        self.try_add(bytes, self.budget.max, self.budget.pool_max)
+    }
+
+    fn try_add(&mut self, bytes: usize, max: usize, pool_max: usize) -> bool {
+        let fits = self.budget.try_add(bytes, max, pool_max);
+        self.bytes += if fits { bytes } else { 0 };
+        fits
     }
 
     /// Like [`Reservation::try_grow`], but limits this reservation to half of the memory that other reservations leave
@@ -125,18 +181,21 @@ impl Reservation {
     pub(crate) fn try_grow_spillable(&mut self, bytes: usize) -> bool {
         let others = self.budget.used.load(Ordering::Relaxed).saturating_sub(self.bytes);
         let left = self.budget.max.saturating_sub(others);
-        self.bytes.saturating_add(bytes) <= left / 2 && self.try_grow(bytes)
+        let (own, pool) = (self.bytes.saturating_add(bytes), self.budget.pool_max);
+        let pool_max = if own <= SPILLING_BYTES_MIN { pool } else { pool - pool / 4 };
+        own <= left / 2 && self.try_add(bytes, self.budget.max, pool_max)
     }
 
-    /// Reserves `bytes` even if that exceeds the budget. An operator needs at least one row to make progress.
-    pub(crate) fn take(&mut self, bytes: usize) {
-        self.budget.used.fetch_add(bytes, Ordering::Relaxed);
-        self.bytes += bytes;
+    /// Reserves `bytes` even if that exceeds the statement's budget, because an operator needs at least one row to make
+    /// progress. Fails with 53200 if the node's pool is exhausted.
+    pub(crate) fn take(&mut self, bytes: usize) -> Result<()> {
+        let fits = self.try_add(bytes, usize::MAX, self.budget.pool_max);
+        if fits { Ok(()) } else { Err(self.budget.exhausted()) }
     }
 
     /// Releases all reserved memory.
-    pub(crate) fn clear(&mut self) {
-        self.budget.used.fetch_sub(self.bytes, Ordering::Relaxed);
+    pub fn clear(&mut self) {
+        self.budget.release(self.bytes);
         self.bytes = 0;
     }
 }

@@ -50,13 +50,13 @@ mod tracked;
 
 pub use condition::Condition;
 pub use conflicts::{ConflictCheck, touched};
-pub use context::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, ExecContext, Resources};
+pub use context::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, ExecContext, Resources, Threads};
 pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};
 pub use evaluator::{Evaluator, evaluate};
 pub use key_lookup::KeyLookup;
 pub(crate) use memory::Budget;
-pub use memory::Reservation;
+pub use memory::{Reservation, UNPOOLED_BYTES};
 pub use nesting::EXEC_STACK_BYTES;
 pub use reads::{
     AggregateKind, CONDITIONS_MAX, Part, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet,

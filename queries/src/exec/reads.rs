@@ -33,7 +33,7 @@ pub const READ_ROWS_MAX: usize = 50_000;
 pub const CONDITIONS_MAX: usize = 10_000;
 
 /// The number of [`AggregateKind`] variants.
-const KINDS: usize = 4;
+const KINDS: usize = 5;
 
 /// The type of a schedule aggregate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub enum AggregateKind {
     Rotation,
     /// Flights, which hold the open legs.
     Flight,
+    /// Idempotency keys, which no relation reads.
+    IdempotencyKey,
 }
 
 impl AggregateKind {
@@ -56,6 +58,7 @@ impl AggregateKind {
             AggregateId::Airplane(_) => Self::Airplane,
             AggregateId::Rotation(_) => Self::Rotation,
             AggregateId::Flight(_) => Self::Flight,
+            AggregateId::IdempotencyKey(_) => Self::IdempotencyKey,
         }
     }
 
@@ -65,6 +68,7 @@ impl AggregateKind {
             Self::Airplane => 1,
             Self::Rotation => 2,
             Self::Flight => 3,
+            Self::IdempotencyKey => 4,
         }
     }
 }

@@ -23,6 +23,8 @@ pub(crate) struct RowTable {
     hashes: Vec<u64>,
     places: HashTable<u32>,
     memory: Reservation,
+    /// Whether [`RowTable::try_insert`] has refused a row.
+    is_full: bool,
 }
 
 impl RowTable {
@@ -34,6 +36,7 @@ impl RowTable {
             hashes: Vec::new(),
             places: HashTable::new(),
             memory: statement.reservation(),
+            is_full: false,
         }
     }
 
@@ -91,17 +94,21 @@ impl RowTable {
 
     /// Like [`RowTable::insert`], for callers that can spill. Returns `None` if the row is new and does not fit in
     /// memory. The first row is always accepted.
+    ///
+    /// After one refusal, the table refuses all new rows, even if memory becomes free. The caller has spilled the refused
+    /// row, and would otherwise process its key twice.
     pub(crate) fn try_insert(&mut self, row: &[Datum]) -> Result<Option<(usize, bool)>> {
         let hash = hash_row(row);
         if let Some(number) = self.find_hashed(hash, row) {
             return Ok(Some((number, false)));
         }
         let bytes = bytes_of(row) + ENTRY_BYTES;
-        if !self.memory.try_grow_spillable(bytes) {
+        if self.is_full || !self.memory.try_grow_spillable(bytes) {
             if self.len() > 0 {
+                self.is_full = true;
                 return Ok(None);
             }
-            self.memory.take(bytes);
+            self.memory.take(bytes)?;
         }
         self.place(hash, row).map(|number| Some((number, true)))
     }
@@ -112,6 +119,7 @@ impl RowTable {
         self.hashes.clear();
         self.places.clear();
         self.memory.clear();
+        self.is_full = false;
     }
 
     fn find_hashed(&self, hash: u64, row: &[Datum]) -> Option<usize> {

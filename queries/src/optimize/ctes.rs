@@ -14,6 +14,10 @@ use crate::plan::{Inlining, Plan, PlanNode, references, size, walk};
 /// The most CTEs of one `WITH` clause that are considered for inlining. Each needs a pass over the query.
 const INLINED_CTES_MAX: usize = 32;
 
+/// The maximum weighted size of a CTE that is inlined more than once. In a chain of such CTEs, the plan would double with
+/// each.
+const COPIED_CTE_NODES_MAX: usize = 4096;
+
 /// A CTE with fewer estimated rows stays materialised if it is read repeatedly, because searching it costs little.
 const REPEATED_ROWS_MIN: f64 = 200.0;
 
@@ -78,7 +82,7 @@ fn inline_one(
     walk::each_plan(cte, &mut |it| defines_ctes |= matches!(it.node, PlanNode::With { .. }));
     if !is_wanted
         || matches!(cte.node, PlanNode::RecursiveUnion { .. })
-        || (reads > 1 && defines_ctes)
+        || (reads > 1 && (defines_ctes || size::of_plan(cte) > COPIED_CTE_NODES_MAX))
         || !references::is_repeatable_plan(cte)
         || !budget.allows_copy(size::of_plan(cte) * reads)
     {

@@ -37,6 +37,7 @@ struct Graph {
     starts: Vec<usize>,
     width: usize,
     conditions: Vec<Expr>,
+    has_join: bool,
 }
 
 /// An input of the graph, with its own predicates pushed into it.
@@ -90,7 +91,7 @@ fn positions(columns: &[usize]) -> Vec<usize> {
 pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
     let columns = Arc::clone(&plan.columns);
     let mut graph = Graph::default();
-    let outputs = graph.flatten(plan);
+    let outputs = graph.flatten(plan, budget);
     for mut condition in conditions {
         references::substitute(&mut condition, &outputs);
         graph.conditions.push(condition);
@@ -115,11 +116,13 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) 
 impl Graph {
     /// Adds the inputs and predicates of a join tree to the graph. Returns its output columns as expressions over the
     /// graph's columns.
-    fn flatten(&mut self, plan: Plan) -> Vec<Expr> {
+    fn flatten(&mut self, plan: Plan, budget: &PlanningBudget) -> Vec<Expr> {
         match plan.node {
-            PlanNode::Join { left, right, kind: JoinKind::Inner, on, lateral: false } => {
-                let mut outputs = self.flatten(*left);
-                outputs.extend(self.flatten(*right));
+            PlanNode::Join { left, right, kind: JoinKind::Inner, on, lateral: false }
+                if self.admits_join(plan.columns.len(), budget) =>
+            {
+                let mut outputs = self.flatten(*left, budget);
+                outputs.extend(self.flatten(*right, budget));
                 for mut condition in on.map(walk::conjuncts).unwrap_or_default() {
                     references::substitute(&mut condition, &outputs);
                     self.conditions.push(condition);
@@ -127,7 +130,7 @@ impl Graph {
                 outputs
             }
             PlanNode::Filter { input, predicate } if references::is_repeatable(&predicate) => {
-                let outputs = self.flatten(*input);
+                let outputs = self.flatten(*input, budget);
                 for mut condition in walk::conjuncts(predicate) {
                     references::substitute(&mut condition, &outputs);
                     self.conditions.push(condition);
@@ -135,7 +138,7 @@ impl Graph {
                 outputs
             }
             PlanNode::Project { input, expressions } if only_picks(&expressions) => {
-                let outputs = self.flatten(*input);
+                let outputs = self.flatten(*input, budget);
                 let picked = expressions.into_iter().map(|mut expression| {
                     references::substitute(&mut expression, &outputs);
                     expression
@@ -144,6 +147,13 @@ impl Graph {
             }
             node => self.add(Plan { node, columns: plan.columns }),
         }
+    }
+
+    /// Returns whether another join with `width` columns may be reordered with those of the graph. Each reordered join
+    /// lists the columns of all earlier inputs, so their memory grows quadratically. Joins beyond the budget are ordered
+    /// among themselves.
+    fn admits_join(&mut self, width: usize, budget: &PlanningBudget) -> bool {
+        !std::mem::replace(&mut self.has_join, true) || budget.allows_copy(self.width.max(width))
     }
 
     fn add(&mut self, plan: Plan) -> Vec<Expr> {

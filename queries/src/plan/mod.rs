@@ -14,6 +14,7 @@ use std::fmt;
 use std::sync::Arc;
 
 pub use backward::scans_backward;
+pub use references::may_wait;
 pub use size::{is_quick_expression, is_quick_to_compute};
 
 use crate::relation::Relation;

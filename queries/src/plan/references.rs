@@ -66,6 +66,18 @@ pub(crate) fn is_repeatable_plan(plan: &Plan) -> bool {
     repeatable
 }
 
+/// Whether a plan calls a function that can wait, for example for a lock.
+pub fn may_wait(plan: &Plan) -> bool {
+    let mut waits = false;
+    visit_plan(plan, 0, &mut |expr, _| waits |= is_waiting_call(expr));
+    waits
+}
+
+/// Whether an expression is a call of a function that can wait.
+pub(super) fn is_waiting_call(expr: &Expr) -> bool {
+    matches!(expr, Expr::Call(call) if call.function.waits)
+}
+
 fn is_volatile_call(expr: &Expr) -> bool {
     matches!(expr, Expr::Call(call) if call.function.volatility == Volatility::Volatile)
 }

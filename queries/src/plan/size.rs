@@ -40,9 +40,14 @@ pub(crate) fn of_plan(plan: &Plan) -> usize {
     size
 }
 
-/// Whether an expression is small and has no subquery, so that a thread that must not block can evaluate it.
+/// Whether an expression is small, has no subquery and never waits, so that a thread that must not block can evaluate
+/// it.
 pub fn is_quick_expression(expr: &Expr) -> bool {
-    !references::has_subquery(expr) && of_expression(expr) <= QUICK_NODES_MAX
+    let mut is_quick = of_expression(expr) <= QUICK_NODES_MAX;
+    walk::visit(expr, 0, &mut |expr, _| {
+        is_quick &= !matches!(expr, Expr::Subquery(_)) && !references::is_waiting_call(expr);
+    });
+    is_quick
 }
 
 /// Whether all expressions of a plan are [quick](is_quick_expression).

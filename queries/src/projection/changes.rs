@@ -46,6 +46,9 @@ impl Changes {
         for event in committed.entry.events.iter() {
             let id = Schedule::decode_id(event.aggregate);
             let id = id.map_err(|error| undecoded(committed, &error))?;
+            if matches!(id, AggregateId::IdempotencyKey(_)) {
+                continue;
+            }
             self.aggregates.insert(id);
             if let Some(metadata) = committed.entry.metadata.get(usize::from(event.metadata)) {
                 self.has_undo |= !metadata.undoes.is_empty();
@@ -147,8 +150,10 @@ impl Snapshot {
         legs: impl Iterator<Item = LegId>,
     ) -> Result<Since> {
         let mut since = Since::default();
-        let Some(feed) = self.feed() else { return Ok(since) };
-        self.newest_events(&**feed, Subject::of_aggregate(aggregate), &mut |record| {
+        let (Some(feed), Some(subject)) = (self.feed(), Subject::of_aggregate(aggregate)) else {
+            return Ok(since);
+        };
+        self.newest_events(&**feed, subject, &mut |record| {
             if record.version <= version {
                 return false;
             }
@@ -246,7 +251,7 @@ mod tests {
                         legs.insert(part);
                         expected.legs.extend(is_newer.then_some((part, it.version)));
                     }
-                    if is_newer && !matches!(Subject::of(&id, &it.event), Subject::Leg(_)) {
+                    if is_newer && !matches!(Subject::of(&id, &it.event), Some(Subject::Leg(_))) {
                         expected.itself = Some(it.version);
                     }
                 }

@@ -162,7 +162,7 @@ impl Model {
             let leg = match state {
                 State::Rotation(rotation) => rotation.leg(id),
                 State::Flight(flight) => flight.leg(id),
-                State::Airport(_) | State::Airplane(_) => None,
+                State::Airport(_) | State::Airplane(_) | State::IdempotencyKey => None,
             };
             leg.map(|leg| (*aggregate, *leg))
         })

@@ -41,7 +41,7 @@ pub use parse::lex::{NAME_BYTES_MAX, STATEMENT_BYTES_MAX};
 pub use parse::limits::{
     DEPTH_MAX, JOIN_CHAIN_MAX, LIST_ITEMS_MAX, NESTING_MAX, OPERATOR_CHAIN_MAX, PARSE_BYTES_MAX,
 };
-pub use parse::{parse, parse_within};
+pub use parse::{parse, parse_retained, parse_within};
 pub use pgbench::pgbench_hint;
 pub use shape::{SHAPE_BYTES_MAX, Shape};
 pub use statement::{Arguments, Effect, Statement};

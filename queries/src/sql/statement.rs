@@ -10,6 +10,7 @@ use super::copy_options::CopyOptions;
 use super::parse::position::Positions;
 use super::utility::{ExplainOptions, Utility, ViewChange};
 use crate::error::{SqlError, SqlState};
+use crate::memory_pool::PoolShare;
 
 /// A parsed statement. It is immutable and can be shared.
 #[derive(Clone, Debug)]
@@ -29,6 +30,8 @@ pub(super) struct Source {
     pub(super) range: Range<usize>,
     /// Converts token locations into offsets in `text`.
     pub(super) positions: Arc<Positions>,
+    /// The node's memory for the syntax trees of a long text, which is returned with the last of its statements.
+    pub(super) memory: Option<Arc<PoolShare>>,
 }
 
 /// The syntax tree of a statement, before binding.

@@ -92,7 +92,8 @@ impl Template {
             Some((before, after)) => before..text.len() - after,
             None => between_comments(&text).unwrap_or(0..text.len()),
         };
-        let source = Source { positions: Arc::new(Positions::new(&text)), text, range };
+        let source =
+            Source { positions: Arc::new(Positions::new(&text)), text, range, memory: None };
         Statement { node: Node::Unparsed(self.tag), source, database_qualified: Vec::new() }
     }
 

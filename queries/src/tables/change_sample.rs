@@ -94,8 +94,8 @@ fn subjects(snapshot: &Snapshot, change: &HistoryChange) -> rows::Result<BTreeSe
             if metadata.is_none_or(|it| it.transaction != Some(change.id)) {
                 continue;
             }
-            found.insert(match leg_of_event(event.kind, event.payload) {
-                Some(leg) => Subject::Leg(leg),
+            found.extend(match leg_of_event(event.kind, event.payload) {
+                Some(leg) => Some(Subject::Leg(leg)),
                 None => match Schedule::decode_id(event.aggregate) {
                     Ok(aggregate) => Subject::of_aggregate(&aggregate),
                     Err(error) => return Err(Stop::Failed(undecoded(committed, &error))),

@@ -15,7 +15,7 @@ use super::history::leg_jsonb;
 use super::overruled_edits;
 use super::schedule_violations::findings_of;
 use crate::error::{Result, SqlError};
-use crate::exec::{Budget, Cancel, ExecContext, Reservation};
+use crate::exec::{Cancel, ExecContext, Reservation};
 use crate::projection::finding::{Finding, FindingContext};
 use crate::projection::history::read::{records, states};
 use crate::projection::history::state::{HistoricalState, newest, until};
@@ -138,7 +138,7 @@ impl Relation for FunctionRelation {
         access: &Access,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
-        let reserve = || Reservation::new(&Budget::new(context.resources.memory_bytes_max));
+        let reserve = || Reservation::new(&context.resources.new_budget());
         self.scan_within(context, access, columns, &reserve)
     }
 

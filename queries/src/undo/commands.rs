@@ -10,16 +10,15 @@ use rotabase_engine::schedule::{
 use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
 use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
 use super::state::{State, aggregate};
-use super::statements::statement_between;
 use super::subject_change::check;
-use super::{Statement, Stopped, SubjectUndo, SubjectUndos, UndoPlan};
+use super::{Stopped, SubjectUndo, SubjectUndos, UndoPlan};
 use crate::error::Result;
 use crate::projection::Snapshot;
 use crate::projection::history::{Record, Subject};
+use crate::tables::CommandRequest;
 use crate::tables::command::{CommandRequests, request};
 use crate::tables::legs::{add_leg, change_leg, remove_leg};
 use crate::tables::order::arrange;
-use crate::tables::{CommandRequest, Target};
 
 /// Builds the commands that take each subject in `works` to its target state, or returns the first obstacle to
 /// executing them.
@@ -54,16 +53,13 @@ struct Plan {
     last: Vec<CommandRequest>,
     /// The aggregates whose version must still equal the snapshot's at execution.
     pinned: BTreeSet<AggregateId>,
-    statements: BTreeSet<(Target, Statement)>,
     /// For each rotation, the legs that are restored into it or retimed within it.
     filled: BTreeMap<RotationId, Vec<Leg>>,
 }
 
 impl Plan {
     fn take(&mut self, subject: Subject, work: &SubjectUndo) -> std::result::Result<(), String> {
-        let (target, statement) = statement_between(&work.now, &work.back);
-        self.statements.insert((target, statement));
-        if target != Target::Legs {
+        if !matches!(subject, Subject::Leg(_) | Subject::Filing(_)) {
             self.pinned.extend(aggregate(subject));
         }
         match (subject, &work.now, &work.back) {
@@ -116,17 +112,17 @@ impl Plan {
         };
         let Airplane { aircraft_type, minimum_ground_time, rotations, .. } = back;
         let (aircraft_type, minimum_ground_time) = (*aircraft_type, *minimum_ground_time);
-        self.then.push(match now {
-            None => request(id, Command::RegisterAirplane { aircraft_type, minimum_ground_time }),
-            Some(_) => {
-                let command = Command::ChangeAirplane {
-                    aircraft_type: Some(aircraft_type),
-                    minimum_ground_time: Some(minimum_ground_time),
-                    rotation: None,
-                };
-                request(id, command)
-            }
-        });
+        let command = match now {
+            None => Some(Command::RegisterAirplane { aircraft_type, minimum_ground_time }),
+            // An undo of assignments alone needs no privilege on `airplanes`.
+            Some(now) if now.has_columns_of(back) => None,
+            Some(_) => Some(Command::ChangeAirplane {
+                aircraft_type: Some(aircraft_type),
+                minimum_ground_time: Some(minimum_ground_time),
+                rotation: None,
+            }),
+        };
+        self.then.extend(command.map(|command| request(id, command)));
         let none = BTreeSet::new();
         let flown = now.map_or(&none, |now| &now.rotations);
         for rotation in flown.difference(rotations) {
@@ -247,7 +243,7 @@ impl Plan {
                 break;
             }
         }
-        Ok(UndoPlan { commands, statements: self.statements })
+        Ok(UndoPlan { commands })
     }
 }
 

@@ -177,3 +177,11 @@ pub(super) fn revert<T: Fields>(
     }
     Ok(found.map(|_| back))
 }
+
+impl Airplane {
+    /// Returns whether two states of an airplane differ only in their rotations and revision.
+    pub(super) fn has_columns_of(&self, other: &Self) -> bool {
+        (self.aircraft_type, self.minimum_ground_time)
+            == (other.aircraft_type, other.minimum_ground_time)
+    }
+}

@@ -32,7 +32,7 @@ use uuid::Uuid;
 use crate::error::Result;
 use crate::projection::Snapshot;
 use crate::projection::history::{HistoryChange, Record, Subject};
-use crate::tables::{CommandRequest, Target};
+use crate::tables::CommandRequest;
 use fields::{Conflict, revert};
 use obstacle::differs;
 pub use obstacle::{Changed, Culprit, Obstacle};
@@ -51,9 +51,6 @@ pub type Stopped<'a> = &'a dyn Fn() -> bool;
 pub struct UndoPlan {
     /// The commands, in execution order.
     pub commands: Vec<CommandRequest>,
-    /// The tables and statement kinds that the commands are equivalent to. The caller needs the privileges for all of
-    /// them.
-    pub statements: BTreeSet<(Target, Statement)>,
 }
 
 /// A kind of SQL write statement.

@@ -1,4 +1,4 @@
-//! The SQL statements that an undo is equivalent to. They determine the privileges that it requires.
+//! The SQL statements that an undo is equivalent to. They determine what a role may learn about a conflict.
 
 use std::collections::BTreeSet;
 
@@ -29,10 +29,16 @@ pub fn reversing_statements(
 }
 
 /// The table and the kind of statement that turn one state of a subject into another.
-pub(super) fn statement_between(from: &State, to: &State) -> (Target, Statement) {
+fn statement_between(from: &State, to: &State) -> (Target, Statement) {
     let (target, existed, exists) = match (from, to) {
         (State::Airport(from), State::Airport(to)) => {
             (Target::Airports, from.is_some(), to.is_some())
+        }
+        (State::Airplane(Some(from)), State::Airplane(Some(to)))
+            if from.has_columns_of(to) && from.rotations != to.rotations =>
+        {
+            let assigns = from.rotations.is_subset(&to.rotations);
+            (Target::AirplaneRotations, !assigns, assigns)
         }
         (State::Airplane(from), State::Airplane(to)) => {
             (Target::Airplanes, from.is_some(), to.is_some())

@@ -67,7 +67,7 @@ fn events_of(
         for event in committed.entry.events.iter().filter(|event| is_own(event.metadata)) {
             is_too_much |= events.len() >= SUBJECTS_MAX;
             if !is_too_much && !stopped() {
-                events.push(record(committed, &event)?);
+                events.extend(record(committed, &event)?);
             }
         }
         Ok(())
@@ -89,11 +89,11 @@ pub(super) fn check(stopped: Stopped<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Decodes an event and its subject. The metadata is left empty, because the caller knows the change.
+/// Decodes an event and its subject, if it has one. The metadata is left empty, because the caller knows the change.
 fn record(
     committed: &CommittedEntry,
     event: &rotabase_engine::entry::StoredEvent<'_>,
-) -> crate::projection::rows::Result<(Subject, Record)> {
+) -> crate::projection::rows::Result<Option<(Subject, Record)>> {
     let malformed = |error| undecoded(committed, &error);
     let aggregate = Schedule::decode_id(event.aggregate).map_err(malformed)?;
     let record = Record {
@@ -104,7 +104,7 @@ fn record(
         event: Schedule::decode_event(event.kind, event.payload).map_err(malformed)?,
         metadata: Metadata::default(),
     };
-    Ok((Subject::of(&aggregate, &record.event), record))
+    Ok(Subject::of(&aggregate, &record.event).map(|subject| (subject, record)))
 }
 
 /// Returns whether these events create their subject. Events that both add and remove a leg do not count, because they

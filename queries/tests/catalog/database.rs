@@ -202,6 +202,8 @@ impl Database {
             clock: Arc::new(Still),
             random: Arc::new(Still),
             memory_bytes_max: 64 << 20,
+            memory_pool: rotabase_queries::memory_pool::MemoryPool::unlimited(),
+            threads: None,
             spill_directory: None,
             spill_bytes_max: 1 << 30,
             spill_reserve: None,

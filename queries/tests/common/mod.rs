@@ -192,6 +192,8 @@ pub(crate) fn context() -> ExecContext {
         clock: Arc::new(StoppedClock),
         random: Arc::new(Counting::default()),
         memory_bytes_max: 256 << 20,
+        memory_pool: rotabase_queries::memory_pool::MemoryPool::unlimited(),
+        threads: None,
         spill_directory: None,
         spill_bytes_max: 1 << 30,
         spill_reserve: None,
@@ -294,6 +296,35 @@ pub(crate) fn plan(catalog: &Catalog, query: &str) -> Result<Plan> {
         Statement::Query(query) => Ok(query.plan),
         other => Err(SqlError::internal(format!("no query: {other:?}"))),
     }
+}
+
+/// Runs a plan while another holder takes half of its memory budget and returns it again, every `period` cancellation
+/// checks.
+pub(crate) fn run_with_varying_budget(
+    plan: &Arc<Plan>,
+    context: &ExecContext,
+    period: usize,
+) -> Result<Vec<String>> {
+    let mut cursor = Cursor::open(Arc::clone(plan), context.clone())?;
+    let (mut held, mut checks) = (cursor.reservation(), 0_usize);
+    let half = context.resources.memory_bytes_max / 2;
+    let vary = move || {
+        match checks % (2 * period) {
+            0 => _ = held.try_grow(half),
+            step if step == period => held.clear(),
+            _ => {}
+        }
+        checks += 1;
+        false
+    };
+    let read = || {
+        let mut rows = Vec::new();
+        while let Some(batch) = cursor.next()? {
+            rows.extend(batch.iter().map(|row| line(plan, row)));
+        }
+        Ok(rows)
+    };
+    context.eval.cancel.within(vary, read).expect("the callback never stops the query")
 }
 
 /// Runs a plan and returns its rows as text, with `\N` for null. Also checks that the direct path, if any, agrees.

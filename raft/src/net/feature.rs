@@ -18,6 +18,10 @@ pub enum Feature {
     WriteNodes,
     /// The protocol level in the cluster state.
     StoredLevel,
+    /// The event that records the idempotency key of a write without other events.
+    RecordedKeys,
+    /// The TRUNCATE privilege in the catalog.
+    TruncatePrivilege,
 }
 
 impl Feature {
@@ -26,7 +30,7 @@ impl Feature {
         match self {
             Self::Planning => 5,
             Self::IdempotencyKeys | Self::AdHocFilings | Self::Pacing | Self::WriteNodes => 6,
-            Self::StoredLevel => 7,
+            Self::StoredLevel | Self::RecordedKeys | Self::TruncatePrivilege => 7,
         }
     }
 }

@@ -3,7 +3,7 @@
 use rotabase_tests::server::Server;
 
 /// Returns the value of a metric.
-fn metric(server: &Server, name: &str) -> f64 {
+pub(super) fn metric(server: &Server, name: &str) -> f64 {
     let (_, page) = server.http("/metrics");
     let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     line.unwrap_or_else(|| panic!("no {name} in\n{page}")).parse().expect("a number")

@@ -137,6 +137,7 @@ pub(crate) fn database_config(
     random: &Arc<SystemRandom>,
 ) -> DatabaseConfig {
     DatabaseConfig {
+        memory_limit_bytes: config.memory_limit_bytes,
         storage_cache_bytes: config.storage_cache_bytes,
         open_files_max: DescriptorBudget::now().storage_files(),
         aggregate_cache_bytes: config.aggregate_cache_bytes,

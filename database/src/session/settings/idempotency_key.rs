@@ -1,4 +1,4 @@
-//! The setting `rotabase.idempotency_key`. Unlike other settings, it applies to one transaction and outlasts a failure.
+//! The setting `rotabase.idempotency_key`. Unlike other settings, it is cleared once a transaction has used it.
 
 use std::sync::Arc;
 
@@ -23,13 +23,8 @@ impl SessionSettings {
         }
     }
 
-    /// Exempts a key that a failing transaction has SET from the rollback, so that a retry still has the key. A value
-    /// from SET LOCAL ends with the transaction.
-    pub(crate) fn keep_idempotency_key(&mut self) {
-        let key = self.replaced.get(IDEMPOTENCY_KEY).or(self.idempotency_key.as_ref());
-        if let (Some(key), Some(saved)) = (key.filter(|key| !key.is_empty()), &mut self.saved) {
-            let all = Arc::make_mut(&mut Arc::make_mut(saved).all);
-            all.insert(IDEMPOTENCY_KEY.to_owned(), key.clone());
-        }
+    /// Returns whether the key was set with SET LOCAL, or an equivalent `set_config`.
+    pub(crate) fn has_local_idempotency_key(&self) -> bool {
+        self.idempotency_key.is_some() && self.replaced.contains_key(IDEMPOTENCY_KEY)
     }
 }

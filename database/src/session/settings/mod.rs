@@ -25,9 +25,10 @@ use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 use rotabase_queries::types::{Datum, Encoding, ObjectNames, PgType, text};
 
 pub(crate) use described::catalog_rows;
+pub(crate) use table::IDEMPOTENCY_KEY;
 pub(crate) use table::is_for_superusers;
-use table::{IDEMPOTENCY_KEY, SETTINGS, Setting, SettingKind, display_name};
 pub use table::{SERVER_VERSION, SERVER_VERSION_NUM};
+use table::{SETTINGS, Setting, SettingKind, display_name};
 use value::{bad_value, normalise, search_path};
 
 use crate::database::Consistency;

@@ -2,7 +2,7 @@
 //! values.
 
 /// The name of the setting that holds the idempotency key.
-pub(super) const IDEMPOTENCY_KEY: &str = "rotabase.idempotency_key";
+pub(crate) const IDEMPOTENCY_KEY: &str = "rotabase.idempotency_key";
 
 /// The PostgreSQL version reported to clients, which use it to choose their catalog queries.
 pub const SERVER_VERSION: &str = "15.8";

@@ -65,6 +65,7 @@ pub(crate) fn command_of(event: Event) -> Command {
             Command::RescheduleOpenLeg { leg, expected: None }
         }
         Event::OpenLegCancelled { id } => Command::CancelOpenLeg { id, expected: None },
+        Event::KeyRecorded => Command::RecordKey,
         Event::FlightFiled(filing) => Command::FileFlight { filing, replaced: None },
     }
 }

@@ -36,7 +36,8 @@ impl OpenTransaction {
         for (aggregate, _, event) in self.draft.events() {
             rows.legs.extend(event.leg_id().map(|leg| leg.0));
             match (aggregate, event) {
-                (AggregateId::Flight(_), _) | (_, Event::Revised { .. }) => {}
+                (AggregateId::Flight(_) | AggregateId::IdempotencyKey(_), _)
+                | (_, Event::Revised { .. }) => {}
                 (AggregateId::Rotation(rotation), _)
                 | (
                     _,

@@ -31,6 +31,7 @@ use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Leg, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Part, ReadSet, Reads};
+use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Isolation;
 use rotabase_raft::{Decided, Request, WriteError};
@@ -40,7 +41,6 @@ pub(crate) use aggregate::{command_of, stored_state};
 pub(crate) use conflicts::Conflict;
 pub(crate) use draft::PendingEvent;
 pub use inspection::{Side, WrittenRows};
-pub(crate) use memory::BlockMemory;
 pub(crate) use references::References;
 
 use self::draft::{Basis, Draft};
@@ -155,7 +155,12 @@ fn request_bytes(request: &Request<Schedule>) -> usize {
 
 impl OpenTransaction {
     /// Creates an empty transaction.
-    pub(crate) fn new(started: i64, modes: Modes, implicit: bool, memory: BlockMemory) -> Self {
+    pub(crate) fn new(
+        started: i64,
+        modes: Modes,
+        implicit: bool,
+        memory: &Arc<MemoryPool>,
+    ) -> Self {
         Self {
             modes,
             started,

@@ -145,7 +145,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn transaction(base: &Snapshot) -> OpenTransaction {
     let modes = Modes { isolation: Isolation::ReadCommitted, read_only: false, deferrable: false };
-    let mut txn = OpenTransaction::new(0, modes, false, BlockMemory::default());
+    let mut txn = OpenTransaction::new(0, modes, false, &MemoryPool::unlimited());
     txn.advance(base).unwrap();
     txn
 }

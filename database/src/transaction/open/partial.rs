@@ -76,6 +76,7 @@ impl PartialAggregate {
                     span = ends.and_then(|(first, last)| BlockTime::new(first, last));
                 }
             }
+            AggregateId::IdempotencyKey(_) => {}
             AggregateId::Flight(flight) => {
                 evolve(Event::FlightFiled(base.filing(*flight)?));
                 unloaded = u64::MAX;
@@ -140,7 +141,8 @@ impl PartialAggregate {
             | Command::RenameRotation(_)
             | Command::RequireRotation
             | Command::Revise(_)
-            | Command::FileFlight { .. } => Ok(()),
+            | Command::FileFlight { .. }
+            | Command::RecordKey => Ok(()),
         }
     }
 
@@ -199,7 +201,9 @@ impl PartialAggregate {
             AggregateState::Flight(flight) => {
                 flight.leg(id).map(|_| Event::OpenLegCancelled { id })
             }
-            AggregateState::Airport(_) | AggregateState::Airplane(_) => None,
+            AggregateState::Airport(_)
+            | AggregateState::Airplane(_)
+            | AggregateState::IdempotencyKey => None,
         };
         if let Some(removal) = removal {
             Schedule::evolve(&mut self.state, &removal);

@@ -7,7 +7,7 @@ fn modes() -> Modes {
 }
 
 fn txn() -> OpenTransaction {
-    let mut txn = OpenTransaction::new(0, modes(), false, BlockMemory::default());
+    let mut txn = OpenTransaction::new(0, modes(), false, &MemoryPool::unlimited());
     txn.advance(&Snapshot::empty()).expect("an empty schedule");
     txn
 }
@@ -116,9 +116,11 @@ fn queries_see_the_transactions_own_events() {
 #[test]
 fn reads_are_recorded_only_if_commit_validates_them() {
     let read_only = Modes { read_only: true, ..modes() };
-    assert!(OpenTransaction::new(0, read_only, false, BlockMemory::default()).reads().is_none());
-    assert!(OpenTransaction::new(0, modes(), true, BlockMemory::default()).reads().is_none());
+    assert!(OpenTransaction::new(0, read_only, false, &MemoryPool::unlimited()).reads().is_none());
+    assert!(OpenTransaction::new(0, modes(), true, &MemoryPool::unlimited()).reads().is_none());
     let serializable = Modes { isolation: Isolation::Serializable, ..modes() };
-    assert!(OpenTransaction::new(0, serializable, true, BlockMemory::default()).reads().is_some());
+    assert!(
+        OpenTransaction::new(0, serializable, true, &MemoryPool::unlimited()).reads().is_some()
+    );
     assert!(txn().finish().is_none());
 }

@@ -31,7 +31,8 @@ pub(in crate::schedule) fn encode(command: &Command, out: &mut Vec<u8>) {
         Command::RemoveAirport
         | Command::RemoveAirplane
         | Command::RemoveRotation
-        | Command::RequireRotation => {}
+        | Command::RequireRotation
+        | Command::RecordKey => {}
         Command::AssignRotation(rotation) | Command::AddRotation(rotation) => {
             out.extend_from_slice(rotation.0.as_bytes());
         }
@@ -82,6 +83,7 @@ fn tag_of(command: &Command) -> u8 {
         Command::CancelOpenLeg { .. } => 50,
         Command::FileFlight { .. } => 51,
         Command::Revise(_) => 64,
+        Command::RecordKey => 80,
     }
 }
 
@@ -129,6 +131,7 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<Command, DecodeError> 
             replaced: read_option(from, |from| from.array().map(u32::from_be_bytes))?,
         },
         64 => Command::Revise(from.signed()?),
+        80 => Command::RecordKey,
         tag => return Err(from.error(format!("unknown command tag {tag}"))),
     };
     reader.finish()?;
@@ -289,6 +292,7 @@ mod tests {
                 rotation: Some(Some(rotation)),
             },
             Command::Revise(-7),
+            Command::RecordKey,
             Command::RemoveAirplane,
             Command::AssignRotation(rotation),
             Command::UnassignRotation(None),

@@ -63,6 +63,7 @@ event_types! {
     FlightFiled = 51 version 1;
     OpenLegRedesignated = 52 version 1;
     Revised = 64 version 1;
+    KeyRecorded = 80 version 1;
 }
 
 /// Returns the name of an event type, as shown in `events.event_type`.
@@ -82,7 +83,10 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
             write_aircraft_type(*aircraft_type, out);
             write_ground_time(*minimum_ground_time, out);
         }
-        Event::AirportRemoved | Event::AirplaneRemoved | Event::RotationRemoved => {}
+        Event::AirportRemoved
+        | Event::AirplaneRemoved
+        | Event::RotationRemoved
+        | Event::KeyRecorded => {}
         Event::RotationAssigned { rotation, beside } => {
             out.extend_from_slice(rotation.0.as_bytes());
             // Schema versions 1 and 2 have the same payload. The version number itself encodes `beside`, so that older
@@ -145,6 +149,7 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
         (48, version @ 1..=4) => Event::OpenLegScheduled(read_leg(version, &mut reader)?),
         (49, version @ 1..=4) => Event::OpenLegRescheduled(read_leg(version, &mut reader)?),
         (52, 1) => Event::OpenLegRedesignated(Box::new(leg::decode(&mut reader)?)),
+        (80, 1) => Event::KeyRecorded,
         (64, 1) => Event::Revised { revision: reader.signed()? },
         (50, 1) => Event::OpenLegCancelled { id: LegId(read_uuid(&mut reader)?) },
         (51, 1) => Event::FlightFiled(Filing::from_stored(reader.take(reader.remaining())?)?),

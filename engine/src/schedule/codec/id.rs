@@ -13,6 +13,7 @@ const AIRPORT: u8 = 1;
 const AIRPLANE: u8 = 2;
 const ROTATION: u8 = 3;
 const FLIGHT: u8 = 4;
+const IDEMPOTENCY_KEY: u8 = 5;
 
 pub(in crate::schedule) fn encode(id: &AggregateId, out: &mut Vec<u8>) {
     match id {
@@ -34,6 +35,10 @@ pub(in crate::schedule) fn encode(id: &AggregateId, out: &mut Vec<u8>) {
             out.extend_from_slice(&number.get().to_be_bytes());
             out.push(suffix.stored());
         }
+        AggregateId::IdempotencyKey(hash) => {
+            out.push(IDEMPOTENCY_KEY);
+            out.extend_from_slice(hash.as_bytes());
+        }
     }
 }
 
@@ -50,6 +55,7 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<AggregateId, DecodeErr
         }
         ROTATION => Some(AggregateId::Rotation(RotationId(Uuid::from_bytes(reader.array()?)))),
         FLIGHT => read_flight(&mut reader)?.map(AggregateId::Flight),
+        IDEMPOTENCY_KEY => Some(AggregateId::IdempotencyKey(Uuid::from_bytes(reader.array()?))),
         tag => return Err(reader.error(format!("unknown aggregate type {tag}"))),
     };
     let id = id.ok_or_else(|| reader.error("a code is malformed"))?;

@@ -86,6 +86,7 @@ pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
                 out.extend_from_slice(flight.filing().stored());
             }
         }
+        AggregateState::IdempotencyKey => {}
     }
 }
 
@@ -124,6 +125,7 @@ pub(in crate::schedule) fn decode(
         AggregateState::Flight(flight) => {
             AggregateState::Flight(read_flight(flight, is_filed, &mut reader)?)
         }
+        AggregateState::IdempotencyKey => AggregateState::IdempotencyKey,
     };
     reader.finish()?;
     Ok(state)

@@ -23,20 +23,20 @@ const SHARED_IN_TRANSACTION: (bool, bool) = (true, true);
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(2880, "pg_advisory_lock", &[Int8], Void, |c, a| wait(c, a, EXCLUSIVE)).volatile(),
-    f(2881, "pg_advisory_lock_shared", &[Int8], Void, |c, a| wait(c, a, SHARED)).volatile(),
-    f(3089, "pg_advisory_xact_lock", &[Int8], Void, |c, a| wait(c, a, EXCLUSIVE_IN_TRANSACTION)).volatile(),
-    f(3090, "pg_advisory_xact_lock_shared", &[Int8], Void, |c, a| wait(c, a, SHARED_IN_TRANSACTION)).volatile(),
+    f(2880, "pg_advisory_lock", &[Int8], Void, |c, a| wait(c, a, EXCLUSIVE)).waiting(),
+    f(2881, "pg_advisory_lock_shared", &[Int8], Void, |c, a| wait(c, a, SHARED)).waiting(),
+    f(3089, "pg_advisory_xact_lock", &[Int8], Void, |c, a| wait(c, a, EXCLUSIVE_IN_TRANSACTION)).waiting(),
+    f(3090, "pg_advisory_xact_lock_shared", &[Int8], Void, |c, a| wait(c, a, SHARED_IN_TRANSACTION)).waiting(),
     f(2882, "pg_try_advisory_lock", &[Int8], Bool, |c, a| attempt(c, a, EXCLUSIVE)).volatile(),
     f(2883, "pg_try_advisory_lock_shared", &[Int8], Bool, |c, a| attempt(c, a, SHARED)).volatile(),
     f(3091, "pg_try_advisory_xact_lock", &[Int8], Bool, |c, a| attempt(c, a, EXCLUSIVE_IN_TRANSACTION)).volatile(),
     f(3092, "pg_try_advisory_xact_lock_shared", &[Int8], Bool, |c, a| attempt(c, a, SHARED_IN_TRANSACTION)).volatile(),
     f(2884, "pg_advisory_unlock", &[Int8], Bool, |c, a| unlock(c, a, EXCLUSIVE)).volatile(),
     f(2885, "pg_advisory_unlock_shared", &[Int8], Bool, |c, a| unlock(c, a, SHARED)).volatile(),
-    f(2886, "pg_advisory_lock", &[Int4, Int4], Void, |c, a| wait(c, a, EXCLUSIVE)).volatile(),
-    f(2887, "pg_advisory_lock_shared", &[Int4, Int4], Void, |c, a| wait(c, a, SHARED)).volatile(),
-    f(3093, "pg_advisory_xact_lock", &[Int4, Int4], Void, |c, a| wait(c, a, EXCLUSIVE_IN_TRANSACTION)).volatile(),
-    f(3094, "pg_advisory_xact_lock_shared", &[Int4, Int4], Void, |c, a| wait(c, a, SHARED_IN_TRANSACTION)).volatile(),
+    f(2886, "pg_advisory_lock", &[Int4, Int4], Void, |c, a| wait(c, a, EXCLUSIVE)).waiting(),
+    f(2887, "pg_advisory_lock_shared", &[Int4, Int4], Void, |c, a| wait(c, a, SHARED)).waiting(),
+    f(3093, "pg_advisory_xact_lock", &[Int4, Int4], Void, |c, a| wait(c, a, EXCLUSIVE_IN_TRANSACTION)).waiting(),
+    f(3094, "pg_advisory_xact_lock_shared", &[Int4, Int4], Void, |c, a| wait(c, a, SHARED_IN_TRANSACTION)).waiting(),
     f(2888, "pg_try_advisory_lock", &[Int4, Int4], Bool, |c, a| attempt(c, a, EXCLUSIVE)).volatile(),
     f(2889, "pg_try_advisory_lock_shared", &[Int4, Int4], Bool, |c, a| attempt(c, a, SHARED)).volatile(),
     f(3095, "pg_try_advisory_xact_lock", &[Int4, Int4], Bool, |c, a| attempt(c, a, EXCLUSIVE_IN_TRANSACTION)).volatile(),
@@ -66,6 +66,7 @@ fn lock(a: &[Datum], (shared, transaction): (bool, bool)) -> Result<AdvisoryLock
 
 /// Acquires a lock, waiting for at most `lock_timeout`.
 fn wait(context: &EvalContext, a: &[Datum], how: (bool, bool)) -> Result<Datum> {
+    context.sources.before_wait();
     let settings = &context.settings;
     let timeout = settings.all.get("lock_timeout").and_then(|text| {
         let read = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;

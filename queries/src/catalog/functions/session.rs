@@ -128,7 +128,10 @@ fn set_config(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 /// Queues a notification that the session sends when the transaction commits.
 fn notify(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let text = |at: usize| if a.null(at) { Ok("") } else { a.text(at) };
-    context.settings.notifications.request(text(0)?, text(1)?)?;
+    let is_superuser = || {
+        crate::catalog::privileges::is_superuser(system(context).state(), &context.settings.user)
+    };
+    context.settings.notifications.request(text(0)?, text(1)?, is_superuser)?;
     Ok(Datum::Null)
 }
 

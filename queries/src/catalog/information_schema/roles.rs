@@ -155,7 +155,7 @@ fn grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
 fn column_grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
     for class in visible(scope) {
         for (grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
-            if privilege == "DELETE" {
+            if matches!(privilege, "DELETE" | "TRUNCATE") {
                 continue;
             }
             for column in scope.objects.attributes(class) {

@@ -274,7 +274,7 @@ mod tests {
                 prop_assert!(values[1].push(&Datum::Int8(*value)));
             }
             let values = values.map(Arc::new);
-            let mut memory = Reservation::new(&Budget::new(1 << 20));
+            let mut memory = Reservation::new(&Budget::new(1 << 20, &crate::memory_pool::MemoryPool::unlimited()));
             let by_partition = order.sort(&values, rows.len(), &mut memory).unwrap().unwrap();
             let order = Order { shape: None, ..order };
             let all = order.sort(&values, rows.len(), &mut memory).unwrap().unwrap();

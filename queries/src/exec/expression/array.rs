@@ -32,7 +32,7 @@ pub(super) fn construct(
     }
     env.statement.large_values.check_arguments(&values)?;
     let array = nest(element, values)?;
-    env.statement.large_values.admit(&array)?;
+    env.statement.admit(&array)?;
     Ok(array)
 }
 

@@ -298,7 +298,7 @@ impl CompiledCall {
         let (large_values, at) = (&env.statement.large_values, |it: SqlError| it.at(self.position));
         large_values.check_arguments(values).map_err(at)?;
         let value = (self.function.call)(env.eval(), values).map_err(at)?;
-        large_values.admit(&value).map_err(at)?;
+        env.statement.admit(&value).map_err(at)?;
         Ok(value)
     }
 }

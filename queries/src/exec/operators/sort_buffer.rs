@@ -102,16 +102,13 @@ impl SortBuffer {
     ) -> Result<bool> {
         let shares = can_spill(env, 0);
         self.add(row, order, env, |memory, bytes| {
-            if shares { memory.try_grow_spillable(bytes) } else { memory.try_grow(bytes) }
+            Ok(if shares { memory.try_grow_spillable(bytes) } else { memory.try_grow(bytes) })
         })
     }
 
-    /// Adds a row even if that exceeds the memory budget.
+    /// Adds a row even if that exceeds the statement's memory budget.
     pub(crate) fn force(&mut self, row: &[Datum], order: &RowOrder, env: &Env<'_>) -> Result<()> {
-        let take = |memory: &mut Reservation, bytes| {
-            memory.take(bytes);
-            true
-        };
+        let take = |memory: &mut Reservation, bytes| memory.take(bytes).map(|()| true);
         self.add(row, order, env, take).map(|_| ())
     }
 
@@ -120,14 +117,14 @@ impl SortBuffer {
         row: &[Datum],
         order: &RowOrder,
         env: &Env<'_>,
-        reserve: impl FnOnce(&mut Reservation, usize) -> bool,
+        reserve: impl FnOnce(&mut Reservation, usize) -> Result<bool>,
     ) -> Result<bool> {
         let before = self.keys.len();
         if let Keys::Computed(expressions) = &order.keys {
             eval_all(expressions, row, env, &mut self.keys)?;
         }
         let bytes = bytes_of(row) + bytes_of(&self.keys[before..]) + SORT_BYTES_PER_ROW;
-        if !reserve(&mut self.memory, bytes) {
+        if !reserve(&mut self.memory, bytes)? {
             self.keys.truncate(before);
             return Ok(false);
         }

@@ -13,8 +13,9 @@ use crate::column::index;
 use crate::error::{Result, SqlError};
 use crate::exec::environment::Env;
 use crate::exec::key::compare_rows;
-use crate::exec::memory::DiskShare;
+use crate::exec::memory::{DiskShare, SPILLING_BYTES_MIN};
 use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
+use crate::memory_pool::PoolShare;
 use crate::types::Datum;
 
 pub(crate) use rows::{
@@ -27,6 +28,8 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// The sorted runs of an external sort, one temporary file each.
 pub(crate) struct Runs {
     share: DiskShare,
+    /// The memory of the runs' buffers.
+    buffers: PoolShare,
     width: usize,
     written: Vec<File>,
     reading: Vec<Run>,
@@ -44,7 +47,8 @@ impl Runs {
     /// Creates an empty set of runs for rows of `width` columns.
     pub(crate) fn new(width: usize, env: &Env<'_>) -> Self {
         let share = env.statement.disk_share();
-        Self { share, width, written: Vec::new(), reading: Vec::new() }
+        let buffers = PoolShare::new(&env.statement.context.resources.memory_pool);
+        Self { share, buffers, width, written: Vec::new(), reading: Vec::new() }
     }
 
     /// Writes the rows of `buffer` in the order `rows` as a new run, and clears the buffer.
@@ -74,7 +78,7 @@ impl Runs {
         let file = output.into_inner().map_err(|error| failed(error.error()))?;
         self.written.push(file);
         buffer.clear();
-        Ok(())
+        self.buffers.grow(BUFFER_BYTES)
     }
 
     /// Rewinds all runs and starts merging them.
@@ -120,9 +124,11 @@ impl Run {
     }
 }
 
-/// Creates an unlinked file in the spill directory.
+/// Creates an unlinked file in the spill directory. Fails with 53200 if the node has too little memory left to process
+/// spilled rows in useful portions.
 fn temporary_file(env: &Env<'_>) -> Result<File> {
     env.check()?;
+    PoolShare::new(&env.statement.context.resources.memory_pool).grow(SPILLING_BYTES_MIN)?;
     let Some(directory) = &env.statement.context.resources.spill_directory else {
         return Err(SqlError::internal("cannot spill to disk without a spill directory"));
     };

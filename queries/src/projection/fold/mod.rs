@@ -178,6 +178,7 @@ impl<R: WriteRows> Fold<R> {
                 self.set_filing(flight(aggregate)?, filing);
                 Ok(())
             }
+            Event::KeyRecorded => Ok(()),
         }
     }
 
@@ -223,7 +224,7 @@ impl<R: WriteRows> Fold<R> {
                 self.change_airplane(*registration, |row| row.change(event))
             }
             AggregateId::Rotation(id) => self.change_rotation(*id, |row| row.revision = revision),
-            AggregateId::Flight(_) => Err(mismatch(aggregate)),
+            AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => Err(mismatch(aggregate)),
         }
     }
 

@@ -34,19 +34,21 @@ impl fmt::Display for Subject {
 }
 
 impl Subject {
-    /// Returns the subject that an event of `aggregate` changes.
-    pub(crate) fn of(aggregate: &AggregateId, event: &Event) -> Self {
-        event.leg_id().map_or_else(|| Self::of_aggregate(aggregate), Self::Leg)
+    /// Returns the subject that an event of `aggregate` changes, if any.
+    pub(crate) fn of(aggregate: &AggregateId, event: &Event) -> Option<Self> {
+        event.leg_id().map(Self::Leg).or_else(|| Self::of_aggregate(aggregate))
     }
 
-    /// Returns the subject of the aggregate's own events, as opposed to its leg events.
-    pub(crate) fn of_aggregate(aggregate: &AggregateId) -> Self {
-        match aggregate {
+    /// Returns the subject of the aggregate's own events, as opposed to its leg events. An idempotency key has no
+    /// history.
+    pub(crate) fn of_aggregate(aggregate: &AggregateId) -> Option<Self> {
+        Some(match aggregate {
             AggregateId::Airport(code) => Self::Airport(*code),
             AggregateId::Airplane(registration) => Self::Airplane(*registration),
             AggregateId::Rotation(id) => Self::Rotation(*id),
             AggregateId::Flight(flight) => Self::Filing(*flight),
-        }
+            AggregateId::IdempotencyKey(_) => return None,
+        })
     }
 
     /// Returns the table that stores this subject's history.

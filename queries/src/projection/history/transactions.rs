@@ -199,7 +199,7 @@ impl TransactionTally {
                 AggregateId::Airport(_) => touched.airports += 1,
                 AggregateId::Airplane(_) => touched.airplanes += 1,
                 AggregateId::Rotation(_) => touched.rotations += 1,
-                AggregateId::Flight(_) => {}
+                AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => {}
             }
         }
         touched

@@ -56,7 +56,7 @@ impl HistoryWriter {
         aggregate: &AggregateId,
         event: &Event,
     ) -> Result<()> {
-        let subject = Subject::of(aggregate, event);
+        let Some(subject) = Subject::of(aggregate, event) else { return Ok(()) };
         let place = EventPlace::of(entry, at);
         rows.put(place.key(subject), &[]);
         if let (AggregateId::Rotation(rotation), Subject::Leg(_)) = (aggregate, subject) {

@@ -126,8 +126,8 @@ impl RecentChanges {
             let before = first.version.0.saturating_sub(1);
             self.versions.entry(id).or_insert(before);
             for stored in of_aggregate.map(|ordinal| events.at(ordinal)) {
-                self.subjects.insert(match leg_of_event(stored.kind, stored.payload) {
-                    Some(leg) => Subject::Leg(leg),
+                self.subjects.extend(match leg_of_event(stored.kind, stored.payload) {
+                    Some(leg) => Some(Subject::Leg(leg)),
                     None => Subject::of_aggregate(&id),
                 });
             }

@@ -78,7 +78,9 @@ impl TouchedSubjects {
             match Schedule::decode_id(event.aggregate).map_err(|it| undecoded(committed, &it))? {
                 AggregateId::Airplane(registration) => drop(self.airplanes.insert(registration)),
                 AggregateId::Airport(code) => drop(self.airports.insert(code)),
-                AggregateId::Rotation(_) | AggregateId::Flight(_) => {}
+                AggregateId::Rotation(_)
+                | AggregateId::Flight(_)
+                | AggregateId::IdempotencyKey(_) => {}
             }
         }
         Ok(())

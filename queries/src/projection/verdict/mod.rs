@@ -22,11 +22,14 @@ mod sides;
 mod timeline;
 mod turns;
 
+use std::sync::Arc;
+
 use uuid::Uuid;
 
 use super::snapshot::Snapshot;
 use crate::error::Result;
 use crate::exec::{Budget, Cancel, Reservation};
+use crate::memory_pool::MemoryPool;
 
 pub(crate) use causes::Causes;
 pub(crate) use effects::{Effect, Effects};
@@ -48,20 +51,22 @@ impl Snapshot {
     /// Computes the verdict of a change without a memory limit, and names up to `named_max` violations. The verdict of an
     /// unknown change is empty.
     pub fn verdict(&self, change: Uuid, named_max: usize, cancel: &Cancel) -> Result<Verdict> {
-        Ok(self.verdict_within(change, named_max, cancel, usize::MAX)?.unwrap_or_default())
+        Ok(self
+            .verdict_within(change, named_max, cancel, (usize::MAX, &MemoryPool::unlimited()))?
+            .unwrap_or_default())
     }
 
-    /// Like [`Snapshot::verdict`], but fails with 53200 beyond `bytes_max` bytes of memory, and returns `None` for an
+    /// Like [`Snapshot::verdict`], but fails with 53200 beyond `bytes_max` bytes of memory from `pool`, and returns `None` for an
     /// unknown change.
     pub fn verdict_within(
         &self,
         change: Uuid,
         named_max: usize,
         cancel: &Cancel,
-        bytes_max: usize,
+        (bytes_max, pool): (usize, &Arc<MemoryPool>),
     ) -> Result<Option<Verdict>> {
         let Some(change) = self.change(change)? else { return Ok(None) };
-        let limits = Limits::new(cancel, Reservation::new(&Budget::new(bytes_max)));
+        let limits = Limits::new(cancel, Reservation::new(&Budget::new(bytes_max, pool)));
         let mut effects = Effects::of(self, &change, &limits)?;
         let mut named = Vec::new();
         for effect in Effect::BOTH {

@@ -67,6 +67,13 @@ impl RequiredPrivileges {
             Bound::Insert(insert) => (&insert.table, privileges_of_insert(insert)),
             Bound::Update(update) => (&update.table, &[Privilege::Update, Privilege::Select]),
             Bound::Delete(delete) => (&delete.table, &[Privilege::Delete, Privilege::Select]),
+            Bound::Truncate(truncate) => {
+                for delete in &truncate.deletes {
+                    let table = Arc::clone(delete.table.schema());
+                    add(&mut self.of_caller, Requirement::Relation(Privilege::Truncate, table));
+                }
+                return;
+            }
             Bound::Explain(explain) => return self.add_targets(&explain.statement),
             Bound::With(with) => {
                 with.writes.iter().for_each(|write| self.add_targets(&write.statement));

@@ -117,6 +117,7 @@ fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
         _ => return Err(inner_cursor.error()),
     }
     let source = Source {
+        memory: None,
         text: cursor.positions().text().into(),
         range: 0..0,
         positions: std::sync::Arc::clone(cursor.positions()),

@@ -156,8 +156,7 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     let start = cursor.byte();
     let inner = cursor.over(cursor.rest());
     let range = start..source.range.end;
-    let source =
-        Source { text: Arc::clone(&source.text), range, positions: Arc::clone(&source.positions) };
+    let source = Source { range, ..source.clone() };
     let node = parse_statement(inner, &source)?;
     Ok(Node::Prepare {
         name,

@@ -60,7 +60,7 @@ fn lex_common(
     let mut lexer = Lexer::new(positions.text());
     for token in Scanner::new(positions.text()) {
         let Ok(token) = token else { return Ok(None) };
-        budget.check_interrupt()?;
+        lexer.check(budget)?;
         lexer.take(token, positions)?;
     }
     Ok(Some(lexer.tokens))
@@ -72,7 +72,7 @@ fn lex_any(positions: &Positions, budget: &PlanningBudget) -> Result<Vec<TokenWi
     let mut end = Location::new(1, 1);
     let failed = each_token(positions.text(), |token| {
         end = token.span.end;
-        match budget.check_interrupt().and_then(|()| lexer.take(token, positions)) {
+        match lexer.check(budget).and_then(|()| lexer.take(token, positions)) {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => ControlFlow::Break(error),
         }
@@ -115,6 +115,12 @@ impl Lexer {
     fn new(text: &str) -> Self {
         let tokens = Vec::with_capacity(text.len().min(EXPECTED_BYTES_MAX) / 4);
         Self { tokens, limits: TokenLimits::default(), after_newline: false }
+    }
+
+    /// Fails if the statement is interrupted, or if the node has no memory for the syntax trees of the tokens so far.
+    fn check(&self, budget: &PlanningBudget) -> Result<()> {
+        budget.reserve(self.limits.bytes())?;
+        budget.check_interrupt()
     }
 
     /// Drops spaces and comments, folds names and joins strings that are continued on another line.

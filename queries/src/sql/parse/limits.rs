@@ -97,6 +97,11 @@ impl Level {
 }
 
 impl TokenLimits {
+    /// Returns the estimated memory of the tokens so far and of their syntax trees.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Counts the next token that is not whitespace. Fails if the text now exceeds a limit.
     pub(super) fn count(&mut self, token: &Token) -> Result<()> {
         let previous = std::mem::take(&mut self.previous);

@@ -66,6 +66,16 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
     parse_within(text, &PlanningBudget::default())
 }
 
+/// Like [`parse_within`], for a client's text. Its statements keep the budget's memory for as long as they exist.
+pub fn parse_retained(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement>> {
+    let mut statements = parse_within(text, budget)?;
+    let memory = budget.take_memory().map(Arc::new);
+    for statement in &mut statements {
+        statement.source.memory.clone_from(&memory);
+    }
+    Ok(statements)
+}
+
 /// Like [`parse`], with the caller's budget.
 pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement>> {
     check_length(text, budget)?;
@@ -75,8 +85,12 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement
     for tokens in lexed.tokens.split(|token| token.token == Token::SemiColon) {
         let (Some(first), Some(last)) = (tokens.first(), tokens.last()) else { continue };
         let range = lexed.positions.byte(first.span.start)..lexed.positions.byte(last.span.end);
-        let source =
-            Source { text: Arc::clone(&text), range, positions: Arc::clone(&lexed.positions) };
+        let source = Source {
+            text: Arc::clone(&text),
+            range,
+            positions: Arc::clone(&lexed.positions),
+            memory: None,
+        };
         budget.check_interrupt()?;
         let cursor = TokenCursor::new(tokens, &lexed.positions, budget);
         let node = parse_statement(cursor.clone(), &source)
@@ -90,7 +104,7 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement
         statements.push(Statement { node, source, database_qualified });
     }
     if statements.is_empty() {
-        let source = Source { text, range: 0..0, positions: lexed.positions };
+        let source = Source { text, range: 0..0, positions: lexed.positions, memory: None };
         statements.push(Statement { node: Node::Empty, source, database_qualified: Vec::new() });
     }
     Ok(statements)

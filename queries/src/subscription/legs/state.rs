@@ -55,7 +55,7 @@ impl LegEvent {
         let owner = match Schedule::decode_id(stored.aggregate) {
             Ok(AggregateId::Rotation(rotation)) => LegOwner::Rotation(rotation),
             Ok(AggregateId::Flight(flight)) => LegOwner::Flight(flight),
-            Ok(AggregateId::Airport(_) | AggregateId::Airplane(_)) => return Err(other_event()),
+            Ok(_) => return Err(other_event()),
             Err(error) => return Err(undecoded(committed, &error)),
         };
         let event = Schedule::decode_event(stored.kind, stored.payload)

@@ -39,6 +39,9 @@ pub trait Sources: Debug + Send + Sync {
 
     /// 64 random bits, for `random()` and `gen_random_uuid()`.
     fn random(&self) -> u64;
+
+    /// Announces that a function may wait. Debug builds then assert that the thread may block.
+    fn before_wait(&self) {}
 }
 
 /// The state that parsing a value from text depends on.

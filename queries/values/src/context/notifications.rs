@@ -6,6 +6,9 @@ use parking_lot::Mutex;
 use super::requests::Requests;
 use crate::error::{Result, SqlError, SqlState};
 
+/// The channel on which the database announces new violations.
+pub const VIOLATIONS_CHANNEL: &str = "schedule_violations";
+
 /// The longest channel name, in bytes.
 pub const CHANNEL_BYTES_MAX: usize = 63;
 
@@ -27,9 +30,21 @@ pub struct Notifications {
 }
 
 impl Notifications {
-    /// Queues a notification. Fails with 22023 if the channel or payload is invalid.
-    pub fn request(&self, channel: &str, payload: &str) -> Result<()> {
+    /// Queues a notification. Fails with 22023 if the channel or payload is invalid. Only a superuser may
+    /// send on [`VIOLATIONS_CHANNEL`], because its listeners take each notification for a violation.
+    pub fn request(
+        &self,
+        channel: &str,
+        payload: &str,
+        is_superuser: impl FnOnce() -> bool,
+    ) -> Result<()> {
         check(channel, payload)?;
+        if channel == VIOLATIONS_CHANNEL && !is_superuser() {
+            let message = format!("permission denied to notify channel \"{channel}\"");
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+                .with_detail("The database announces new violations on this channel.")
+                .with_hint("Use another channel."));
+        }
         let request = (channel.to_owned(), payload.to_owned());
         if self.requested.push(request, REQUESTED_NOTIFICATIONS_MAX) {
             Ok(())

@@ -27,6 +27,7 @@ pub const fn f(
         result,
         strict: true,
         volatility: Volatility::Immutable,
+        waits: false,
         typed: false,
         call,
     }
@@ -52,6 +53,13 @@ impl ScalarFunction {
     pub const fn lax(mut self) -> Self {
         self.strict = false;
         self
+    }
+
+    /// Marks the function as one that [waits](ScalarFunction::waits), which also makes it volatile.
+    #[must_use]
+    pub const fn waiting(mut self) -> Self {
+        self.waits = true;
+        self.volatile()
     }
 
     /// Marks the last argument as variadic.

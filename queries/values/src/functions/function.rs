@@ -20,6 +20,7 @@ pub enum Volatility {
 }
 
 /// A function that returns one value. Operators and casts are also implemented by scalar functions.
+#[expect(clippy::struct_excessive_bools, reason = "the properties are independent")]
 pub struct ScalarFunction {
     /// The OID in `pg_proc`, or 0 if PostgreSQL has no such function, as for conversions through text.
     pub oid: u32,
@@ -35,6 +36,8 @@ pub struct ScalarFunction {
     pub strict: bool,
     /// The volatility, which limits constant folding.
     pub volatility: Volatility,
+    /// Whether a call can wait, for example for a lock. It must then run on a thread that may block.
+    pub waits: bool,
     /// Whether the resolver appends an `oid[]` literal that lists the argument types. Functions on `any` need it to
     /// distinguish types that share a representation, such as `regclass` and `oid`.
     pub typed: bool,

@@ -46,6 +46,7 @@ fn count_nulls(a: &[Datum], null: bool) -> Result<Datum> {
 
 /// Sleeps in short slices, so that cancellation takes effect promptly.
 fn sleep(context: &EvalContext, seconds: f64) -> Result<Datum> {
+    context.sources.before_wait();
     let lock = Mutex::new(());
     let never = Condvar::new();
     let bounded = if seconds.is_nan() { 0.0 } else { seconds.clamp(0.0, SLEEP_SECONDS_MAX) };
@@ -125,9 +126,9 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2121, "pg_column_compression", &[Any], Text, |_, _| Ok(Datum::Null)).typed().stable(),
     f(438, "num_nulls", &[Any], Int4, |_, a| count_nulls(a, true)).typed().lax().variadic(),
     f(440, "num_nonnulls", &[Any], Int4, |_, a| count_nulls(a, false)).typed().lax().variadic(),
-    f(2626, "pg_sleep", &[Float8], Void, |c, a| sleep(c, a.float8(0)?)).volatile(),
-    f(3935, "pg_sleep_for", &[Interval], Void, |c, a| sleep(c, seconds(crate::compare::span(a.interval(0)?)))).volatile(),
-    f(3936, "pg_sleep_until", &[TimestampTz], Void, |c, a| sleep(c, seconds(i128::from(a.timestamp_tz(0)?) - i128::from(c.sources.now_microseconds())))).volatile(),
+    f(2626, "pg_sleep", &[Float8], Void, |c, a| sleep(c, a.float8(0)?)).waiting(),
+    f(3935, "pg_sleep_for", &[Interval], Void, |c, a| sleep(c, seconds(crate::compare::span(a.interval(0)?)))).waiting(),
+    f(3936, "pg_sleep_until", &[TimestampTz], Void, |c, a| sleep(c, seconds(i128::from(a.timestamp_tz(0)?) - i128::from(c.sources.now_microseconds())))).waiting(),
     f(3432, "gen_random_uuid", &[], Uuid, |c, _| Ok(random_uuid(c))).volatile(),
     f(1079, "regclass", &[Text], Regclass, |c, a| crate::text::read(Regclass, a.text(0)?, &crate::text::ReadContext::of(c))).stable(),
 ];

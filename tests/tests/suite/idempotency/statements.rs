@@ -99,20 +99,19 @@ async fn copy_applies_once() {
 }
 
 #[tokio::test]
-async fn key_stays_until_a_transaction_writes_events() {
+async fn key_stays_until_a_write_commits_or_its_own_transaction_rolls_back() {
     let (_server, client, _) = two().await;
-    client
-        .run_all(&[&set_key("kept"), "SELECT 1", "DELETE FROM airports WHERE code = 'XXX'"])
-        .await;
-    client.run_all(&["UPDATE rotations SET name = name", "CREATE VIEW one AS SELECT 1"]).await;
+    client.run_all(&[&set_key("kept"), "SELECT 1", "CREATE VIEW one AS SELECT 1"]).await;
     client.run_all(&["BEGIN", &airport("HAM"), "ROLLBACK"]).await;
     client.refused(&leg(Some(R1), 2, 8, "FRA", "MUC"), "23P01").await;
     assert_eq!(client.refused(&airport("FRA"), "23505").await.constraint(), Some("airports_pkey"));
     assert_eq!(shown_key(&client).await, "kept");
     client.run_all(&[&airport("HAM"), &airport("CGN")]).await;
     client.refused(&format!("{}; {}", set_key("together"), airport("FRA")), "23505").await;
-    assert_eq!(shown_key(&client).await, "together");
-    client.run(&airport("JFK")).await;
+    assert_eq!(shown_key(&client).await, "");
+    client.run_all(&["BEGIN", &set_key("failed")]).await;
+    client.refused(&airport("FRA"), "23505").await;
+    client.run_all(&["ROLLBACK", &airport("JFK")]).await;
     client.run_all(&["BEGIN", &set_key("rolled back"), "ROLLBACK"]).await;
     let local = "BEGIN; SET LOCAL rotabase.idempotency_key = 'local'";
     client.refused(&format!("{local}; {}", airport("FRA")), "23505").await;
@@ -121,7 +120,64 @@ async fn key_stays_until_a_transaction_writes_events() {
     client.run(&format!("{local}; {}; COMMIT", airport("LAX"))).await;
     let keys =
         "SELECT idempotency_key FROM changes WHERE idempotency_key IS NOT NULL ORDER BY changed_at";
-    assert_eq!(client.rows(keys).await, ["kept", "together", "local"]);
+    assert_eq!(client.rows(keys).await, ["kept", "local"]);
+}
+
+#[tokio::test]
+async fn write_that_changes_nothing_uses_its_key() {
+    let (server, client, other) = two().await;
+    let before = client.one("SELECT now()").await;
+    let delete = "DELETE FROM airports WHERE code = 'HAM'";
+    let writes = [
+        delete.to_owned(),
+        format!("BEGIN; {delete}; COMMIT"),
+        format!("BEGIN; CREATE ROLE anna; DROP ROLE anna; {delete}; COMMIT"),
+        "UPDATE rotations SET name = name".to_owned(),
+        "CALL chain_open_legs('XX')".to_owned(),
+    ];
+    other.run_all(&["BEGIN ISOLATION LEVEL SERIALIZABLE", "TABLE schedule_violations"]).await;
+    for (key, sql) in writes.iter().enumerate() {
+        client.run_all(&[&set_key(&key.to_string()), sql]).await;
+        assert_eq!(shown_key(&client).await, "", "{sql}");
+    }
+    other.run_all(&[&airport("HAM"), "COMMIT"]).await;
+    for key in 0..writes.len() {
+        client.run(&set_key(&key.to_string())).await;
+        let detail = assert_duplicate(&client, delete).await;
+        let change =
+            client.one(&format!("SELECT id FROM changes WHERE idempotency_key = '{key}'")).await;
+        assert!(detail.contains(&change), "{detail}");
+        client
+            .run_all(&[
+                &format!("CALL undo('{change}')"),
+                &format!("SELECT * FROM violations_of_change('{change}')"),
+            ])
+            .await;
+    }
+    let hamburg = |time: &str| {
+        format!("SELECT count(*) FROM airports FOR SYSTEM_TIME AS OF {time} WHERE code = 'HAM'")
+    };
+    assert_eq!(client.one(&hamburg("now()")).await, "1");
+    assert_eq!(client.one(&hamburg(&format!("'{before}'"))).await, "0");
+    let mut server = server;
+    server.terminate();
+    let mut verify = std::process::Command::new(rotabase_tests::server::binary());
+    rotabase_tests::tool::run(verify.args(["verify", "--data"]).arg(server.data()), "")
+        .expect_success();
+}
+
+#[test]
+fn local_key_outside_a_transaction_block_gets_a_warning() {
+    let server = rotabase_tests::server::Server::start();
+    let set = "SELECT set_config('rotabase.idempotency_key', 'k', true)";
+    for (script, warns) in [
+        (format!("{set};"), true),
+        (format!("{set} \\; SELECT 1;"), true),
+        (format!("{set} \\; {};", airport("HAM")), false),
+    ] {
+        let printed = server.psql(&script);
+        assert_eq!(printed.err.contains("key was not used"), warns, "{script}: {printed:?}");
+    }
 }
 
 #[tokio::test]

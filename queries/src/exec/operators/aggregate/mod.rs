@@ -120,6 +120,10 @@ impl GroupingSet {
         if let Some(number) = self.keys.find(key) {
             return Ok(Some(number));
         }
+        // Some rows of this group may be spilled already, so it must not start in memory.
+        if self.aside.is_some() {
+            return Ok(None);
+        }
         let bytes = calls.len() * (size_of::<GroupState>() + state::STATE_BYTES);
         if !spills {
             memory.grow(bytes)?;
@@ -127,7 +131,7 @@ impl GroupingSet {
             if self.keys.len() > 0 {
                 return Ok(None);
             }
-            memory.take(bytes);
+            memory.take(bytes)?;
         }
         let placed = if spills { self.keys.try_insert(key)? } else { Some(self.keys.insert(key)?) };
         let Some((number, _)) = placed else { return Ok(None) };

@@ -239,7 +239,7 @@ impl HashJoin {
             return self.build(true, env);
         }
         self.right.restrict(self.left.rows_ahead(), env)?;
-        self.memory.take(self.table.expect(self.left.rows_ahead(), env)?);
+        self.memory.take(self.table.expect(self.left.rows_ahead(), env)?)?;
         self.build(false, env)
     }
 
@@ -276,7 +276,7 @@ impl HashJoin {
             if !spills {
                 self.memory.grow(bytes)?;
             } else if self.table.len() <= 1 {
-                self.memory.take(bytes);
+                self.memory.take(bytes)?;
             } else if !self.memory.try_grow_spillable(bytes) {
                 self.partition_inputs(env)?;
                 return Ok(Phase::End);

@@ -1,15 +1,22 @@
 //! Evaluates window functions, and aggregates used as window functions, over one partition.
 
+use std::borrow::Cow;
+
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
+use crate::exec::memory::Reservation;
 use crate::exec::operators::window::Partition;
 use crate::exec::operators::window::frame::{CompiledFrame, FrameRows};
 use crate::exec::operators::window::moving::{Inputs, MovingAggregate};
 use crate::plan::{Expr, WindowCall, WindowCallee};
 use crate::types::functions::{AggregateFunction, WindowKind};
+use crate::types::size::heap_bytes;
 use crate::types::{Datum, PgType};
+
+/// The value of an argument, or `None` if there is none. It is borrowed if it exists already, as in an input row.
+type Value<'a> = Option<Cow<'a, Datum>>;
 
 /// A compiled window call.
 pub(super) struct Call {
@@ -33,16 +40,18 @@ impl Call {
         })
     }
 
-    /// Evaluates the call for each row of a partition. `results` is indexed by input row number.
+    /// Evaluates the call for each row of a partition. `results` is indexed by input row number. Reserves the
+    /// memory of new values in `memory`.
     pub(super) fn run(
         &self,
         partition: &Partition<'_>,
         results: &mut [Datum],
+        memory: &mut Reservation,
         env: &Env<'_>,
     ) -> Result<()> {
         let kind = match self.callee {
             WindowCallee::Aggregate(function) => {
-                return self.aggregate(function, partition, results, env);
+                return self.aggregate(function, partition, results, memory, env);
             }
             WindowCallee::Window(function) => function.kind,
         };
@@ -51,7 +60,7 @@ impl Call {
             WindowKind::Lag | WindowKind::Lead => {
                 for place in 0..partition.len() {
                     results[partition.number(place)] =
-                        self.neighbour(kind, partition, place, env)?;
+                        retain(self.neighbour(kind, partition, place, env)?, memory)?;
                 }
                 Ok(())
             }
@@ -60,7 +69,7 @@ impl Call {
                 for place in 0..partition.len() {
                     let rows = frame.rows(place)?;
                     results[partition.number(place)] =
-                        self.framed_value(kind, partition, place, &rows, env)?;
+                        retain(self.framed_value(kind, partition, place, &rows, env)?, memory)?;
                 }
                 Ok(())
             }
@@ -74,15 +83,12 @@ impl Call {
     }
 
     /// Evaluates an argument over a row. Returns `None` if the call has no such argument.
-    fn argument(&self, number: usize, row: &[Datum], env: &Env<'_>) -> Result<Option<Datum>> {
-        self.arguments
-            .get(number)
-            .map(|argument| Ok(argument.eval(row, env)?.into_owned()))
-            .transpose()
+    fn argument<'a>(&'a self, number: usize, row: &'a [Datum], env: &Env<'a>) -> Result<Value<'a>> {
+        self.arguments.get(number).map(|argument| argument.eval(row, env)).transpose()
     }
 
     fn ntile(&self, partition: &Partition<'_>, results: &mut [Datum], env: &Env<'_>) -> Result<()> {
-        let Some(buckets) = self.argument(0, partition.row(0), env)?.as_ref().and_then(integer)
+        let Some(buckets) = self.argument(0, partition.row(0), env)?.as_deref().and_then(integer)
         else {
             return Ok(());
         };
@@ -108,19 +114,19 @@ impl Call {
         Ok(())
     }
 
-    fn neighbour(
-        &self,
+    fn neighbour<'a>(
+        &'a self,
         kind: WindowKind,
-        partition: &Partition<'_>,
+        partition: &Partition<'a>,
         place: usize,
-        env: &Env<'_>,
-    ) -> Result<Datum> {
+        env: &Env<'a>,
+    ) -> Result<Value<'a>> {
         let row = partition.row(place);
         let offset = match self.argument(1, row, env)? {
             None => 1,
             Some(offset) => match integer(&offset) {
                 Some(offset) => offset,
-                None => return Ok(Datum::Null),
+                None => return Ok(None),
             },
         };
         let offset = if kind == WindowKind::Lag { -offset } else { offset };
@@ -128,29 +134,28 @@ impl Call {
         let target = target
             .and_then(|target| usize::try_from(target).ok())
             .filter(|target| *target < partition.len());
-        let value = match target {
-            Some(target) => self.argument(0, partition.row(target), env)?,
-            None => self.argument(2, row, env)?,
-        };
-        Ok(value.unwrap_or_default())
+        match target {
+            Some(target) => self.argument(0, partition.row(target), env),
+            None => self.argument(2, row, env),
+        }
     }
 
-    fn framed_value(
-        &self,
+    fn framed_value<'a>(
+        &'a self,
         kind: WindowKind,
-        partition: &Partition<'_>,
+        partition: &Partition<'a>,
         place: usize,
         rows: &FrameRows,
-        env: &Env<'_>,
-    ) -> Result<Datum> {
+        env: &Env<'a>,
+    ) -> Result<Value<'a>> {
         let target = match kind {
             WindowKind::FirstValue => rows.nth(0),
             WindowKind::LastValue => rows.last(),
             _ => {
                 let Some(number) =
-                    self.argument(1, partition.row(place), env)?.as_ref().and_then(integer)
+                    self.argument(1, partition.row(place), env)?.as_deref().and_then(integer)
                 else {
-                    return Ok(Datum::Null);
+                    return Ok(None);
                 };
                 let number = usize::try_from(number)
                     .ok()
@@ -164,10 +169,7 @@ impl Call {
                 rows.nth(number)
             }
         };
-        match target {
-            Some(target) => Ok(self.argument(0, partition.row(target), env)?.unwrap_or_default()),
-            None => Ok(Datum::Null),
-        }
+        target.map_or(Ok(None), |target| self.argument(0, partition.row(target), env))
     }
 
     fn aggregate(
@@ -175,14 +177,16 @@ impl Call {
         function: &'static AggregateFunction,
         partition: &Partition<'_>,
         results: &mut [Datum],
+        memory: &mut Reservation,
         env: &Env<'_>,
     ) -> Result<()> {
-        let inputs = self.inputs(function, partition, env)?;
+        let mut input_memory = memory.sibling();
+        let inputs = self.inputs(function, partition, &mut input_memory, env)?;
         let frame = self.frame.start(partition, env)?;
         let mut running = MovingAggregate::default();
         for place in 0..partition.len() {
             let rows = frame.rows(place)?;
-            results[partition.number(place)] = running.value(rows, &inputs, env)?;
+            results[partition.number(place)] = running.value(rows, &inputs, memory, env)?;
         }
         Ok(())
     }
@@ -193,6 +197,7 @@ impl Call {
         &self,
         function: &'static AggregateFunction,
         partition: &Partition<'_>,
+        memory: &mut Reservation,
         env: &Env<'_>,
     ) -> Result<Inputs<'_>> {
         let mut inputs =
@@ -200,7 +205,9 @@ impl Call {
         for place in 0..partition.len() {
             let row = partition.row(place);
             let before = inputs.values.len();
-            crate::exec::expression::eval_all(&self.arguments, row, env, &mut inputs.values)?;
+            for argument in &self.arguments {
+                inputs.values.push(retain(Some(argument.eval(row, env)?), memory)?);
+            }
             let passed_over = function.strict && inputs.values[before..].iter().any(Datum::is_null);
             let filtered = match &self.filter {
                 Some(filter) => filter.test(row, env)? != Some(true),
@@ -210,6 +217,14 @@ impl Call {
         }
         Ok(inputs)
     }
+}
+
+/// Converts an argument's value into a result. A computed value needs memory of its own.
+fn retain(value: Value<'_>, memory: &mut Reservation) -> Result<Datum> {
+    if let Some(Cow::Owned(computed)) = &value {
+        memory.grow(heap_bytes(computed))?;
+    }
+    Ok(value.map(Cow::into_owned).unwrap_or_default())
 }
 
 /// Evaluates the ranking functions, which depend only on a row's position and peer group.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::column::index;
-use crate::error::Result;
+use crate::error::{Result, SqlState};
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
@@ -120,6 +120,11 @@ pub(crate) fn build(
 }
 
 impl WindowInput {
+    fn append(&mut self, batch: &mut Batch) {
+        self.values.append(&mut batch.values);
+        self.count += batch.rows;
+    }
+
     /// Returns the row with the given number.
     pub(super) fn row(&self, number: usize) -> &[Datum] {
         &self.values[number * self.width..(number + 1) * self.width]
@@ -142,6 +147,7 @@ impl SharedWindow {
         &self,
         rows: &WindowInput,
         results: &mut [Vec<Datum>],
+        memory: &mut Reservation,
         env: &Env<'_>,
     ) -> Result<Vec<u32>> {
         let directions = self.by.directions().to_vec();
@@ -171,7 +177,7 @@ impl SharedWindow {
             let partition =
                 Partition::new(rows, &sorted[start..end], &keys, &order, self.partition);
             for (place, call) in &self.calls {
-                call.run(&partition, &mut results[*place], env)?;
+                call.run(&partition, &mut results[*place], memory, env)?;
             }
             start = end;
         }
@@ -235,22 +241,37 @@ impl Window {
             if !can_spill(&env, 0) {
                 self.memory.grow(bytes)?;
             } else if !self.memory.try_grow_spillable(bytes) {
-                self.stored = Some(self.run_on_disk(&batch, &env)?);
-                return Ok(Finished { order: Vec::new(), results: Vec::new(), next: 0 });
+                self.rows.append(&mut batch);
+                return self.run_on_disk(true, &env);
             }
-            self.rows.values.append(&mut batch.values);
-            self.rows.count += batch.rows;
+            self.rows.append(&mut batch);
         }
+        match self.run_in_memory(&env) {
+            // On disk, only the results of one partition are in memory at a time.
+            Err(error)
+                if error.state == SqlState::OUT_OF_MEMORY && self.can_work_by_partition(&env) =>
+            {
+                self.run_on_disk(false, &env)
+            }
+            finished => finished,
+        }
+    }
+
+    fn can_work_by_partition(&self, env: &Env<'_>) -> bool {
+        can_spill(env, 0) && self.windows.iter().any(|window| window.partition > 0)
+    }
+
+    fn run_in_memory(&mut self, env: &Env<'_>) -> Result<Finished> {
         let mut results = vec![vec![Datum::Null; self.rows.count]; self.calls];
         let mut order = Vec::new();
         for window in &self.windows {
-            order = window.run(&self.rows, &mut results, &env)?;
+            order = window.run(&self.rows, &mut results, &mut self.memory, env)?;
         }
         Ok(Finished { order, results, next: 0 })
     }
 
-    /// Switches to on-disk processing for the rows in memory, the `batch` that did not fit, and the rest of the input.
-    fn run_on_disk(&mut self, batch: &Batch, env: &Env<'_>) -> Result<RowReader> {
+    /// Switches to on-disk processing for the rows in memory and, if the input `has_more`, for its remaining rows.
+    fn run_on_disk(&mut self, has_more: bool, env: &Env<'_>) -> Result<Finished> {
         let mut external = ExternalWindows::new(&self.windows, self.width, env);
         self.memory.clear();
         let rows = std::mem::take(&mut self.rows);
@@ -258,12 +279,12 @@ impl Window {
             external.push(rows.row(number), env)?;
         }
         drop(rows);
-        batch.iter().try_for_each(|row| external.push(row, env))?;
-        while let Some(batch) = self.input.next(*env)? {
+        while has_more && let Some(batch) = self.input.next(*env)? {
             env.check()?;
             batch.iter().try_for_each(|row| external.push(row, env))?;
         }
-        external.finish(env)
+        self.stored = Some(external.finish(env)?);
+        Ok(Finished { order: Vec::new(), results: Vec::new(), next: 0 })
     }
 }
 

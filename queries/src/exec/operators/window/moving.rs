@@ -8,8 +8,10 @@ use std::ops::Range;
 
 use crate::error::Result;
 use crate::exec::environment::Env;
+use crate::exec::memory::Reservation;
 use crate::exec::operators::window::frame::FrameRows;
 use crate::types::functions::{Accumulator, AggregateFunction};
+use crate::types::size::heap_bytes;
 use crate::types::{Datum, PgType};
 
 /// The largest frame that is cheaper to read again than to merge.
@@ -60,11 +62,12 @@ impl Inputs<'_> {
 }
 
 impl MovingAggregate {
-    /// Returns the aggregate over the next frame.
+    /// Returns the aggregate over the next frame, and reserves its memory. Equal frames share one value.
     pub(super) fn value(
         &mut self,
         rows: FrameRows,
         of: &Inputs<'_>,
+        memory: &mut Reservation,
         env: &Env<'_>,
     ) -> Result<Datum> {
         if of.function.name == "count" {
@@ -87,6 +90,7 @@ impl MovingAggregate {
             of.add(place, &mut *state, env)?;
         }
         let value = state.value(env.eval())?;
+        memory.grow(heap_bytes(&value))?;
         self.previous = Some((rows, state, value.clone()));
         Ok(value)
     }

@@ -1,0 +1,93 @@
+//! Tests of the memory that all statements of a node share.
+
+use rotabase_tests::cluster::eventually;
+use rotabase_tests::server::Server;
+
+use super::monitoring::metric;
+use super::transactions::TestClient;
+
+fn server_with(megabytes: u64) -> Server {
+    Server::start_with(&["--set", &format!("memory_limit_bytes={}", megabytes << 20)])
+}
+
+fn wait_until_all_is_returned(server: &Server) {
+    eventually("the memory is returned", || {
+        let held = metric(server, "rotabase_statement_memory_bytes");
+        if held < 1.0 { Ok(()) } else { Err(held.to_string()) }
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_cursors_cannot_exceed_the_limit_together() {
+    let server = server_with(400);
+    let (client, other) = (TestClient::to(&server).await, TestClient::to(&server).await);
+    let rows = "SELECT repeat('x', 10000) || g FROM generate_series(1, 3000) g";
+    for query in [format!("CURSOR FOR {rows} ORDER BY 1"), format!("CURSOR WITH HOLD FOR {rows}")] {
+        client.run("BEGIN").await;
+        let declarations: Vec<_> = (0..40).map(|it| format!("DECLARE c{it} {query}")).collect();
+        client.refused(&declarations.join(";"), "53200").await;
+        assert_eq!(other.one("SELECT count(*) FROM pg_stat_activity").await, "2");
+        client.run("ROLLBACK").await;
+        wait_until_all_is_returned(&server);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parsing_and_transactions_draw_on_the_limit() {
+    let server = server_with(64);
+    let client = TestClient::to(&server).await;
+    let list = |items| format!("SELECT 1 IN (0{})", ",2".repeat(items));
+    client.refused(&list(100_000), "53200").await;
+    assert_eq!(client.one(&list(5000)).await, "f");
+    client
+        .run_all(&[
+            "BEGIN",
+            "INSERT INTO rotations (name) SELECT g FROM generate_series(1, 2000) g",
+        ])
+        .await;
+    assert!(metric(&server, "rotabase_statement_memory_bytes") > 100_000.0);
+    client.run("ROLLBACK").await;
+    wait_until_all_is_returned(&server);
+}
+
+/// Returns a query that joins the relation of the previous level with itself.
+fn self_join(level: usize) -> String {
+    format!("SELECT a.code FROM r{0} a JOIN r{0} b ON a.code = b.code", level - 1)
+}
+
+#[tokio::test]
+async fn chain_of_inlined_self_joins_is_planned_within_the_limit() {
+    let server = server_with(400);
+    let client = TestClient::to(&server).await;
+    client.run("INSERT INTO airports (code) VALUES ('FRA')").await;
+    let ctes = (1..=14).map(|it| format!("r{it} AS NOT MATERIALIZED ({})", self_join(it)));
+    let ctes = ctes.collect::<Vec<_>>().join(", ");
+    let query = format!("WITH r0 AS (SELECT code FROM airports), {ctes} TABLE r14");
+    client.run(&format!("EXPLAIN {query}")).await;
+    assert_eq!(client.one(&query).await, "FRA");
+}
+
+#[tokio::test]
+async fn thousands_of_joins_in_nested_views_are_planned_within_the_limit() {
+    let server = server_with(600);
+    let client = TestClient::to(&server).await;
+    client.run("INSERT INTO airports (code) VALUES ('FRA')").await;
+    client.run("CREATE VIEW r0 AS SELECT code FROM airports").await;
+    for level in 1..=11 {
+        client.run(&format!("CREATE VIEW r{level} AS {}", self_join(level))).await;
+    }
+    assert_eq!(client.one("TABLE r11").await, "FRA");
+}
+
+#[tokio::test]
+async fn statement_with_uncounted_memory_is_cancelled_and_others_continue() {
+    let server = server_with(400);
+    let (client, sleeper) = (TestClient::to(&server).await, TestClient::to(&server).await);
+    // No reservation covers the input rows of a write.
+    let insert = "INSERT INTO rotations (name)
+        SELECT concat(repeat('x', 20000), pg_sleep((g % 100 = 0)::int * 0.002)) FROM generate_series(1, 40000) g";
+    let (error, ()) =
+        tokio::join!(client.refused(insert, "53200"), sleeper.run("SELECT pg_sleep(3)"));
+    assert!(error.detail().unwrap().contains("largest statement"), "{error:?}");
+    assert_eq!(client.one("SELECT count(*) FROM rotations").await, "0");
+}
