@@ -10,12 +10,14 @@ use crate::error::{Result, SqlError, SqlState};
 pub struct MemoryPool {
     used: AtomicUsize,
     max: usize,
+    /// The use beyond which operators spill.
+    spilling_from: AtomicUsize,
 }
 
 impl MemoryPool {
     /// Creates a pool of `max` bytes.
     pub fn new(max: usize) -> Arc<Self> {
-        Arc::new(Self { used: AtomicUsize::new(0), max })
+        Arc::new(Self { used: AtomicUsize::new(0), max, spilling_from: (max - max / 4).into() })
     }
 
     /// Creates a pool that is never exhausted.
@@ -31,6 +33,17 @@ impl MemoryPool {
     /// Returns the size of the pool in bytes.
     pub(crate) fn max_bytes(&self) -> usize {
         self.max
+    }
+
+    /// Returns the use beyond which operators spill.
+    pub(crate) fn spilling_from(&self) -> usize {
+        self.spilling_from.load(Ordering::Relaxed)
+    }
+
+    /// Lets the operators that can spill take at most `bytes` more. They always leave a quarter of the pool to others.
+    pub fn spill_after(&self, bytes: usize) {
+        let from = self.used_bytes().saturating_add(bytes).min(self.max - self.max / 4);
+        self.spilling_from.store(from, Ordering::Relaxed);
     }
 
     /// Returns error 53200 for a request that the pool cannot satisfy.

@@ -266,7 +266,9 @@ impl Database {
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
         let (sessions, memory_limit) = (Arc::default(), config.memory_limit());
-        let watcher = Watcher::start(&reserve, &config, MemoryGuard::new(memory_limit, &sessions))?;
+        let memory = MemoryPool::new(usize::try_from(memory_limit / 2).unwrap_or(usize::MAX));
+        let guard = MemoryGuard::new(memory_limit, &memory, &sessions);
+        let watcher = Watcher::start(&reserve, &config, guard)?;
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
         let shared = DatabaseState {
             _watcher: watcher,
@@ -298,7 +300,7 @@ impl Database {
             sessions,
             channels,
             advisory: Arc::default(),
-            memory: MemoryPool::new(usize::try_from(memory_limit / 2).unwrap_or(usize::MAX)),
+            memory,
             plans: Plans::default(),
             templates: Templates::default(),
             unapplied_leg_ids: UnappliedLegIds::default(),

@@ -1,10 +1,12 @@
-//! Cancels the largest statement when the process nears its memory limit.
+//! Makes operators spill, and then cancels the largest statement, when the process nears its memory limit.
 //!
-//! This covers the allocations that the [`MemoryPool`](rotabase_queries::memory_pool::MemoryPool) does not count. The
-//! guard divides each growth of the resident memory among the statements, by the page faults of their threads.
+//! This covers the allocations that the [`MemoryPool`] does not count. The guard divides each growth of the resident
+//! memory among the statements, by the page faults of their threads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use rotabase_queries::memory_pool::MemoryPool;
 
 use super::host_memory::{page_faults, resident_bytes};
 use super::session_registry::Registry;
@@ -17,6 +19,7 @@ const CANCELLED_BYTES_MIN: u64 = 16 << 20;
 #[derive(Debug)]
 pub(crate) struct MemoryGuard {
     limit: u64,
+    pool: Arc<MemoryPool>,
     sessions: Arc<Registry>,
     previous: Option<Sample>,
 }
@@ -31,24 +34,29 @@ struct Sample {
 }
 
 impl MemoryGuard {
-    pub(crate) fn new(limit: u64, sessions: &Arc<Registry>) -> Self {
-        Self { limit, sessions: Arc::clone(sessions), previous: None }
+    pub(crate) fn new(limit: u64, pool: &Arc<MemoryPool>, sessions: &Arc<Registry>) -> Self {
+        Self { limit, pool: Arc::clone(pool), sessions: Arc::clone(sessions), previous: None }
     }
 
     /// Takes a sample, and cancels a statement if necessary. Returns whether statements are running while the process
     /// uses a third of the limit, in which case the next check should follow soon.
     pub(crate) fn check(&mut self) -> bool {
         let previous = self.previous.take();
-        let Some(resident) = resident_bytes().filter(|it| *it > self.limit / 3) else {
+        let Some(resident) = resident_bytes() else { return false };
+        let cancelling_from = self.limit / 5 * 4;
+        // An operator's real size exceeds its reservation, so it gets only a part of the remaining memory.
+        let spare = cancelling_from.saturating_sub(resident) / 2;
+        self.pool.spill_after(usize::try_from(spare).unwrap_or(usize::MAX));
+        if resident <= self.limit / 3 {
             return false;
-        };
+        }
         let running = self.sessions.running_statements();
         let threads = running.iter().filter_map(|statement| statement.thread());
         let threads = threads.filter_map(|id| Some((id, page_faults(Some(id))?))).collect();
         let sample = Sample { resident, faults: page_faults(None).unwrap_or(0), threads };
         if let Some(previous) = previous.filter(|previous| resident > previous.resident) {
             sample.attribute_growth(&previous, &running);
-            if resident > self.limit / 5 * 4 {
+            if resident > cancelling_from {
                 self.cancel_largest(&running, resident);
             }
         }

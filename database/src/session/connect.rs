@@ -152,9 +152,9 @@ impl Session {
         // The client receives all reported settings at start-up, so these changes need no separate report.
         access.settings.take_changes();
         Ok(Self {
+            portals: Portals::new(Arc::clone(&access.resources.memory_pool)),
             access,
             statements: Statements::default(),
-            portals: Portals::default(),
             listening,
             entry,
             followed,

@@ -10,8 +10,10 @@ use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Batch;
+use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
+use rotabase_queries::types::size::heap_bytes;
 
 use super::api::{Prepared, ResultRows, RowsTag};
 use super::cursor::Cursor;
@@ -21,6 +23,10 @@ pub const PORTALS_MAX: usize = 10_000;
 
 /// The maximum number of SQL cursors among a session's portals.
 const CURSORS_MAX: usize = 100;
+
+/// The size of the parameters that a portal may have without the node's pool, so that small statements still run when
+/// it is exhausted.
+const UNPOOLED_PARAMETER_BYTES: usize = 512;
 
 /// The wire format, text or binary, of each value in a row.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -119,6 +125,8 @@ struct NamedPortal<S> {
     held: PortalOrCursor<S>,
     /// The creation order: the number of portals that the session created earlier.
     number: u64,
+    /// The node's memory for the parameters of a portal.
+    _memory: PoolShare,
 }
 
 /// The named portals of a session.
@@ -129,11 +137,12 @@ pub struct Portals<S> {
     opened: u64,
     /// The value of `opened` when the transaction began.
     before_transaction: u64,
+    pool: Arc<MemoryPool>,
 }
 
 impl<S> Default for Portals<S> {
     fn default() -> Self {
-        Self { by_name: BTreeMap::new(), opened: 0, before_transaction: 0 }
+        Self::new(MemoryPool::unlimited())
     }
 }
 
@@ -149,6 +158,11 @@ pub enum Taken<S> {
 }
 
 impl<S> Portals<S> {
+    /// Creates an empty set whose parameters draw on `pool`.
+    pub(crate) fn new(pool: Arc<MemoryPool>) -> Self {
+        Self { by_name: BTreeMap::new(), opened: 0, before_transaction: 0, pool }
+    }
+
     /// Fails with 42P03 if the name is taken, and with 53400 if there are too many.
     fn check_free(&self, name: &str) -> Result<()> {
         if self.by_name.contains_key(name) {
@@ -162,15 +176,19 @@ impl<S> Portals<S> {
         Ok(())
     }
 
-    fn add(&mut self, name: &str, held: PortalOrCursor<S>) {
-        self.by_name.insert(name.to_owned(), NamedPortal { held, number: self.opened });
+    fn add(&mut self, name: &str, held: PortalOrCursor<S>, memory: PoolShare) {
+        let portal = NamedPortal { held, number: self.opened, _memory: memory };
+        self.by_name.insert(name.to_owned(), portal);
         self.opened += 1;
     }
 
-    /// Stores a portal created by Bind. Fails if the name is taken.
+    /// Stores a portal created by Bind. Fails if the name is taken, or if the node has no memory for the parameters.
     pub fn bind(&mut self, name: &str, portal: Portal<S>) -> Result<()> {
         self.check_free(name)?;
-        self.add(name, PortalOrCursor::Portal(portal));
+        let mut memory = PoolShare::new(&self.pool);
+        let bytes = portal.parameters.iter().map(|it| size_of::<Datum>() + heap_bytes(it));
+        memory.grow(bytes.sum::<usize>().saturating_sub(UNPOOLED_PARAMETER_BYTES))?;
+        self.add(name, PortalOrCursor::Portal(portal), memory);
         Ok(())
     }
 
@@ -232,7 +250,7 @@ impl<S> Portals<S> {
 
     /// Stores a cursor. The caller must have checked that the name is free.
     pub(crate) fn declare(&mut self, name: &str, cursor: Cursor) {
-        self.add(name, PortalOrCursor::Cursor(Box::new(cursor)));
+        self.add(name, PortalOrCursor::Cursor(Box::new(cursor)), PoolShare::new(&self.pool));
     }
 
     /// Takes a portal created by Bind in order to convert it into a cursor. Returns `None` if it is already a cursor.

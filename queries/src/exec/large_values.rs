@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use crate::error::{Result, SqlError, SqlState};
 use crate::memory_pool::{MemoryPool, PoolShare};
 use crate::types::Datum;
+use crate::types::functions::ScalarFunction;
 use crate::types::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::types::size::heap_bytes;
 
@@ -81,6 +82,30 @@ impl LargeValues {
             return Err(exceeded());
         }
         if bytes > ARGUMENT_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
+    }
+
+    /// Reserves the node's memory for a large result before `function` allocates it. Building a value takes up to twice
+    /// its size. Unless the function has an estimate, its result is assumed to be as large as its arguments.
+    #[inline]
+    pub(crate) fn reserve_result(
+        &self,
+        function: &ScalarFunction,
+        arguments: &[Datum],
+        pool: &Arc<MemoryPool>,
+    ) -> Result<Option<PoolShare>> {
+        let bytes = match function.result_bytes {
+            // The function itself reports invalid arguments and a result beyond the size limit.
+            Some(estimate) => estimate(arguments).unwrap_or(0),
+            None if self.is_used.load(Ordering::Relaxed) && function.result.length() < 0 => {
+                arguments.iter().map(heap_bytes).sum()
+            }
+            None => 0,
+        };
+        if !(LARGE_BYTES_MIN..=VALUE_BYTES_MAX).contains(&bytes) {
+            return Ok(None);
+        }
+        let mut share = PoolShare::new(pool);
+        share.grow(2 * bytes).map(|()| Some(share))
     }
 
     /// Counts a function's result toward the statement's large values if it has at least [`LARGE_BYTES_MIN`] bytes.

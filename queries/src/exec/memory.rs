@@ -16,8 +16,8 @@ pub const UNPOOLED_BYTES: usize = 64 << 10;
 /// The unit in which a statement draws on the pool. Smaller steps would make all statements contend for it.
 const DRAW_BYTES: usize = 256 << 10;
 
-/// An operator that can spill leaves a quarter of the pool to other uses, once it has this much. With less, it would
-/// write a file for every few rows.
+/// An operator that can spill obeys the pool's threshold for spilling once it has this much. With less, it would write
+/// a file for every few rows.
 pub(crate) const SPILLING_BYTES_MIN: usize = 4 << 20;
 
 /// The memory limit and usage shared by all operators of a statement.
@@ -28,7 +28,7 @@ pub(crate) struct Budget {
     /// The use up to which `share` is large enough.
     covered: AtomicUsize,
     share: Mutex<PoolShare>,
-    pool_max: usize,
+    pool: Arc<MemoryPool>,
 }
 
 impl Budget {
@@ -39,7 +39,7 @@ impl Budget {
             max,
             covered: AtomicUsize::new(UNPOOLED_BYTES),
             share: Mutex::new(PoolShare::new(pool)),
-            pool_max: pool.max_bytes(),
+            pool: Arc::clone(pool),
         })
     }
 
@@ -57,7 +57,7 @@ impl Budget {
     fn release(&self, bytes: usize) {
         let used = self.used.fetch_sub(bytes, Ordering::Relaxed) - bytes;
         if self.covered.load(Ordering::Relaxed) > used + 2 * DRAW_BYTES {
-            self.cover(self.pool_max);
+            self.cover(self.pool.max_bytes());
         }
     }
 
@@ -68,10 +68,6 @@ impl Budget {
         let is_covered = share.try_resize(pooled.next_multiple_of(DRAW_BYTES), pool_max);
         self.covered.store(share.bytes() + UNPOOLED_BYTES, Ordering::Relaxed);
         is_covered
-    }
-
-    fn exhausted(&self) -> SqlError {
-        self.share.lock().pool().exhausted()
     }
 }
 
@@ -158,7 +154,7 @@ impl Reservation {
         }
         let max = self.budget.max;
         if self.budget.used.load(Ordering::Relaxed).saturating_add(bytes) <= max {
-            return Err(self.budget.exhausted());
+            return Err(self.budget.pool.exhausted());
         }
         Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").with_detail(format!(
             "The statement needs more than the {max} bytes that one statement may hold for sorting, hashing and materialised rows."
@@ -167,7 +163,7 @@ impl Reservation {
 
     /// Reserves `bytes` more if the budget allows it, and returns whether it did.
     pub fn try_grow(&mut self, bytes: usize) -> bool {
-        self.try_add(bytes, self.budget.max, self.budget.pool_max)
+        self.try_add(bytes, self.budget.max, self.budget.pool.max_bytes())
     }
 
     fn try_add(&mut self, bytes: usize, max: usize, pool_max: usize) -> bool {
@@ -181,16 +177,17 @@ impl Reservation {
     pub(crate) fn try_grow_spillable(&mut self, bytes: usize) -> bool {
         let others = self.budget.used.load(Ordering::Relaxed).saturating_sub(self.bytes);
         let left = self.budget.max.saturating_sub(others);
-        let (own, pool) = (self.bytes.saturating_add(bytes), self.budget.pool_max);
-        let pool_max = if own <= SPILLING_BYTES_MIN { pool } else { pool - pool / 4 };
+        let (own, pool) = (self.bytes.saturating_add(bytes), &self.budget.pool);
+        let pool_max =
+            if own <= SPILLING_BYTES_MIN { pool.max_bytes() } else { pool.spilling_from() };
         own <= left / 2 && self.try_add(bytes, self.budget.max, pool_max)
     }
 
     /// Reserves `bytes` even if that exceeds the statement's budget, because an operator needs at least one row to make
     /// progress. Fails with 53200 if the node's pool is exhausted.
     pub(crate) fn take(&mut self, bytes: usize) -> Result<()> {
-        let fits = self.try_add(bytes, usize::MAX, self.budget.pool_max);
-        if fits { Ok(()) } else { Err(self.budget.exhausted()) }
+        let fits = self.try_add(bytes, usize::MAX, self.budget.pool.max_bytes());
+        if fits { Ok(()) } else { Err(self.budget.pool.exhausted()) }
     }
 
     /// Releases all reserved memory.

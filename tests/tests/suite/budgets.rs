@@ -24,11 +24,15 @@ struct Capped {
 
 impl Capped {
     async fn start() -> Self {
+        Self::start_with(&[]).await
+    }
+
+    async fn start_with(arguments: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let mut program = Command::new("prlimit");
         program.arg(format!("--data={MEMORY_BYTES_MAX}")).arg(binary());
         let server =
-            Server::try_launch(program, "127.0.0.1", 0, &directory.path().join("data"), &[])
+            Server::try_launch(program, "127.0.0.1", 0, &directory.path().join("data"), arguments)
                 .unwrap_or_else(|printed| panic!("the server did not start: {printed}"));
         Self { client: server.connect().await, server, _directory: directory }
     }
@@ -357,7 +361,8 @@ async fn every_copy_format_limits_its_records() {
 
 #[tokio::test]
 async fn large_values_are_limited_in_total() {
-    let capped = Capped::start().await;
+    // The statement's own limit applies even if the node's memory does not.
+    let capped = Capped::start_with(&["--set", "memory_limit_bytes=17179869184"]).await;
     for (seed, doubled) in [
         ("repeat('a', 1000000)", "x || x"),
         ("array_fill(1, ARRAY[10000])", "x || x"),

@@ -2,6 +2,7 @@
 
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::Server;
+use tokio_postgres::error::SqlState;
 
 use super::monitoring::metric;
 use super::transactions::TestClient;
@@ -90,4 +91,53 @@ async fn statement_with_uncounted_memory_is_cancelled_and_others_continue() {
         tokio::join!(client.refused(insert, "53200"), sleeper.run("SELECT pg_sleep(3)"));
     assert!(error.detail().unwrap().contains("largest statement"), "{error:?}");
     assert_eq!(client.one("SELECT count(*) FROM rotations").await, "0");
+}
+
+#[tokio::test]
+async fn parameters_of_portals_and_literals_of_prepared_statements_draw_on_the_limit() {
+    let server = server_with(400);
+    let (mut client, value) = (server.connect().await, "x".repeat(8 << 20));
+    let transaction = client.transaction().await.unwrap();
+    let mut portals = Vec::new();
+    let error = loop {
+        match transaction.bind("SELECT length($1)", &[&value]).await {
+            Ok(portal) => portals.push(portal),
+            Err(error) => break error,
+        }
+        assert!(portals.len() < 26, "the portals hold more than the pool");
+    };
+    assert_eq!(error.code(), Some(&SqlState::OUT_OF_MEMORY));
+    drop((portals, transaction));
+    let _statement = client.prepare(&format!("SELECT '{value}'")).await.unwrap();
+    let held = metric(&server, "rotabase_statement_memory_bytes");
+    assert!((16e6..60e6).contains(&held), "{held}");
+}
+
+#[tokio::test]
+async fn large_value_is_refused_before_it_is_allocated() {
+    let server = server_with(400);
+    let client = TestClient::to(&server).await;
+    for value in [
+        "repeat('x', 900000000)",
+        "repeat('x', 900000000 + g)",
+        "lpad('x', 260000000 + g)",
+        "replace(repeat('x', 30000 + g), 'x', repeat('y', 30000))",
+        "array_fill(g, ARRAY[6000, 6000])",
+    ] {
+        client
+            .refused(&format!("SELECT {value} IS NULL FROM generate_series(1, 2) g"), "53200")
+            .await;
+    }
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+    assert!(peak.trim_end_matches("kB").trim().parse::<u64>().unwrap() < 400 << 10, "{peak}");
+}
+
+#[tokio::test]
+async fn sort_spills_before_the_process_nears_the_limit() {
+    let server = server_with(300);
+    let client = TestClient::to(&server).await;
+    let sorted = "SELECT count(*) FROM
+        (SELECT repeat('x', 4000) || g FROM generate_series(1, 80000) g ORDER BY md5(g::text) OFFSET 1) s";
+    assert_eq!(client.one(sorted).await, "79999");
 }

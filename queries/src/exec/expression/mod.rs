@@ -297,7 +297,10 @@ impl CompiledCall {
         env.check()?;
         let (large_values, at) = (&env.statement.large_values, |it: SqlError| it.at(self.position));
         large_values.check_arguments(values).map_err(at)?;
+        let pool = &env.statement.context.resources.memory_pool;
+        let reserved = large_values.reserve_result(self.function, values, pool).map_err(at)?;
         let value = (self.function.call)(env.eval(), values).map_err(at)?;
+        drop(reserved);
         env.statement.admit(&value).map_err(at)?;
         Ok(value)
     }

@@ -24,6 +24,9 @@ pub const NAME_BYTES_MAX: usize = 63;
 /// string literal.
 const EXPECTED_BYTES_MAX: usize = 64 << 10;
 
+/// The number of copies of a long literal: in the text, its token, the syntax tree and the plan.
+const TEXT_COPIES: usize = 4;
+
 /// The tokens of a text, without whitespace and comments.
 #[derive(Debug)]
 pub(crate) struct Lexed {
@@ -63,7 +66,7 @@ fn lex_common(
         lexer.check(budget)?;
         lexer.take(token, positions)?;
     }
-    Ok(Some(lexer.tokens))
+    lexer.finish(budget).map(Some)
 }
 
 /// Lexes a text with `sqlparser`'s tokenizer.
@@ -79,7 +82,7 @@ fn lex_any(positions: &Positions, budget: &PlanningBudget) -> Result<Vec<TokenWi
     });
     match failed.map_err(|error| unterminated(&error, end, positions))? {
         Some(error) => Err(error),
-        None => Ok(lexer.tokens),
+        None => lexer.finish(budget),
     }
 }
 
@@ -106,6 +109,8 @@ fn unterminated(error: &TokenizerError, after: Location, positions: &Positions) 
 
 /// Collects the tokens of a text and checks them against the limits.
 struct Lexer {
+    /// The memory for the copies of the text.
+    text_bytes: usize,
     tokens: Vec<TokenWithSpan>,
     limits: TokenLimits,
     after_newline: bool,
@@ -114,13 +119,19 @@ struct Lexer {
 impl Lexer {
     fn new(text: &str) -> Self {
         let tokens = Vec::with_capacity(text.len().min(EXPECTED_BYTES_MAX) / 4);
-        Self { tokens, limits: TokenLimits::default(), after_newline: false }
+        let text_bytes = text.len() * TEXT_COPIES;
+        Self { tokens, text_bytes, limits: TokenLimits::default(), after_newline: false }
     }
 
-    /// Fails if the statement is interrupted, or if the node has no memory for the syntax trees of the tokens so far.
+    /// Fails if the statement is interrupted, or if the node has no memory for the tokens so far.
     fn check(&self, budget: &PlanningBudget) -> Result<()> {
-        budget.reserve(self.limits.bytes())?;
+        budget.reserve(self.text_bytes + self.tokens.capacity() * size_of::<TokenWithSpan>())?;
         budget.check_interrupt()
+    }
+
+    /// Returns the tokens, once the node has memory for their syntax trees.
+    fn finish(self, budget: &PlanningBudget) -> Result<Vec<TokenWithSpan>> {
+        budget.reserve(self.text_bytes + self.limits.bytes()).map(|()| self.tokens)
     }
 
     /// Drops spaces and comments, folds names and joins strings that are continued on another line.

@@ -28,6 +28,7 @@ pub const fn f(
         strict: true,
         volatility: Volatility::Immutable,
         waits: false,
+        result_bytes: None,
         typed: false,
         call,
     }
@@ -60,6 +61,13 @@ impl ScalarFunction {
     pub const fn waiting(mut self) -> Self {
         self.waits = true;
         self.volatile()
+    }
+
+    /// Sets the [estimate of the result's size](ScalarFunction::result_bytes).
+    #[must_use]
+    pub const fn enlarging(mut self, result_bytes: fn(&[Datum]) -> Result<usize>) -> Self {
+        self.result_bytes = Some(result_bytes);
+        self
     }
 
     /// Marks the last argument as variadic.

@@ -38,6 +38,9 @@ pub struct ScalarFunction {
     pub volatility: Volatility,
     /// Whether a call can wait, for example for a lock. It must then run on a thread that may block.
     pub waits: bool,
+    /// Estimates the size of the result in bytes, if small arguments can have a large result. The executor reserves
+    /// that memory before the call.
+    pub result_bytes: Option<fn(&[Datum]) -> Result<usize>>,
     /// Whether the resolver appends an `oid[]` literal that lists the argument types. Functions on `any` need it to
     /// distinguish types that share a representation, such as `regclass` and `oid`.
     pub typed: bool,

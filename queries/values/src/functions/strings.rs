@@ -158,11 +158,22 @@ fn replace(text: &str, from: &str, to: &str) -> Result<Datum> {
     if from.is_empty() {
         return Ok(Datum::text(text));
     }
-    let occurrences = text.matches(from).count();
-    if text.len().saturating_add(occurrences.saturating_mul(to.len())) > VALUE_BYTES_MAX {
+    if replaced_bytes(text, from, to) > VALUE_BYTES_MAX {
         return Err(too_long());
     }
     Ok(text.replace(from, to).into())
+}
+
+/// Returns an upper bound of the size of `text` with each `from` replaced by `to`.
+fn replaced_bytes(text: &str, from: &str, to: &str) -> usize {
+    let may_grow = !from.is_empty() && to.len() > from.len();
+    let occurrences = if may_grow { text.matches(from).count() } else { 0 };
+    text.len().saturating_add(occurrences.saturating_mul(to.len()))
+}
+
+/// Returns an integer argument as a count. A negative value counts as zero.
+fn count_argument(arguments: &[Datum], place: usize) -> Result<usize> {
+    Ok(usize::try_from(arguments.int4(place)?).unwrap_or(0))
 }
 
 fn split_part(text: &str, delimiter: &str, field: i32) -> Result<Datum> {
@@ -263,10 +274,10 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(936, "substring", &[Text, Int4, Int4], Text, |_, a| substring(a.text(0)?, a.int4(1)?, Some(a.int4(2)?))),
     f(3060, "left", &[Text, Int4], Text, |_, a| Ok(left(a.text(0)?, a.int4(1)?))),
     f(3061, "right", &[Text, Int4], Text, |_, a| Ok(right(a.text(0)?, a.int4(1)?))),
-    f(873, "lpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, true)),
-    f(879, "lpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", true)),
-    f(874, "rpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, false)),
-    f(880, "rpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", false)),
+    f(873, "lpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, true)).enlarging(|a| count_argument(a, 1)),
+    f(879, "lpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", true)).enlarging(|a| count_argument(a, 1)),
+    f(874, "rpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, false)).enlarging(|a| count_argument(a, 1)),
+    f(880, "rpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", false)).enlarging(|a| count_argument(a, 1)),
     f(884, "btrim", &[Text, Text], Text, |_, a| Ok(trim(a.text(0)?, a.text(1)?, true, true))),
     f(885, "btrim", &[Text], Text, |_, a| Ok(trim(a.text(0)?, " ", true, true))),
     f(875, "ltrim", &[Text, Text], Text, |_, a| Ok(trim(a.text(0)?, a.text(1)?, true, false))),
@@ -275,9 +286,9 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(882, "rtrim", &[Text], Text, |_, a| Ok(trim(a.text(0)?, " ", false, true))),
     f(849, "position", &[Text, Text], Int4, |_, a| Ok(position(a.text(0)?, a.text(1)?))),
     f(868, "strpos", &[Text, Text], Int4, |_, a| Ok(position(a.text(0)?, a.text(1)?))),
-    f(2087, "replace", &[Text, Text, Text], Text, |_, a| replace(a.text(0)?, a.text(1)?, a.text(2)?)),
+    f(2087, "replace", &[Text, Text, Text], Text, |_, a| replace(a.text(0)?, a.text(1)?, a.text(2)?)).enlarging(|a| Ok(replaced_bytes(a.text(0)?, a.text(1)?, a.text(2)?))),
     f(2088, "split_part", &[Text, Text, Int4], Text, |_, a| split_part(a.text(0)?, a.text(1)?, a.int4(2)?)),
-    f(1622, "repeat", &[Text, Int4], Text, |_, a| repeat(a.text(0)?, a.int4(1)?)),
+    f(1622, "repeat", &[Text, Int4], Text, |_, a| repeat(a.text(0)?, a.int4(1)?)).enlarging(|a| Ok(a.text(0)?.len().saturating_mul(count_argument(a, 1)?))),
     f(3062, "reverse", &[Text], Text, |_, a| Ok(a.text(0)?.chars().rev().collect::<String>().into())),
     f(1404, "overlay", &[Text, Text, Int4, Int4], Text, |_, a| overlay(a.text(0)?, a.text(1)?, a.int4(2)?, a.int4(3)?)),
     f(1405, "overlay", &[Text, Text, Int4], Text, |_, a| overlay(a.text(0)?, a.text(1)?, a.int4(2)?, i32::try_from(characters(a.text(1)?)).unwrap_or(i32::MAX))),

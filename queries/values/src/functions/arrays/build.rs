@@ -118,6 +118,13 @@ fn integers(array: &ArrayValue, what: &str) -> Result<Vec<i32>> {
         .collect()
 }
 
+/// Returns the size of the elements of `array_fill`, which share the memory of their value.
+fn filled_bytes(a: &[Datum]) -> Result<usize> {
+    let lengths = if a.null(1) { Vec::new() } else { integers(a.array(1)?, "Dimension")? };
+    let lengths = lengths.into_iter().map(|it| usize::try_from(it).unwrap_or(0));
+    Ok(lengths.fold(size_of::<Datum>(), usize::saturating_mul))
+}
+
 fn fill(a: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(a)?;
     if values[1..].iter().any(Datum::is_null) {
@@ -180,7 +187,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(378, "array_append", &[AnyCompatibleArray, AnyCompatible], AnyCompatibleArray, |_, a| append(a)).typed().lax(),
     f(379, "array_prepend", &[AnyCompatible, AnyCompatibleArray], AnyCompatibleArray, |_, a| prepend(a)).typed().lax(),
     f(383, "array_cat", &[AnyCompatibleArray, AnyCompatibleArray], AnyCompatibleArray, |_, a| concat(&a[0], &a[1])).lax(),
-    f(1193, "array_fill", &[AnyElement, Int4Array], AnyArray, |_, a| fill(a)).typed().lax(),
-    f(1286, "array_fill", &[AnyElement, Int4Array, Int4Array], AnyArray, |_, a| fill(a)).typed().lax(),
+    f(1193, "array_fill", &[AnyElement, Int4Array], AnyArray, |_, a| fill(a)).typed().lax().enlarging(filled_bytes),
+    f(1286, "array_fill", &[AnyElement, Int4Array, Int4Array], AnyArray, |_, a| fill(a)).typed().lax().enlarging(filled_bytes),
     f(6172, "trim_array", &[AnyArray, Int4], AnyArray, |_, a| trim(a.array(0)?, a.int4(1)?)),
 ];
