@@ -17,7 +17,6 @@ use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::System;
 use rotabase_queries::catalog::with_system_relations;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::{
     Folded, ProjectionOptions, Projections, Retention, delete_projections,
 };
@@ -265,13 +264,11 @@ impl Database {
         let base = with_system_relations(crate::flight_series::all_relations(&projections));
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
-        let (sessions, memory_limit) = (Arc::default(), config.memory_limit());
-        let memory = MemoryPool::new(usize::try_from(memory_limit / 2).unwrap_or(usize::MAX));
-        let guard = MemoryGuard::new(memory_limit, &memory, &sessions);
-        let watcher = Watcher::start(&reserve, &config, guard)?;
+        let sessions = Arc::default();
+        let (guard, memory) = MemoryGuard::with_pool(config.memory_limit(), &sessions);
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
         let shared = DatabaseState {
-            _watcher: watcher,
+            _watcher: Watcher::start(&reserve, &config, guard)?,
             runtime: Handle::current(),
             failures,
             time_zones: time_zones_before(&acknowledged, node.shards()),

@@ -34,8 +34,13 @@ struct Sample {
 }
 
 impl MemoryGuard {
-    pub(crate) fn new(limit: u64, pool: &Arc<MemoryPool>, sessions: &Arc<Registry>) -> Self {
-        Self { limit, pool: Arc::clone(pool), sessions: Arc::clone(sessions), previous: None }
+    /// Creates a guard, and the pool of the statements, which gets half of the limit.
+    pub(crate) fn with_pool(limit: u64, sessions: &Arc<Registry>) -> (Self, Arc<MemoryPool>) {
+        let pool = MemoryPool::new(usize::try_from(limit / 2).unwrap_or(usize::MAX));
+        (
+            Self { limit, pool: Arc::clone(&pool), sessions: Arc::clone(sessions), previous: None },
+            pool,
+        )
     }
 
     /// Takes a sample, and cancels a statement if necessary. Returns whether statements are running while the process

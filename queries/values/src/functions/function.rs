@@ -19,6 +19,9 @@ pub enum Volatility {
     Volatile,
 }
 
+/// Computes a size in bytes from the arguments of a call.
+type SizeEstimate = fn(&[Datum]) -> Result<usize>;
+
 /// A function that returns one value. Operators and casts are also implemented by scalar functions.
 #[expect(clippy::struct_excessive_bools, reason = "the properties are independent")]
 pub struct ScalarFunction {
@@ -40,7 +43,7 @@ pub struct ScalarFunction {
     pub waits: bool,
     /// Estimates the size of the result in bytes, if small arguments can have a large result. The executor reserves
     /// that memory before the call.
-    pub result_bytes: Option<fn(&[Datum]) -> Result<usize>>,
+    pub result_bytes: Option<SizeEstimate>,
     /// Whether the resolver appends an `oid[]` literal that lists the argument types. Functions on `any` need it to
     /// distinguish types that share a representation, such as `regclass` and `oid`.
     pub typed: bool,
