@@ -205,7 +205,7 @@ impl Session {
             }
             Bound::CopyTo(copy) => Box::pin(copy_to(access, copy, bound, statement)).await,
             Bound::Subscribe(_) => Err(SqlError::unsupported("SUBSCRIBE can only be used in COPY")
-                .with_hint("Use COPY (SUBSCRIBE TO events) TO STDOUT.")),
+                .with_hint("Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, or subscribe to events.")),
             Bound::Explain(asked) => {
                 drop(statement);
                 Box::pin(self.explain(asked, bound, parameters, in_sequence)).await

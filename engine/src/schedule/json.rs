@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use super::{Event, FiledLegs, FilingLayer, Leg};
+use super::{Event, FiledLegs, FilingLayer, Leg, RotationId};
 
 /// Appends the payload of an event as a JSON object, in the form in which PostgreSQL prints `jsonb`.
 pub fn payload_json(event: &Event, out: &mut String) {
@@ -50,7 +50,18 @@ pub fn payload_json(event: &Event, out: &mut String) {
     object.write(out);
 }
 
-fn leg_fields(leg: &Leg, object: &mut Object) {
+/// Appends a leg with its rotation and all its fields, in the same form.
+pub fn leg_json(leg: &Leg, rotation: Option<RotationId>, out: &mut String) {
+    let mut object = Object { fields: Vec::new() };
+    original_leg_fields(leg, &mut object);
+    object.optional("operating_carrier", leg.operating_carrier.as_ref());
+    object.number("revision", leg.revision);
+    object.optional("rotation_id", rotation);
+    object.write(out);
+}
+
+/// Adds the fields that legs have had in all releases.
+fn original_leg_fields(leg: &Leg, object: &mut Object) {
     object.text("id", &leg.id);
     object.text("carrier", &leg.carrier());
     object.number("flight_number", i32::from(leg.flight_number().get()));
@@ -66,6 +77,10 @@ fn leg_fields(leg: &Leg, object: &mut Object) {
     object.number("itinerary_variation", leg.itinerary_variation);
     object.text("service_type", &leg.service_type);
     object.optional("aircraft_type", leg.aircraft_type.as_ref());
+}
+
+fn leg_fields(leg: &Leg, object: &mut Object) {
+    original_leg_fields(leg, object);
     // Omit default values, so that events written before these fields existed render as before.
     if let Some(carrier) = &leg.operating_carrier {
         object.text("operating_carrier", carrier);

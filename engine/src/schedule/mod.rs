@@ -31,7 +31,7 @@ pub use domain::{AggregateState, Schedule};
 pub use event::Event;
 pub use filing::{FiledLegs, Filing, FilingLayer};
 pub use flight::Flight;
-pub use json::payload_json;
+pub use json::{leg_json, payload_json};
 pub use leg::{FlightDesignator, Leg, OnwardFlight};
 pub use leg_label::LegLabel;
 pub use refusal::Refusal;

@@ -9,13 +9,14 @@ use std::sync::Arc;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::Positions;
 
+use super::delivered::split_transaction;
 use super::log::MergedLog;
 use super::rows::FeedItem;
 use super::state::{HistorySource, LegEvent, LegState, LegStates, Period, fetch_events};
 use super::transaction::{CHUNK_EVENTS_MAX, Transaction, read_chunk, several_entries};
+use crate::error::Result;
 use crate::projection::Snapshot;
 use crate::projection::history::EventPlace;
-use crate::projection::rows::Result;
 use crate::subscription::token::PositionToken;
 
 /// The maximum number of preceding transactions that one chunk of a large transaction adds to the window.
@@ -104,6 +105,10 @@ impl ChangeReader {
                 continue;
             }
             let transaction = Transaction::of_run(&run, self.log.feed(), snapshot)?;
+            check_undelivered(
+                history_source(&self.log, snapshot),
+                transaction.events.as_deref().unwrap_or_default(),
+            )?;
             let length = transaction.events.as_ref().map_or(CHUNK_EVENTS_MAX, Vec::len);
             events += length.max(run.ordinals.len());
             self.window.push_back(transaction.into());
@@ -133,7 +138,7 @@ impl ChangeReader {
             return self.put_in_front(place, snapshot);
         }
         for of_leg in legs() {
-            out.extend(apply(self.states.get(of_leg[0].id), of_leg, transaction, source));
+            out.extend(apply(self.states.get(of_leg[0].id), of_leg, transaction));
         }
         self.commit(out);
         Ok(())
@@ -163,7 +168,12 @@ impl ChangeReader {
 
     fn put_in_front(&mut self, place: EventPlace, snapshot: &Snapshot) -> Result<()> {
         self.period.first = self.period.first.min(place.timestamp);
-        self.window.push_front(Transaction::at(place, self.log.feed(), snapshot)?.into());
+        let transaction = Transaction::at(place, self.log.feed(), snapshot)?;
+        check_undelivered(
+            history_source(&self.log, snapshot),
+            transaction.events.as_deref().unwrap_or_default(),
+        )?;
+        self.window.push_front(transaction.into());
         Ok(())
     }
 
@@ -176,6 +186,7 @@ impl ChangeReader {
         let parts = &pending.transaction.parts;
         if pending.checked < parts.len() {
             let (events, end) = read_chunk(source.feed, parts, pending.checked)?;
+            check_undelivered(source, &events)?;
             let predecessors = predecessors(source, &pending.transaction, &events)?;
             if predecessors.is_empty() {
                 pending.checked = end;
@@ -204,6 +215,15 @@ impl ChangeReader {
 
 fn history_source<'a>(log: &'a MergedLog, snapshot: &'a Snapshot) -> HistorySource<'a> {
     HistorySource { feed: log.feed(), snapshot, delivered: log.delivered() }
+}
+
+/// Fails if the starting position covers some `events` of a transaction that is still to be delivered.
+fn check_undelivered(source: HistorySource<'_>, events: &[LegEvent]) -> Result<()> {
+    if events.iter().any(|event| source.is_delivered(event.place)) {
+        Err(split_transaction())
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns whether an event of one of a transaction's legs must be delivered before the transaction.
@@ -252,21 +272,15 @@ fn append_chunk_changes(
     events.extend(fetch_events(source.feed, elsewhere)?);
     events.sort_unstable_by_key(|event| (event.id, event.place));
     for of_leg in events.chunk_by(|a, b| a.id == b.id) {
-        out.extend(apply(states.get(of_leg[0].id), of_leg, transaction, source));
+        out.extend(apply(states.get(of_leg[0].id), of_leg, transaction));
     }
     Ok(())
 }
 
-/// Applies a transaction's events for one leg, and returns their net effect. A token that the leg feed did not issue can
-/// cover some of these events.
-fn apply(
-    state: &mut LegState,
-    events: &[LegEvent],
-    transaction: &Transaction,
-    source: HistorySource<'_>,
-) -> Option<FeedItem> {
+/// Applies a transaction's events for one leg, and returns their net effect.
+fn apply(state: &mut LegState, events: &[LegEvent], transaction: &Transaction) -> Option<FeedItem> {
     let before = state.visible();
-    for event in events.iter().filter(|event| !source.is_delivered(event.place)) {
+    for event in events {
         state.apply(event);
     }
     let after = state.visible();

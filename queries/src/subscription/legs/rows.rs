@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use rotabase_engine::feed::Feed;
-use rotabase_engine::schedule::{Event, Leg, payload_json};
+use rotabase_engine::schedule::leg_json;
 
 use super::state::PlacedLeg;
 use super::transaction::ChangeHeader;
@@ -26,9 +26,6 @@ pub const LEG_CHANGES_COLUMNS: [(&str, PgType); 8] = [
     ("changed_by", PgType::Text),
     ("position", PgType::Text),
 ];
-
-/// The key that follows `rotation_id` in the `jsonb` form of a leg.
-const KEY_AFTER_ROTATION: &str = "\"arrival_time\"";
 
 /// The output format that rows are computed for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,7 +104,7 @@ impl RowWriter {
         append_row("heartbeat", Default::default(), None, self.position(token), out);
     }
 
-    /// Returns the leg if it satisfies the condition. Resets its revision, which the rows omit.
+    /// Returns the leg if it satisfies the condition.
     fn matching(&self, leg: Option<PlacedLeg>) -> Result<Option<PlacedLeg>> {
         let Some((leg, rotation)) = leg else { return Ok(None) };
         if let Some(condition) = &self.condition {
@@ -117,20 +114,15 @@ impl RowWriter {
                 return Ok(None);
             }
         }
-        Ok(Some((Leg { revision: 1, ..leg }, rotation)))
+        Ok(Some((leg, rotation)))
     }
 
-    /// Formats a leg as `leg_history` does: the payload of an event that adds it, and its rotation.
+    /// Formats a leg with all columns of `legs` but its version.
     fn json(&self, leg: Option<&PlacedLeg>) -> Result<Datum> {
         let Some((leg, rotation)) = leg else { return Ok(Datum::Null) };
         let mut text = String::new();
-        payload_json(&Event::LegAdded(Box::new(*leg)), &mut text);
-        let rotation = match rotation {
-            Some(id) => format!("\"rotation_id\": \"{id}\", "),
-            None => "\"rotation_id\": null, ".to_owned(),
-        };
+        leg_json(leg, *rotation, &mut text);
         let invalid = || SqlError::internal("the JSON form of a leg is invalid");
-        text.insert_str(text.find(KEY_AFTER_ROTATION).ok_or_else(invalid)?, &rotation);
         Ok(match self.encoding {
             LegRowEncoding::Text => Datum::text(text),
             LegRowEncoding::Binary => {

@@ -15,10 +15,11 @@ use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, RotationId, Sche
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
-use super::delivered::Delivered;
+use super::delivered::{Delivered, split_transaction};
+use crate::error::Result;
 use crate::projection::history::{EventPlace, Row, Subject, state};
 use crate::projection::row::{corrupted, undecoded};
-use crate::projection::rows::{Direction, Range, ReadRows as _, Result};
+use crate::projection::rows::{Direction, Range, ReadRows as _};
 use crate::projection::{LegOwner, Snapshot};
 
 /// The number of cached states at which the cache is emptied. A state takes about 300 bytes.
@@ -55,8 +56,8 @@ impl LegEvent {
         let owner = match Schedule::decode_id(stored.aggregate) {
             Ok(AggregateId::Rotation(rotation)) => LegOwner::Rotation(rotation),
             Ok(AggregateId::Flight(flight)) => LegOwner::Flight(flight),
-            Ok(_) => return Err(other_event()),
-            Err(error) => return Err(undecoded(committed, &error)),
+            Ok(_) => return Err(other_event().into()),
+            Err(error) => return Err(undecoded(committed, &error).into()),
         };
         let event = Schedule::decode_event(stored.kind, stored.payload)
             .map_err(|error| undecoded(committed, &error))?;
@@ -229,6 +230,14 @@ impl LegStates {
             let always = Period { first: Timestamp::default(), last: Timestamp(u64::MAX) };
             let (delivered, mut upcoming): (Vec<_>, Vec<_>) =
                 source.places(id, always)?.into_iter().partition(|it| source.is_delivered(*it));
+            // The state would skip an event, so the transaction that connects the two is split.
+            if upcoming
+                .first()
+                .zip(delivered.last())
+                .is_some_and(|(next, last)| next.timestamp < last.timestamp)
+            {
+                return Err(split_transaction());
+            }
             upcoming.retain(|place| place.timestamp <= period.last);
             upcoming.shrink_to_fit();
             // Unless legs share the id, the newest change holds the whole visible leg.

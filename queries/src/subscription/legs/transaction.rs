@@ -11,10 +11,11 @@ use uuid::Uuid;
 
 use super::log::{Run, before_entry};
 use super::state::LegEvent;
+use crate::error::Result;
 use crate::projection::Snapshot;
 use crate::projection::history::{EventPlace, between};
 use crate::projection::row::{Fields, corrupted};
-use crate::projection::rows::{ReadRows as _, Result};
+use crate::projection::rows::ReadRows as _;
 use crate::subscription::token::PositionRange;
 
 /// The number of events that are processed together. A transaction with more events is processed in chunks of whole
@@ -137,7 +138,9 @@ fn find_parts(
         }
     }
     if u64::try_from(parts.len()) != Ok(entries) {
-        return Err(corrupted(&format!("the change index lacks entries of transaction {attempt}")));
+        return Err(
+            corrupted(&format!("the change index lacks entries of transaction {attempt}")).into()
+        );
     }
     Ok(parts)
 }
@@ -158,5 +161,6 @@ fn append_leg_events(
 
 fn read_entry(feed: &dyn Feed, shard: ShardId, index: LogIndex) -> Result<CommittedEntry> {
     let entry = feed.entry(shard, index)?;
-    entry.ok_or_else(|| corrupted("the change index refers to an entry that is not in the log"))
+    Ok(entry
+        .ok_or_else(|| corrupted("the change index refers to an entry that is not in the log"))?)
 }

@@ -126,7 +126,10 @@ impl Mirror {
             if !row.after.is_empty() {
                 self.legs.insert(row.leg_id.clone(), row.after.clone());
             }
-            self.steps.entry(row.leg_id).or_default().push((row.change_id, row.before, row.after));
+            let (before, after) = (as_in_history(&row.before), as_in_history(&row.after));
+            if before != after {
+                self.steps.entry(row.leg_id).or_default().push((row.change_id, before, after));
+            }
         }
         self.position = Some(commit.position);
     }
@@ -135,7 +138,7 @@ impl Mirror {
     pub(super) fn assert_equals_legs(&self, server: &Server, condition: &str) {
         let query = format!(
             "SELECT id, rotation_id, flight_number, arrival_airport, \
-               to_char(departure_time AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI') \
+               to_char(departure_time AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI'), revision \
              FROM legs WHERE {condition} ORDER BY id;"
         );
         let stored = server.psql(&query).expect_success();
@@ -146,7 +149,10 @@ impl Mirror {
             let (id, rotation, airport) =
                 (text("id"), text("rotation_id"), text("arrival_airport"));
             let (number, departure) = (&leg["flight_number"], &text("departure_time")[..16]);
-            assert_eq!(format!("{id}|{rotation}|{number}|{airport}|{departure}"), stored);
+            assert_eq!(
+                format!("{id}|{rotation}|{number}|{airport}|{departure}|{}", leg["revision"]),
+                stored
+            );
         }
     }
 
@@ -157,6 +163,7 @@ impl Mirror {
         for line in server.psql(query).expect_success().lines() {
             let fields: Vec<String> = line.split('|').map(Into::into).collect();
             let [leg, change, before, after] = fields.try_into().unwrap();
+            let (before, after) = (as_in_history(&before), as_in_history(&after));
             let steps = history.entry(leg).or_default();
             match steps.last_mut().filter(|last| last.0 == change) {
                 Some(last) => last.2 = after,
@@ -168,4 +175,12 @@ impl Mirror {
             assert_eq!(self.steps.get(&leg).cloned().unwrap_or_default(), steps, "leg {leg}");
         }
     }
+}
+
+/// Removes the fields of a leg that `leg_history` omits.
+fn as_in_history(leg: &str) -> String {
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(leg) else { return String::new() };
+    fields
+        .retain(|key, value| key != "revision" && !(key == "operating_carrier" && value.is_null()));
+    Value::Object(fields).to_string()
 }

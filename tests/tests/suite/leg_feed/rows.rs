@@ -40,7 +40,7 @@ async fn each_transaction_shows_its_net_effect_on_the_matching_legs() {
     for (sql, of_all, of_assigned) in [
         (insert.as_str(), "insert insert commit", ""),
         (assign, "update update commit", "insert insert commit"),
-        (there_and_back.as_str(), "update commit", "update commit"),
+        (there_and_back.as_str(), "update update commit", "update update commit"),
         ("DELETE FROM rotations;", "update update commit", "delete delete commit"),
         ("TRUNCATE legs;", "delete delete commit", ""),
     ] {
@@ -63,6 +63,33 @@ async fn each_transaction_shows_its_net_effect_on_the_matching_legs() {
     }
     let empty = Feed::open(&server, "WITH SNAPSHOT").await.transaction().await;
     assert_eq!(operations(&empty), "commit");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rows_have_all_columns_and_a_position_within_a_move_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = start_with_16_shards(&directory.path().join("data"));
+    server.psql(&insert_legs(0, 0)).expect_success();
+    let inserted = Feed::open(&server, "").await.transaction().await;
+    let keys = |json: &str| {
+        format!("SELECT array_agg(k ORDER BY k) FROM legs, jsonb_object_keys({json}) k;")
+    };
+    let [sent, stored] = [&format!("'{}'", inserted[0].after), "to_jsonb(legs) - 'version'"]
+        .map(|it| server.psql(&keys(it)).expect_success());
+    assert_eq!(sent, stored);
+    for number in 2..8 {
+        server.psql(&format!("UPDATE legs SET flight_number = {number};")).expect_success();
+    }
+    // Each token covers one shard, and so one half of a move.
+    let tokens = server
+        .psql("SELECT shard || ':' || max(position) FROM events GROUP BY shard;")
+        .expect_success();
+    assert!(tokens.lines().count() > 1, "{tokens}");
+    for token in tokens.lines() {
+        let error =
+            Feed::open(&server, &format!("AFTER '{token}'")).await.next().await.unwrap_err();
+        assert_eq!(code(&error), "22023", "{error:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
