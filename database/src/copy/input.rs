@@ -335,11 +335,19 @@ impl CopyConverter {
             sent_on: self.date_option(self.copy.options.messages.sent_on.as_deref())?,
             horizon: self.date_option(self.copy.options.ssim.horizon.as_deref())?,
         };
-        let messages = ssim_merge::read_messages(utf8(reader, Encoding::UTF8)?, options)?;
+        let skips_errors = self.copy.options.messages.skips_errors == Some(true);
+        let messages =
+            ssim_merge::read_messages(utf8(reader, Encoding::UTF8)?, options, skips_errors)?;
         if messages.instructions.iter().any(Instruction::is_ad_hoc) {
             self.ad_hoc_layer.clone()?;
         }
-        ssim_merge::apply_messages(&messages, &self.snapshot, &mut self.output, &self.cancel)
+        ssim_merge::apply_messages(
+            &messages,
+            skips_errors,
+            &self.snapshot,
+            &mut self.output,
+            &self.cancel,
+        )
     }
 
     /// Detects the encoding and determines the columns from the first line.

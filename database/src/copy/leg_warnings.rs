@@ -1,12 +1,12 @@
-//! Warnings about legs that are valid but probably wrong: a day of origin far from the departure, and an SSIM offset that
-//! contradicts the airport's time zone. The legs are stored as given.
+//! Warnings about legs that are valid but probably wrong: a day of origin far from the departure, a value that
+//! exports cannot represent, and an SSIM offset that contradicts the airport's time zone. The legs are stored as given.
 
 use rotabase_engine::schedule::{AirportCode, Command, Leg, UtcTime};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::TimeZones;
 use rotabase_queries::tables::CommandRequest;
 use rotabase_queries::types::datetime::{DAY, MINUTE};
-use rotabase_ssim::SsimRecord;
+use rotabase_ssim::{SsimExportError, SsimRecord};
 
 use crate::sqlstate;
 
@@ -53,12 +53,19 @@ impl LegList {
     }
 }
 
-/// The legs of a statement whose day of origin is far from their departure.
+/// The legs of a statement that are probably wrong.
 #[derive(Debug, Default)]
-pub(crate) struct DistantOrigins(LegList);
+pub(crate) struct SuspiciousLegs {
+    distant_origins: LegList,
+    unexportable: LegList,
+    /// Whether times with seconds have been reported before this statement, and are not reported again.
+    pub(crate) ignores_seconds: bool,
+    /// Whether a leg has a time with seconds.
+    pub(crate) has_seconds: bool,
+}
 
-impl DistantOrigins {
-    /// Checks the leg that the commands of one row write. A leg that keeps its distance was reported before.
+impl SuspiciousLegs {
+    /// Checks the leg that the commands of one row write. A leg that keeps its fault was reported before.
     pub(crate) fn note(&mut self, row: &[CommandRequest]) {
         let (mut before, mut after) = (None, None);
         for request in row {
@@ -76,8 +83,20 @@ impl DistantOrigins {
         }
         let Some(leg) = after else { return };
         let days = days_after_origin(leg);
-        if days.unsigned_abs() > ORIGIN_DAYS_MAX && before.map(days_after_origin) != Some(days) {
-            self.0.add(|| {
+        if days.unsigned_abs() <= ORIGIN_DAYS_MAX {
+            let has_seconds = [leg.block.departure(), leg.block.arrival()]
+                .iter()
+                .any(|it| it.whole_minutes().is_none());
+            self.has_seconds |= has_seconds;
+            let reason =
+                SsimExportError::reason_for(leg).filter(|_| !(has_seconds && self.ignores_seconds));
+            if let Some(reason) =
+                reason.filter(|_| before.and_then(SsimExportError::reason_for) != reason)
+            {
+                self.unexportable.add(|| format!("Leg {}: {reason}.", leg.label()));
+            }
+        } else if before.map(days_after_origin) != Some(days) {
+            self.distant_origins.add(|| {
                 let side = if days < 0 { "before" } else { "after" };
                 let departure = sqlstate::utc(leg.block.departure().0);
                 let (label, days) = (leg.label(), days.unsigned_abs());
@@ -86,12 +105,17 @@ impl DistantOrigins {
         }
     }
 
-    /// Returns the warning, if any leg needs one.
-    pub(crate) fn warning(self) -> Option<SqlError> {
-        self.0.warning(
+    /// Returns one warning for each kind of fault that the legs have.
+    pub(crate) fn warnings(self) -> impl Iterator<Item = SqlError> {
+        let origins = self.distant_origins.warning(
             "a day_of_origin far from the departure",
             "Set day_of_origin to the local date on which the first leg of the flight departs.",
-        )
+        );
+        let values = self.unexportable.warning(
+            "a value that SSIM files and messages cannot represent",
+            "Exports omit such legs. Use whole minutes, and the IATA codes of airlines and aircraft types.",
+        );
+        origins.into_iter().chain(values)
     }
 }
 

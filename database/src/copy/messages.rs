@@ -1,17 +1,17 @@
-//! `COPY schedule_messages TO STDOUT`: writes the difference between a past and the current schedule as SSM and ASM.
+//! `COPY schedule_messages TO STDOUT`: writes the difference between the schedule at two points in time as SSM and ASM.
 //!
 //! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{DayOfOrigin, FilingLayer, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{DayOfOrigin, FlightId, Leg};
 use rotabase_queries::as_of::last_timestamp;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
 use rotabase_queries::plan::Expr;
-use rotabase_queries::projection::{LegEdit, LegRow, Snapshot};
+use rotabase_queries::projection::{LegRow, Snapshot};
 use rotabase_queries::sql::MessageCopy;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::{Datum, PgType, text};
@@ -24,7 +24,10 @@ use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::running;
-use crate::ssim_merge::{FiledAttributes, filing, missing_zones, with_offsets};
+use crate::ssim_merge::{FiledAttributes, missing_zones, with_offsets};
+
+/// The longest wait for an `UNTIL` that is in this node's future, because it comes from another clock.
+const UNTIL_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The number of lines per output chunk.
 const LINES_TOGETHER: usize = 4096;
@@ -50,28 +53,74 @@ pub(super) async fn copy_messages_out(
     access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
     let settings = access.settings.shared();
     let read = text::ReadContext { settings: &settings, now: access.now() };
-    let since =
-        text::read(PgType::TimestampTz, options.since.as_deref().unwrap_or_default(), &read)?;
-    let Datum::TimestampTz(since) = since else {
-        return Err(SqlError::internal("SINCE is not a timestamp"));
+    let parse = |ty, option: &Option<String>| {
+        option.as_deref().map(|it| text::read(ty, it, &read)).transpose()
     };
+    let time = |option| -> Result<Option<i64>> {
+        Ok(if let Some(Datum::TimestampTz(time)) = parse(PgType::TimestampTz, option)? {
+            Some(time)
+        } else {
+            None
+        })
+    };
+    let since =
+        time(&options.since)?.ok_or_else(|| SqlError::internal("SINCE is not a timestamp"))?;
+    let until = time(&options.until)?;
+    let asm_until = if let Some(Datum::Date(day)) = parse(PgType::Date, &options.asm_until)? {
+        Some(DayOfOrigin(day))
+    } else {
+        None
+    };
+    if until.is_some_and(|until| until < since) {
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "UNTIL is before SINCE"));
+    }
     let since = last_timestamp(since);
     access.transaction.note_unconditional_reads(&[Airport, Rotation, Flight]);
     // The past snapshot is taken first, so that the current one contains all of its changes.
     wait_until_current(access, &statement).await?;
+    let end = match until {
+        Some(until) => Some(final_snapshot(access, until, &statement).await?),
+        None => None,
+    };
     let past = snapshot_as_of(access, since, &statement).await?;
     let context = reading(access, &[], &statement, Vec::new()).await?;
     let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &context));
     let export = MessageExport {
         filter: filter.transpose()?,
+        end: end.unwrap_or_else(|| context.snapshot.clone()),
         context,
         past,
         since,
+        asm_until,
         utc: options.utc != Some(false),
     };
     let entry =
         access.database.shared().copies.begin(settings.backend_pid, "schedule_messages", "COPY TO");
     Ok(stream(statement, move |pieces| export.write(pieces, &entry)))
+}
+
+/// Returns the schedule at `until`, once no change can get a timestamp up to that time. An export that starts there then
+/// misses nothing.
+async fn final_snapshot(
+    access: &mut Access,
+    until: i64,
+    statement: &running::Statement,
+) -> Result<Snapshot> {
+    let ahead = until.saturating_sub(access.database.shared().config.clock.now_microseconds());
+    if let Ok(ahead) = u64::try_from(ahead).map(Duration::from_micros) {
+        if ahead > UNTIL_WAIT_MAX {
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "UNTIL is in the future")
+                .with_detail(
+                    "An export since that time would miss the changes that are made before it.",
+                )
+                .with_hint("Use a result of SELECT now()."));
+        }
+        statement.wait(tokio::time::sleep(ahead)).await?;
+    }
+    let until = last_timestamp(until);
+    let positions = statement.wait(access.database.instant_barrier(until)).await??;
+    access.visibility.wait_for(&positions, statement).await?;
+    snapshot_as_of(access, until, statement).await
 }
 
 /// The inputs of one export.
@@ -81,18 +130,21 @@ struct MessageExport {
     /// The schedule at `since`.
     past: Snapshot,
     since: Timestamp,
+    /// The schedule at the end of the export's period.
+    end: Snapshot,
+    asm_until: Option<DayOfOrigin>,
     utc: bool,
 }
 
 impl MessageExport {
     fn write(&self, pieces: &Pieces, entry: &Entry) -> Result<Written> {
-        let (now, cancel) = (&self.context.snapshot, &self.context.eval.cancel);
+        let (now, cancel) = (&self.end, &self.context.eval.cancel);
         let flights =
             now.flights_changed_since(&self.past, self.since, &|| cancel.check().is_err())?;
         cancel.check()?;
         let (mut filed_then, mut filed_now) =
             (FiledAttributes::new(&self.past), FiledAttributes::new(now));
-        let written = with_offsets(now, |offsets| {
+        let written = with_offsets(&self.context.snapshot, |offsets| {
             let mut writer = MessageWriter::new(self.utc, offsets);
             for flight in flights {
                 cancel.check()?;
@@ -102,7 +154,9 @@ impl MessageExport {
                     old.0.eq_ignoring_revision(&new.0) && old.1 == new.1
                 };
                 if before.len() != after.len() || !before.iter().zip(&after).all(is_same) {
-                    let ad_hoc_days = self.ad_hoc_days(flight, &before, &after)?;
+                    let days =
+                        before.iter().chain(&after).map(|(leg, _)| leg.designator.day_of_origin);
+                    let ad_hoc_days = days.filter(|day| Some(*day) <= self.asm_until).collect();
                     writer.flight(flight, &FlightVersions { before, after, ad_hoc_days });
                 }
             }
@@ -149,65 +203,4 @@ impl MessageExport {
         filter.evaluate(&values, &mut result)?;
         Ok(matches!(result.first(), Some(Datum::Bool(true))))
     }
-
-    /// Returns the days for which an earlier export may have written an ASM. Rotabase does not record exports, so these
-    /// are the days that were changed on their own before `since`.
-    fn ad_hoc_days(
-        &self,
-        flight: FlightId,
-        before: &[(Leg, SsimAttributes)],
-        after: &[(Leg, SsimAttributes)],
-    ) -> Result<BTreeSet<DayOfOrigin>> {
-        let day = |leg: &Leg| leg.designator.day_of_origin;
-        let ids = before.iter().map(|(leg, _)| leg.id);
-        let mut days = days_edited_alone(&self.context.snapshot.leg_edits(ids, self.since)?);
-        let mut counts: BTreeMap<DayOfOrigin, usize> = BTreeMap::new();
-        for (leg, _) in before {
-            *counts.entry(day(leg)).or_default() += 1;
-        }
-        let count = |day: DayOfOrigin, later: i32| {
-            counts.get(&DayOfOrigin(day.0.saturating_add(later))).copied().unwrap_or(0)
-        };
-        // A day with fewer legs than the same weekday before and after it has had a cancellation.
-        let is_gap = |day: &DayOfOrigin| count(*day, 0) < count(*day, -7).min(count(*day, 7));
-        days.extend(before.iter().chain(after).map(|(leg, _)| day(leg)).filter(is_gap));
-        let mut filed: BTreeMap<DayOfOrigin, usize> = BTreeMap::new();
-        for leg in filing::dated(&self.past.filing(flight)?)? {
-            if FilingLayer::split(&leg.attributes).0 == FilingLayer::Basic {
-                *filed.entry(day(&leg.leg)).or_default() += 1;
-            } else {
-                days.insert(day(&leg.leg));
-            }
-        }
-        let is_short =
-            |day: DayOfOrigin| filed.get(&day).is_some_and(|filed| count(day, 0) < *filed);
-        let is_alone =
-            |day: &DayOfOrigin| [-7, -1, 1, 7].iter().all(|it| !is_short(DayOfOrigin(day.0 + it)));
-        days.extend(filed.keys().copied().filter(|day| is_short(*day)).filter(is_alone));
-        Ok(days)
-    }
-}
-
-/// Returns the days on which a change gave a leg values that it gave to no other day of the flight.
-fn days_edited_alone(edits: &[LegEdit]) -> BTreeSet<DayOfOrigin> {
-    const DAY_MICROSECONDS: i64 = 86_400_000_000;
-    let values = |leg: &Leg| {
-        let times = [leg.block.departure(), leg.block.arrival()]
-            .map(|it| it.0.rem_euclid(DAY_MICROSECONDS));
-        let route = (leg.flight(), leg.designator.departure_airport, leg.arrival_airport);
-        (route, times, leg.service_type, leg.aircraft_type, leg.operating_carrier)
-    };
-    let mut changes: BTreeMap<_, BTreeSet<DayOfOrigin>> = BTreeMap::new();
-    let mut latest: BTreeMap<LegId, _> = BTreeMap::new();
-    for LegEdit { timestamp, leg } in edits {
-        let earlier = latest.insert(leg.id, values(leg));
-        if earlier != Some(values(leg)) {
-            let key = (*timestamp, earlier.map(|_| values(leg)));
-            changes.entry(key).or_default().insert(leg.designator.day_of_origin);
-        }
-    }
-    // If every day was created on its own, the flight was entered row by row and is still a series.
-    let has_series = changes.iter().any(|((_, values), days)| values.is_none() && days.len() > 1);
-    changes.retain(|(_, values), days| days.len() == 1 && (values.is_some() || has_series));
-    changes.into_values().flatten().collect()
 }

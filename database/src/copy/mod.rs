@@ -34,7 +34,7 @@ mod warnings;
 
 pub(crate) use copy_in::{CopyIn, copy_from, finish_copy, store_planned};
 pub(crate) use input::CommandSink;
-pub(crate) use leg_warnings::{DistantOrigins, offset_warning};
+pub(crate) use leg_warnings::{SuspiciousLegs, offset_warning};
 pub(crate) use output::copy_to;
 pub(crate) use progress::{Entry, Progress};
 pub(crate) use warnings::ground_times_given;

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use rotabase_engine::schedule::LegId;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::CopyConflict;
-use rotabase_queries::tables::{InsertRow, RowChange, Target, command, follow_clocks};
-use rotabase_queries::types::Datum;
+use rotabase_queries::tables::{InsertRow, RowChange, Target, command, follow_clocks, legs};
+use rotabase_queries::types::{Datum, compare};
 use rustc_hash::FxHashMap;
 
 use crate::session::api::{Notice, Severity};
@@ -21,8 +22,9 @@ pub(super) struct ExistingRows {
     action: CopyConflict,
     /// The keys seen in the input so far, each with its line.
     lines: FxHashMap<String, u64>,
-    /// The number of existing rows that `ON_CONFLICT ignore` has left unchanged.
+    /// The numbers of existing rows that stay unchanged, and that change.
     kept: u64,
+    changed: u64,
 }
 
 impl ExistingRows {
@@ -32,7 +34,7 @@ impl ExistingRows {
         context: ExecContext,
         action: CopyConflict,
     ) -> Self {
-        Self { table, target, context, action, lines: FxHashMap::default(), kept: 0 }
+        Self { table, target, context, action, lines: FxHashMap::default(), kept: 0, changed: 0 }
     }
 
     /// Returns the insert `inserted` for a new key, an update for an existing key, or `None` if the row is ignored.
@@ -41,8 +43,14 @@ impl ExistingRows {
         &mut self,
         line: u64,
         given: &InsertRow,
-        inserted: RowChange,
+        mut inserted: RowChange,
     ) -> Result<Option<RowChange>> {
+        let has_id = !given[0].as_ref().is_none_or(Datum::is_null);
+        if (self.target, self.action, has_id) == (Target::Legs, CopyConflict::Update, false)
+            && let Some(id) = self.leg_with_designator(&inserted.row)?
+        {
+            inserted.row[legs::ID] = Datum::Uuid(id.0);
+        }
         let key = inserted.row[0].clone();
         let text = match &key {
             Datum::Text(text) => text.to_string(),
@@ -85,7 +93,25 @@ impl ExistingRows {
         }
         let time_zones = self.context.snapshot.time_zones()?;
         follow_clocks(self.target, &old, &mut new, &[], &time_zones)?;
-        command::update(self.target, &old, &new, None).map(Some)
+        let change = command::update(self.target, &old, &new, None)?;
+        let is_changed = new.iter().zip(&old).any(|(new, old)| !compare::any(new, old).is_eq());
+        *if is_changed { &mut self.changed } else { &mut self.kept } += 1;
+        Ok(Some(change))
+    }
+
+    /// Returns the stored leg that has the flight designator of a row. Among several, the departure time decides.
+    fn leg_with_designator(&self, row: &[Datum]) -> Result<Option<LegId>> {
+        let (leg, _) = legs::read_leg(row)?;
+        let mut stored = self.context.snapshot.legs_by_designator(&leg.designator)?;
+        let count = stored.len();
+        stored.retain(|it| count == 1 || it.leg.block.departure() == leg.block.departure());
+        if count > 1 && stored.len() != 1 {
+            let message =
+                format!("flight designator {} is shared by {count} legs", leg.designator.label());
+            return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
+                .with_hint("Identify these legs by their ids."));
+        }
+        Ok(stored.first().map(|it| it.leg.id))
     }
 
     /// Fails with 40001 if the stored row has a newer revision than the input, which would overwrite that change.
@@ -106,12 +132,15 @@ impl ExistingRows {
             .with_hint("Export the row again, or omit the column \"revision\" to overwrite it."))
     }
 
-    /// Returns a notice with the number of ignored rows, if there are any.
+    /// Returns a notice with the numbers of existing rows, if there are any.
     pub(super) fn notice(&self) -> Option<Notice> {
-        let rows = match self.kept {
-            0 => return None,
-            1 => "1 existing row was skipped".to_owned(),
-            kept => format!("{kept} existing rows were skipped"),
+        let rows = match (self.action, self.changed, self.kept) {
+            (_, 0, 0) => return None,
+            (CopyConflict::Update, changed, kept) => {
+                format!("existing rows: {changed} changed, {kept} unchanged")
+            }
+            (_, _, 1) => "1 existing row was skipped".to_owned(),
+            (_, _, kept) => format!("{kept} existing rows were skipped"),
         };
         let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, rows);
         Some(Notice { severity: Severity::Notice, error })

@@ -40,10 +40,11 @@ pub(crate) async fn copy_to(
 ) -> Result<Execution> {
     let pid = access.settings.shared().backend_pid;
     match &copy.source {
-        sql::CopySource::Ssim(_) => {
+        sql::CopySource::Ssim(selection) => {
             let plan = bound.rows.as_ref().map(|rows| Arc::clone(&rows.plan));
             let utc = copy.options.messages.utc == Some(true);
-            return copy_ssim_out(access, plan, utc, statement).await;
+            let condition = selection.as_ref().map(|(_, condition)| condition);
+            return copy_ssim_out(access, plan, condition, utc, statement).await;
         }
         sql::CopySource::Messages(filter) => {
             let options = &copy.options.messages;

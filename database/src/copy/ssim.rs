@@ -8,9 +8,10 @@ use futures::future::BoxFuture;
 use rotabase_engine::schedule::UtcTime;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{AggregateKind, Cursor, ExecContext};
-use rotabase_queries::plan::Plan;
+use rotabase_queries::exec::{AggregateKind, Cursor, Evaluator, ExecContext};
+use rotabase_queries::plan::{Expr, Plan};
 use rotabase_queries::relation::{self, Bound, Relation};
+use rotabase_queries::sql::selects_schedule;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
 use rotabase_ssim::{SsimLeftOut, SsimWriter};
@@ -30,10 +31,11 @@ const SCAN_ROWS: usize = 4096;
 /// The maximum number of output chunks queued for the client.
 const PIECES_WAITING_MAX: usize = 4;
 
-/// Starts an SSIM export of the legs that the plan `selection` returns, or of all legs.
+/// Starts an SSIM export of the legs that the plan `selection` returns for `condition`, or of all legs.
 pub(crate) async fn copy_ssim_out(
     access: &mut Access,
     selection: Option<Arc<Plan>>,
+    condition: Option<&Expr>,
     utc: bool,
     statement: running::Statement,
 ) -> Result<Execution> {
@@ -47,11 +49,36 @@ pub(crate) async fn copy_ssim_out(
         "COPY TO",
     );
     let created = UtcTime(access.now());
+    let condition = condition.cloned();
     Ok(stream(statement, move |pieces| {
         let writer = SsimWriter::new(created);
-        let writer = if utc { writer.in_utc() } else { writer };
+        let mut writer = if utc { writer.in_utc() } else { writer };
+        cover_cancelled(&mut writer, condition.as_ref(), &context)?;
         write(&legs, selection, &context, writer, pieces, &entry)
     }))
+}
+
+/// Extends the carriers' periods to the deleted legs that match `condition`.
+fn cover_cancelled(
+    writer: &mut SsimWriter,
+    condition: Option<&Expr>,
+    context: &ExecContext,
+) -> Result<()> {
+    if condition.is_some_and(|it| !selects_schedule(it)) {
+        return Ok(());
+    }
+    let condition =
+        condition.map(|it| Evaluator::new(std::slice::from_ref(it), context)).transpose()?;
+    for leg in context.snapshot.deleted_legs(&|| context.eval.cancel.check().is_err())? {
+        let mut result = Vec::new();
+        if let Some(condition) = &condition {
+            condition.evaluate(&legs::leg_row(&leg, None), &mut result)?;
+        }
+        if matches!(result.first(), None | Some(Datum::Bool(true))) {
+            writer.cover_cancelled(&leg);
+        }
+    }
+    context.eval.cancel.check()
 }
 
 /// The number of legs written, and the warnings about omitted legs and fields.

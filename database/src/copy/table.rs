@@ -20,7 +20,7 @@ use rustc_hash::FxHashSet;
 use super::airplane_rotations::AirplaneRotations;
 use super::header::InputShape;
 use super::input::CopyConverter;
-use super::leg_warnings::DistantOrigins;
+use super::leg_warnings::SuspiciousLegs;
 use super::on_conflict::ExistingRows;
 use super::record::Record;
 use super::warnings::{self, MINUTES_HINT, SuspiciousValues};
@@ -68,7 +68,7 @@ pub(super) struct TableRows {
     /// The index of the minimum ground time column, if the table has one.
     ground_time: Option<usize>,
     ground_times: SuspiciousValues,
-    origins: DistantOrigins,
+    suspicious_legs: SuspiciousLegs,
     time_zones: TimeZones,
     /// The lookup of existing rows, if the statement has `ON_CONFLICT`.
     existing: Option<ExistingRows>,
@@ -156,7 +156,7 @@ impl TableRows {
             layouts,
             ground_time: target.columns().iter().position(|it| *it == "minimum_ground_time"),
             ground_times: SuspiciousValues::default(),
-            origins: DistantOrigins::default(),
+            suspicious_legs: SuspiciousLegs::default(),
             time_zones,
             existing: existing.map(|it| ExistingRows::new(Arc::clone(table), target, it, action)),
             flown: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
@@ -219,7 +219,7 @@ impl TableRows {
                 None => return Ok(false),
             }
         }
-        self.origins.note(&change.requests);
+        self.suspicious_legs.note(&change.requests);
         if let Some(column) = self.ground_time {
             self.check_ground_time(record, layout, column, row[column].as_ref());
         }
@@ -305,7 +305,7 @@ impl TableRows {
         for notice in ground_times.into_iter().chain(existing) {
             converter.notice(notice);
         }
-        if let Some(warning) = self.origins.warning() {
+        for warning in self.suspicious_legs.warnings() {
             converter.output.notice(Severity::Warning, warning);
         }
         self.flown.map_or(Ok(()), |flown| flown.finish(converter))

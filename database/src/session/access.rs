@@ -46,6 +46,8 @@ pub(crate) struct Access {
     /// The id and the timestamp of the change whose verdict is still to be reported.
     pub(crate) stored: Option<(Uuid, Timestamp)>,
     pub(crate) key: KeyProgress,
+    /// Whether the session has written a leg with seconds. A program that always does so gets only one warning.
+    pub(crate) has_written_seconds: bool,
 }
 
 /// The state with which [`crate::idempotency::statements`] applies the session's idempotency key.

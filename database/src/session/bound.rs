@@ -277,7 +277,7 @@ fn plan_of(bound: &Bound) -> Option<&Plan> {
         Bound::Delete(delete) => Some(&delete.source),
         Bound::CopyTo(copy) => match &copy.source {
             sql::CopySource::Plan(plan) => Some(plan),
-            sql::CopySource::Ssim(plan) => plan.as_ref(),
+            sql::CopySource::Ssim(selection) => selection.as_ref().map(|(plan, _)| plan),
             sql::CopySource::Messages(_) | sql::CopySource::Subscribe(_) => None,
         },
         Bound::Explain(explain) => plan_of(&explain.statement),

@@ -142,6 +142,7 @@ impl Session {
             measuring: None,
             stored: None,
             key: super::access::KeyProgress::default(),
+            has_written_seconds: false,
             database,
         };
         for name in ["session_authorization", "role"] {

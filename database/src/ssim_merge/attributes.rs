@@ -1,6 +1,7 @@
 //! Looks up the filed SSIM fields of stored legs: booking classes, configuration, terminals and segment data.
 //!
-//! A leg that a planner has renumbered stays in the filing of its original flight, which its id encodes.
+//! A leg that a planner has renumbered stays in the filing of its former flight. Its id usually encodes that flight.
+//! Otherwise, as after an FLT message, all filings are searched once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +19,9 @@ use crate::sqlstate::describe;
 /// The maximum number of cached filings of the flights from which legs were renumbered.
 const ORIGINAL_FLIGHTS_MAX: usize = 16;
 
+/// The maximum number of filed legs whose id does not encode their flight, and that can be found after a renumbering.
+const FOREIGN_IDS_MAX: usize = 1 << 20;
+
 type AttributesById = FxHashMap<LegId, SsimAttributes>;
 
 /// A lookup in one snapshot. It caches one flight, so callers pass legs in flight order.
@@ -26,6 +30,8 @@ pub(crate) struct FiledAttributes<'a> {
     flight: Option<FlightId>,
     own: AttributesById,
     originals: BTreeMap<FlightId, AttributesById>,
+    /// The flight of each filed leg whose id does not encode it. `None` until it is needed.
+    foreign_ids: Option<FxHashMap<LegId, FlightId>>,
     /// The descriptions of the first [`ERRORS_MAX`] renumbered legs whose fields were not found.
     missing: BTreeSet<String>,
     missing_count: usize,
@@ -47,6 +53,7 @@ impl<'a> FiledAttributes<'a> {
             flight: None,
             own: FxHashMap::default(),
             originals: BTreeMap::new(),
+            foreign_ids: None,
             missing: BTreeSet::new(),
             missing_count: 0,
         }
@@ -58,10 +65,13 @@ impl<'a> FiledAttributes<'a> {
         if self.flight.replace(flight) != Some(flight) {
             self.own = read(self.snapshot, flight)?;
         }
-        if let Some(attributes) = self.own.get(&leg.id) {
-            return Ok(Some(attributes));
+        if self.own.contains_key(&leg.id) {
+            return Ok(self.own.get(&leg.id));
         }
-        let Some(original) = flight_of_leg_id(leg.id).filter(|it| *it != flight) else {
+        let is_edited = leg.revision > 1;
+        let filed = if is_edited { self.foreign_flight(leg.id)? } else { None };
+        let Some(original) = filed.or_else(|| flight_of_leg_id(leg.id)).filter(|it| *it != flight)
+        else {
             return Ok(None);
         };
         if !self.originals.contains_key(&original) {
@@ -78,6 +88,25 @@ impl<'a> FiledAttributes<'a> {
             }
         }
         Ok(attributes)
+    }
+
+    /// Returns the flight that files a leg although the leg's id does not encode it.
+    fn foreign_flight(&mut self, id: LegId) -> Result<Option<FlightId>> {
+        if self.foreign_ids.is_none() {
+            let mut flights = FxHashMap::default();
+            self.snapshot.each_filing(&mut |flight, filing| {
+                // Reading a flight's own filing reports a malformed one.
+                for run in filing.effective_legs().unwrap_or_default() {
+                    if flight_of_leg_id(run.leg.id) != Some(flight)
+                        && flights.len() < FOREIGN_IDS_MAX
+                    {
+                        flights.extend(run.dated().map(|leg| (leg.id, flight)));
+                    }
+                }
+            })?;
+            self.foreign_ids = Some(flights);
+        }
+        Ok(self.foreign_ids.as_ref().and_then(|flights| flights.get(&id).copied()))
     }
 
     /// Returns a warning about the renumbered legs whose attributes were not found, if there are any.

@@ -5,7 +5,10 @@ use std::io::Read;
 
 use rotabase_engine::schedule::AirportCode;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_ssim::{MessageErrorKind, MessageOptions, Messages, MessagesRefused, parse_messages};
+use rotabase_ssim::{
+    MessageErrorKind, MessageOptions, Messages, MessagesRefused, parse_messages,
+    parse_valid_messages,
+};
 
 use crate::copy::spool::disk_error;
 
@@ -16,6 +19,7 @@ const INPUT_BYTES_MAX: usize = 32 << 20;
 pub(crate) fn read_messages(
     reader: Box<dyn Read + Send>,
     options: MessageOptions,
+    skips_errors: bool,
 ) -> Result<Messages> {
     let mut input = Vec::new();
     let limit = u64::try_from(INPUT_BYTES_MAX + 1).unwrap_or(u64::MAX);
@@ -30,7 +34,8 @@ pub(crate) fn read_messages(
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
             .with_hint("Split the input between two messages."));
     }
-    parse_messages(&input, options).map_err(|refused| refusal(&refused))
+    let parse = if skips_errors { parse_valid_messages } else { parse_messages };
+    parse(&input, options).map_err(|refused| refusal(&refused))
 }
 
 /// Converts the errors of messages into one SQL error, with the first in the message and a list in the detail.
@@ -41,7 +46,7 @@ pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
     let (state, hint) = match first.kind {
         MessageErrorKind::Syntax => (
             SqlState::BAD_COPY_FILE_FORMAT,
-            "Correct the message. No message of the input was applied.",
+            "No message was applied. Correct this one, or skip it with ON_ERROR ignore.",
         ),
         MessageErrorKind::NeedsSentOn => (
             SqlState::BAD_COPY_FILE_FORMAT,
@@ -65,7 +70,7 @@ pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
         ),
         MessageErrorKind::NotOperating => (
             SqlState::NO_DATA_FOUND,
-            "Check the dates and the time mode, and that all earlier messages were applied.",
+            "Check the dates and the time mode, and that all earlier messages were applied. ON_ERROR ignore skips the message.",
         ),
         MessageErrorKind::FlightExists => {
             (SqlState::UNIQUE_VIOLATION, "Cancel or renumber the other flight first.")

@@ -7,25 +7,24 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{Carrier, Filing, FilingLayer, FlightId, Leg, LegId};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{LegRow, Snapshot};
 use rotabase_queries::tables::Target;
 use rotabase_ssim::{
-    ERRORS_MAX, Instruction, LayeredLeg, MessageErrorKind, MessageOutcome, MessageReport,
-    MessageSchedule, Messages, MessagesRefused, PlannerEdit, SourceLeg, SsimAttributes, UtcOffsets,
-    leg_id, leg_id_bounds,
+    Instruction, LayeredLeg, MessageError, MessageErrorKind, MessageOutcome, MessageSchedule,
+    Messages, MessagesRefused, PlannerEdit, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes,
+    UtcOffsets, leg_id, leg_id_bounds,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::counts::ImportCounts;
 use super::flight::{FileLeg, FlightMerge, LegChange, free_id, merged};
-use super::message_input::{listed, missing_zones, refusal};
+use super::message_input::{missing_zones, refusal};
+use super::message_notices::{notify, notify_leftovers, notify_restored, notify_skipped};
 use super::{FiledAttributes, Import, ImportState, LoadOptions, MergedFlight, filing};
 use crate::copy::input::CommandSink;
 use crate::leg_ids::LegIdSource;
-use crate::session::api::Severity;
-use crate::sqlstate::describe;
 
 /// The cause of a refused message for a role that cannot read `legs`.
 const HIDDEN_CAUSE: &str =
@@ -49,21 +48,27 @@ pub(crate) fn with_offsets<T>(
 /// Sends the commands that apply `messages`. Returns the number of dated legs that they add, change or cancel.
 pub(crate) fn apply_messages(
     messages: &Messages,
+    skips_errors: bool,
     snapshot: &Snapshot,
     output: &mut CommandSink,
     cancel: &Cancel,
 ) -> Result<u64> {
     let instructions = &messages.instructions;
-    let mut merge =
-        MessageMerge { snapshot, filings: BTreeMap::new(), stored: FxHashMap::default() };
+    let mut merge = MessageMerge {
+        snapshot,
+        filings: BTreeMap::new(),
+        stored: FxHashMap::default(),
+        renumbered: FiledAttributes::new(snapshot),
+    };
     let mut schedule = MessageSchedule::default();
     let wiped = wiped_periods(instructions, snapshot)?;
     for flight in instructions.iter().flat_map(Instruction::flights).collect::<BTreeSet<_>>() {
         cancel.check()?;
         merge.load(flight, wiped.get(&flight.carrier), &mut schedule)?;
     }
-    let MessageOutcome { mut filings, sources, report } =
-        run(instructions, schedule, snapshot, output.effects.may_read(Target::Legs), cancel)?;
+    let may_read = output.effects.may_read(Target::Legs);
+    let (MessageOutcome { mut filings, sources, report }, skipped) =
+        run(messages, skips_errors, schedule, snapshot, may_read, cancel)?;
     output.leg_ids = LegIdSource::FoundFree;
     let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
     for source in sources.iter().filter(|it| !it.is_continued) {
@@ -97,7 +102,8 @@ pub(crate) fn apply_messages(
     let affected = scheduled + retimed + changed + cancelled;
     notify(state.tally.notice(affected), &report, messages, output);
     notify_restored(&restored, output);
-    warn_about_remarks(messages, output);
+    notify_skipped(skipped, output);
+    notify_leftovers(&messages.leftovers, output);
     Ok(affected)
 }
 
@@ -122,26 +128,39 @@ fn wiped_periods(
     Ok(wiped)
 }
 
-/// Applies all instructions to the filings. Errors describe stored legs only if the role `may_read` them.
+/// Applies all instructions to the filings, and returns the skipped messages. Errors describe stored legs only if the
+/// role `may_read` them.
 fn run(
-    instructions: &[Instruction],
+    messages: &Messages,
+    skips_errors: bool,
     mut schedule: MessageSchedule,
     snapshot: &Snapshot,
     may_read: bool,
     cancel: &Cancel,
-) -> Result<MessageOutcome> {
-    let mut refused = MessagesRefused::default();
+) -> Result<(MessageOutcome, Vec<MessageError>)> {
+    let (mut refused, mut skipped) = (MessagesRefused::default(), messages.skipped.clone());
     with_offsets(snapshot, |offsets| {
-        for instruction in instructions {
+        for together in messages.instructions.chunk_by(Instruction::is_sent_with) {
             cancel.check()?;
-            let Err(mut error) = schedule.apply(instruction, offsets) else { continue };
-            if !may_read {
-                HIDDEN_CAUSE.clone_into(&mut error.cause);
-            }
-            let is_final = error.kind == MessageErrorKind::TooManyLegs;
-            refused.add(error);
-            if is_final {
-                break;
+            let apply = if skips_errors {
+                MessageSchedule::apply_or_skip
+            } else {
+                MessageSchedule::apply_together
+            };
+            for mut error in apply(&mut schedule, together, offsets) {
+                if !may_read {
+                    HIDDEN_CAUSE.clone_into(&mut error.cause);
+                }
+                let is_final = error.kind == MessageErrorKind::TooManyLegs
+                    || skipped.len() >= SKIPPED_MESSAGES_MAX;
+                if skips_errors && !is_final {
+                    skipped.push(error);
+                } else {
+                    refused.add(error);
+                }
+                if is_final {
+                    return Ok(());
+                }
             }
         }
         Ok(())
@@ -155,62 +174,7 @@ fn run(
         }
         return Err(error);
     }
-    if refused.count > 0 { Err(refusal(&refused)) } else { Ok(outcome) }
-}
-
-/// Sends the summary, and notices about the parts of the messages that had no effect.
-fn notify(
-    mut summary: SqlError,
-    report: &MessageReport,
-    messages: &Messages,
-    output: &mut CommandSink,
-) {
-    let count = report.registrations.len();
-    if count > 0 {
-        let names =
-            listed(report.registrations.iter().take(ERRORS_MAX).cloned().collect(), count, " ");
-        let noun = if count == 1 { "registration" } else { "registrations" };
-        summary.message = format!("{}; {count} {noun} not assigned ({names})", summary.message);
-    }
-    output.notice(Severity::Notice, summary);
-    let mut notice = |message: String| {
-        output.notice(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-    };
-    let ignored = messages.ignored.iter().take(ERRORS_MAX);
-    let ignored = ignored.map(|(number, code)| match messages.repeated.get(number) {
-        Some(line) => format!("message {number}: {code} changes nothing; the message that it repeats from line {line} is skipped"),
-        None => format!("message {number}: {code} changes nothing"),
-    });
-    report.remarks.iter().cloned().chain(ignored).for_each(&mut notice);
-    let omitted = report.remark_count.saturating_sub(ERRORS_MAX)
-        + messages.ignored.len().saturating_sub(ERRORS_MAX);
-    if omitted > 0 {
-        notice(format!("{omitted} more notices about single messages are omitted"));
-    }
-}
-
-/// Lists the legs that the messages have added again after a planner had removed them from their flight.
-fn notify_restored(restored: &[Leg], output: &mut CommandSink) {
-    if restored.is_empty() {
-        return;
-    }
-    let legs = restored.iter().take(ERRORS_MAX).map(describe).collect();
-    let message = "the messages add legs again that a planner had deleted or renumbered";
-    let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
-    output.notice(Severity::Notice, notice.with_detail(listed(legs, restored.len(), "\n")));
-}
-
-/// Lists the lines that were read as free text although they do not start with `SI`.
-fn warn_about_remarks(messages: &Messages, output: &mut CommandSink) {
-    if messages.remark_lines.is_empty() {
-        return;
-    }
-    let lines = messages.remark_lines.iter().map(|(number, text)| format!("line {number}: {text}"));
-    let warning =
-        SqlError::new(SqlState::WARNING, "lines after SI were read as a remark and not applied")
-            .with_detail(listed(lines.collect(), messages.remark_line_count, "\n"))
-            .with_hint("If the lines are an action, correct it and put a line // before it.");
-    output.notice(Severity::Warning, warning);
+    if refused.count > 0 { Err(refusal(&refused)) } else { Ok((outcome, skipped)) }
 }
 
 /// The stored state of the flights that messages refer to.
@@ -218,6 +182,7 @@ struct MessageMerge<'a> {
     snapshot: &'a Snapshot,
     filings: BTreeMap<FlightId, Filing>,
     stored: FxHashMap<LegId, LegRow>,
+    renumbered: FiledAttributes<'a>,
 }
 
 impl MessageMerge<'_> {
@@ -257,11 +222,10 @@ impl MessageMerge<'_> {
                 );
             }
         }
-        let mut renumbered = FiledAttributes::new(self.snapshot);
         for row in stored {
             if !filed_ids.contains(&row.leg.id) {
                 let attributes =
-                    renumbered.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank);
+                    self.renumbered.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank);
                 schedule.add(Leg { revision: 1, ..row.leg }, attributes, None, None);
             }
             self.stored.insert(row.leg.id, row);

@@ -21,6 +21,7 @@ mod counts;
 pub(crate) mod filing;
 mod flight;
 mod message_input;
+mod message_notices;
 mod messages;
 mod rotation;
 #[cfg(test)]

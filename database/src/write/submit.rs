@@ -12,7 +12,7 @@ use rotabase_raft::{Decided, Request, WriteError};
 
 use super::parts::Recomputation;
 use super::rows::StatementCommands;
-use crate::copy::{DistantOrigins, ground_times_given};
+use crate::copy::{SuspiciousLegs, ground_times_given};
 use crate::leg_ids::LegIdSource;
 use crate::read::blocking;
 use crate::session::access::Access;
@@ -194,11 +194,13 @@ pub(super) fn warn_of_suspicious_values(
             access.notices.add(notice.severity, notice.error);
         }
     } else if target == Target::Legs {
-        let mut origins = DistantOrigins::default();
+        let mut suspicious = SuspiciousLegs::default();
+        suspicious.ignores_seconds = access.has_written_seconds;
         for row in &changes.rows {
-            origins.note(&row.change.requests);
+            suspicious.note(&row.change.requests);
         }
-        if let Some(warning) = origins.warning() {
+        access.has_written_seconds |= suspicious.has_seconds;
+        for warning in suspicious.warnings() {
             access.notices.add(Severity::Warning, warning);
         }
     }

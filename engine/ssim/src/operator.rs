@@ -5,8 +5,9 @@
 
 use rotabase_engine::schedule::Carrier;
 
-use super::leg_fields;
+use super::attributes::SsimAttributes;
 use super::record::Line;
+use super::{codeshare, leg_fields};
 
 /// The segment data element that names the operating carrier's flight. [`DISCLOSURE`] names the carrier itself.
 const OPERATED_FLIGHT: &str = "050";
@@ -22,11 +23,22 @@ pub(super) fn of_leg(disclosure: u8, owner: [u8; 3]) -> Option<Carrier> {
 /// Returns the operating carrier after one more segment data record. `before` is the result so far.
 pub(super) fn of_segment(before: Option<Carrier>, element: &str, data: &str) -> Option<Carrier> {
     match element {
-        OPERATED_FLIGHT => data.get(..3).and_then(designator).or(before),
+        OPERATED_FLIGHT => {
+            let flight = codeshare::flight(data).map(|flight| flight.carrier);
+            data.get(..3).and_then(designator).or(flight).or(before)
+        }
         // For example `CPB/CORPORATE EXPRESS`.
         DISCLOSURE => before.or_else(|| data.split('/').next().and_then(designator)),
         _ => before,
     }
+}
+
+/// Returns the operating carrier that a leg's attributes name.
+pub(super) fn of_attributes(attributes: &SsimAttributes) -> Option<Carrier> {
+    let line = attributes.fields();
+    let owner = line.bytes(129, 131).try_into().expect("the value has three bytes");
+    let named = of_leg(line.bytes(149, 149)[0], owner);
+    attributes.segments().fold(named, |named, it| of_segment(named, it.element(), it.data))
 }
 
 /// Returns whether `element` identifies a kind of segment data that can name the operating carrier.

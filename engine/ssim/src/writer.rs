@@ -11,6 +11,7 @@ use rotabase_engine::schedule::{Carrier, DAY_MINUTES, FlightId, Leg, UtcTime};
 
 use super::attributes::SsimAttributes;
 use super::chain::{self, Chain, Moment, Shape, Written};
+use super::codeshare;
 use super::error::ERRORS_MAX;
 use super::expansion::Period;
 use super::operator;
@@ -38,6 +39,11 @@ pub struct SsimExportError {
 }
 
 impl SsimExportError {
+    /// Returns the limit of the format that a leg exceeds, if exports have to omit the leg for its own values.
+    pub fn reason_for(leg: &Leg) -> Option<&'static str> {
+        chain::shape(leg, None).err()
+    }
+
     pub(super) fn new(leg: &Leg, reason: &'static str) -> Self {
         Self { leg: Box::new(*leg), reason }
     }
@@ -80,6 +86,8 @@ pub struct SsimWriter {
     serial: u32,
     /// The airline whose trailer is pending. A trailer states whether another block follows, so it is written late.
     trailer: Option<Carrier>,
+    /// The first and the last date of each airline's cancelled legs.
+    cancelled: BTreeMap<Carrier, (i32, i32)>,
 }
 
 /// A chain and its period of days of origin. Each leg of the chain becomes one record.
@@ -115,6 +123,7 @@ impl SsimWriter {
             records: 0,
             serial: 0,
             trailer: None,
+            cancelled: BTreeMap::new(),
         }
     }
 
@@ -122,6 +131,16 @@ impl SsimWriter {
     #[must_use]
     pub fn in_utc(self) -> Self {
         Self { mode: TimeMode::Utc, ..self }
+    }
+
+    /// Extends the period of an airline's schedule to the date of a cancelled leg, so that a receiver that replaces the
+    /// schedule cancels it too. Call this before adding legs.
+    pub fn cover_cancelled(&mut self, leg: &Leg) {
+        let Ok(shape) = chain::shape(leg, None) else { return };
+        let shift = moments(&shape, self.mode).0.days - moments(&shape, TimeMode::Local).0.days;
+        let date = leg.designator.day_of_origin.0 + shift;
+        let period = self.cancelled.entry(leg.carrier()).or_insert((date, date));
+        *period = (period.0.min(date), period.1.max(date));
     }
 
     /// Adds a leg without attributes, and appends any completed records to `out`. Legs must arrive in flight order. The
@@ -223,8 +242,10 @@ impl SsimWriter {
 
     fn write_carrier(&mut self, carrier: Carrier, series: &[Series], out: &mut Vec<u8>) {
         let (today, minutes) = self.today();
-        let from = series.iter().map(|it| it.period.from + it.first_days(self.mode)).min();
-        let to = series.iter().map(|it| it.period.to + it.first_days(self.mode)).max();
+        let (first, last) = self.cancelled.remove(&carrier).unzip();
+        let from =
+            series.iter().map(|it| it.period.from + it.first_days(self.mode)).chain(first).min();
+        let to = series.iter().map(|it| it.period.to + it.first_days(self.mode)).chain(last).max();
         let (from, to) = (from.unwrap_or(today), to.unwrap_or(today));
         let mut line = Line::new(b'2');
         line.put(2, if self.mode == TimeMode::Utc { b"U" } else { b"L" });
@@ -243,11 +264,7 @@ impl SsimWriter {
     fn write_leg(&mut self, series: &Series, at: usize, shape: &Shape, out: &mut Vec<u8>) {
         let mut leg = leg_line(series, at, shape, self.mode);
         let segments = || shape.attributes.iter().flat_map(SsimAttributes::segments);
-        let owner = leg.bytes(129, 131).try_into().expect("the value has three bytes");
-        let named = segments()
-            .fold(operator::of_leg(leg.bytes(149, 149)[0], owner), |named, it| {
-                operator::of_segment(named, it.element(), it.data)
-            });
+        let named = shape.attributes.as_ref().and_then(operator::of_attributes);
         // If a planner has changed the operating carrier, the leg overrides the imported attributes.
         let is_as_named =
             named.filter(|it| *it != series.flight.carrier) == shape.operating_carrier;
@@ -260,7 +277,11 @@ impl SsimWriter {
             line.put(2, leg.bytes(2, 14));
             line.put(28, leg.bytes(128, 128));
             segment.put(&mut line, shape.departure_airport, shape.arrival_airport);
-            self.write(&line, segment.data, out);
+            // Earlier releases stored the flights of a message in the message's form, which has no blanks.
+            let element = segment.element().parse().ok().filter(|_| !segment.data.contains(' '));
+            for data in codeshare::record_data(element.unwrap_or(0), segment.data) {
+                self.write(&line, &data, out);
+            }
         }
     }
 

@@ -29,6 +29,16 @@ impl Snapshot {
         Ok(found)
     }
 
+    /// Calls `visit` with each flight that has a filing.
+    pub fn each_filing(&self, visit: &mut dyn FnMut(FlightId, &Filing)) -> Result<()> {
+        let all = Range::prefix(Key::table(table::FILINGS));
+        self.visit(&all, Direction::Forward, &mut |key, value| {
+            let (flight, filing) = read_filing(key, value)?;
+            visit(flight, &filing);
+            Ok(ControlFlow::Continue(()))
+        })
+    }
+
     /// Returns the carrier's flights that have legs or a filing, in ascending order.
     pub fn flights_of_carrier(&self, carrier: Carrier) -> Result<Vec<FlightId>> {
         let mut flights = self.flights_in(table::DESIGNATORS, carrier)?;

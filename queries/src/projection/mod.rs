@@ -81,7 +81,6 @@ mod zone_table;
 pub use assignment::{AssignedRotation, Ends, OtherEnds};
 pub use changes::{CHANGES_MAX, Changes, Since, part_of};
 pub use count::{Count, Estimates};
-pub use flight_changes::LegEdit;
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};

@@ -255,8 +255,9 @@ pub struct CopyTo {
 pub enum CopySource {
     /// A table or a query.
     Plan(Plan),
-    /// The schedule as an SSIM file. With a condition, the plan returns the matching rows of `legs` in flight order.
-    Ssim(Option<Plan>),
+    /// The schedule as an SSIM file. A condition comes with a plan that returns the matching rows of `legs` in flight
+    /// order.
+    Ssim(Option<(Plan, Expr)>),
     /// Recent changes as SSM and ASM messages, optionally filtered by a condition over the columns of `legs`.
     Messages(Option<Expr>),
     /// A subscription.

@@ -86,6 +86,12 @@ pub struct MessageCopy {
     pub sent_on: Option<String>,
     /// The point in time from which changes are written, as unparsed text.
     pub since: Option<String>,
+    /// The point in time up to which changes are written, as unparsed text.
+    pub until: Option<String>,
+    /// The last day of origin that is written as an ASM, as unparsed text.
+    pub asm_until: Option<String>,
+    /// Whether `ON_ERROR` is `ignore` rather than `stop`, if it is specified.
+    pub skips_errors: Option<bool>,
     /// Whether `TIME_MODE` is `utc` rather than `local`, if it is specified.
     pub utc: Option<bool>,
 }

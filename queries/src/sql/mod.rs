@@ -28,6 +28,7 @@ mod template;
 mod utility;
 mod view_references;
 
+pub use bind::copy_schedule::selects_schedule;
 pub use bind::privileges::{RequiredPrivileges, Requirement};
 pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};

@@ -11,10 +11,9 @@ use super::days::{
     inherit_sources, select,
 };
 use super::edits::EditFinder;
-use super::elements::set_segments;
 use super::error::{Cause, MessageErrorKind};
-use super::instruction::{Action, DatePeriod, Element, Kind, LegLine};
-use super::routing::Router;
+use super::instruction::{Action, DatePeriod, Element, Kind, LegLine, Route};
+use super::routing::{Router, overlap_text};
 use crate::leg_id::leg_id;
 use crate::series;
 use crate::value::{self, TimeMode};
@@ -29,11 +28,38 @@ struct Target<'a> {
     elements: &'a [Element],
 }
 
+/// Two legs that a TIM has made overlap. A later instruction of the same message can still separate them.
+pub(super) struct Overlap {
+    flight: FlightId,
+    day: i32,
+    date: i32,
+    kind: Kind,
+    legs: [Route; 2],
+}
+
+impl Overlap {
+    /// Fails if the legs still overlap.
+    pub(super) fn check(&self, flights: &BTreeMap<FlightId, FlightDays>) -> Result<(), Cause> {
+        let day = flights.get(&self.flight).and_then(|days| days.get(&self.day));
+        let leg =
+            |route| Some(day?.visible(self.kind).iter().find(|it| it.route() == route)?.leg.block);
+        match self.legs.map(leg) {
+            [Some(before), Some(next)] if next.departure() < before.arrival() => {
+                Err(Cause::syntax(overlap_text(self.legs[1], self.date)))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
 /// Applies one instruction to the flights that the messages refer to.
 pub(super) struct Editor<'a> {
     pub(super) router: Router<'a>,
     pub(super) flights: &'a mut BTreeMap<FlightId, FlightDays>,
     pub(super) edits: EditFinder<'a>,
+    pub(super) overlaps: Vec<Overlap>,
+    /// The selected legs that the flight lacks on dates on which it has others, with these dates.
+    pub(super) missing: BTreeMap<Route, Vec<i32>>,
 }
 
 impl<'a> Editor<'a> {
@@ -65,7 +91,7 @@ impl<'a> Editor<'a> {
         let flight = AggregateId::Flight(it.flight);
         let subject = match it.action {
             Action::Rin => format!("flight {flight} has no such cancelled leg"),
-            _ if it.stations.is_empty() && it.action != Action::Tim => {
+            _ if it.routes().is_empty() => {
                 format!("flight {flight} does not operate")
             }
             _ => format!("flight {flight} does not operate these legs"),
@@ -84,6 +110,12 @@ impl<'a> Editor<'a> {
         }
         if !absent.is_empty() && it.action != Action::Skd {
             self.router.report.remark(it, &format!("{subject} on {}", describe(absent)));
+        }
+        for ((from, to), dates) in std::mem::take(&mut self.missing) {
+            self.router.report.remark(
+                it,
+                &format!("flight {flight} has no leg {from}-{to} on {}", describe(dates)),
+            );
         }
         Ok(())
     }
@@ -168,8 +200,8 @@ impl<'a> Editor<'a> {
         let is_replaceable = |planned: &PlannedLeg| {
             it.states_operation() && !it.legs.is_empty() && self.edits.is_removed(planned)
         };
-        let is_whole =
-            matches!(it.action, Action::Cnl | Action::Skd | Action::Flt) && it.stations.is_empty();
+        let is_whole = matches!(it.action, Action::Cnl | Action::Skd | Action::Flt)
+            && (it.routes().is_empty() || (it.kind, it.action) == (Kind::Ssm, Action::Cnl));
         let is_filed = |day: &FlightDay, airport| {
             day.effective()
                 .iter()
@@ -280,7 +312,16 @@ impl<'a> Editor<'a> {
         let mut legs = self.take(target.selection);
         self.edits.record(it, target.date, &legs);
         let was_on_its_day = first_leg(&legs).is_some_and(|first| local_date(first) == day);
+        let (mut missing, mut overlaps) = (it.routes(), Vec::new());
+        missing.retain(|route| legs.iter().all(|it| it.route() != *route));
         let is_applied = match it.action {
+            Action::Cnl
+                if it.kind == Kind::Ssm && !legs.iter().all(|leg| it.lists(leg.route())) =>
+            {
+                return Err(Cause::syntax(
+                    "CNL in an SSM cancels all legs, so it cannot name single legs",
+                ));
+            }
             Action::Cnl | Action::Skd | Action::Rin => {
                 self.cancel_or_reinstate(target.selection, &mut legs)
             }
@@ -293,18 +334,32 @@ impl<'a> Editor<'a> {
                 }
                 true
             }
-            Action::Tim => self.retime(target, &mut legs)?,
+            Action::Tim => self.retime(target, &mut legs, &mut overlaps)?,
             _ => self.set_details(target, &mut legs),
         };
         // In UTC, new times can put a series on other local dates. An ASM keeps the day of origin, as a delay does.
         let may_move =
             was_basic && was_on_its_day && (it.kind, it.mode) == (Kind::Ssm, TimeMode::Utc);
         let first = first_leg(&legs).filter(|first| may_move && utc_date(first) == target.date);
-        match first.map(local_date).filter(|new_day| *new_day != day) {
-            Some(new_day) if self.day(it.flight, new_day).ad_hoc.is_none() => {
-                moved.push((new_day, legs));
-            }
-            _ => self.insert(it.flight, day, legs),
+        let new_day =
+            first.map(local_date).filter(|new_day| self.day(it.flight, *new_day).ad_hoc.is_none());
+        let (flight, date, kind, new_day) =
+            (it.flight, target.date, it.kind, new_day.unwrap_or(day));
+        self.overlaps.extend(overlaps.into_iter().map(|legs| Overlap {
+            flight,
+            day: new_day,
+            date,
+            kind,
+            legs,
+        }));
+        missing.retain(|route| is_applied && legs.iter().all(|it| it.route() != *route));
+        for route in missing {
+            self.missing.entry(route).or_default().push(date);
+        }
+        if new_day == day {
+            self.insert(flight, day, legs);
+        } else {
+            moved.push((new_day, legs));
         }
         if was_basic && !is_applied {
             self.day(it.flight, day).ad_hoc = None;
@@ -314,10 +369,8 @@ impl<'a> Editor<'a> {
 
     fn cancel_or_reinstate(&mut self, selection: Selection, legs: &mut Vec<PlannedLeg>) -> bool {
         let it = self.router.instruction;
-        let is_listed = |planned: &mut PlannedLeg| {
-            selection.contains(planned)
-                && it.lists(planned.leg.designator.departure_airport, planned.leg.arrival_airport)
-        };
+        let is_listed =
+            |planned: &mut PlannedLeg| selection.contains(planned) && it.lists(planned.route());
         let mut is_restored = false;
         for planned in legs.iter_mut().filter(|_| it.action == Action::Rin) {
             if is_listed(planned) && self.edits.is_removed(planned) {
@@ -341,12 +394,16 @@ impl<'a> Editor<'a> {
         to.len() > before || is_restored || it.withdraws_ad_hoc
     }
 
-    fn retime(&mut self, target: Target<'_>, legs: &mut [PlannedLeg]) -> Result<bool, Cause> {
+    /// Applies TIM, and sets `overlaps` to the legs that it makes overlap.
+    fn retime(
+        &mut self,
+        target: Target<'_>,
+        legs: &mut [PlannedLeg],
+        overlaps: &mut Vec<[Route; 2]>,
+    ) -> Result<bool, Cause> {
         let it = self.router.instruction;
-        let route = |line: &LegLine| (line.departure.airport, line.arrival.airport);
-        let flies = |planned: &PlannedLeg, line| {
-            (planned.leg.designator.departure_airport, planned.leg.arrival_airport) == route(line)
-        };
+        let route = LegLine::route;
+        let flies = |planned: &PlannedLeg, line| planned.route() == route(line);
         let mut indexes = Vec::with_capacity(it.legs.len());
         for line in &it.legs {
             let listed = it.legs.iter().filter(|other| route(other) == route(line)).count();
@@ -363,11 +420,10 @@ impl<'a> Editor<'a> {
             };
             indexes.push(at);
         }
-        let times = self.router.times(&it.legs, target.date, legs)?;
-        set_segments(legs, &it.segments);
-        for ((at, line), times) in indexes.into_iter().zip(&it.legs).zip(times) {
+        *overlaps = self.router.retime(target.date, legs, &indexes)?;
+        self.router.set_segments(legs);
+        for (at, line) in indexes.into_iter().zip(&it.legs) {
             let planned = &mut legs[at];
-            times.apply(&mut planned.leg);
             planned.set_passenger_times(line);
             planned.set_elements(it.elements.iter().chain(target.elements).chain(&line.elements));
             planned.is_named = true;
@@ -376,25 +432,31 @@ impl<'a> Editor<'a> {
     }
 
     /// Applies EQT, CON or ADM.
-    fn set_details(&self, target: Target<'_>, legs: &mut [PlannedLeg]) -> bool {
+    fn set_details(&mut self, target: Target<'_>, legs: &mut [PlannedLeg]) -> bool {
         let it = self.router.instruction;
-        let route = |planned: &PlannedLeg| {
-            (planned.leg.designator.departure_airport, planned.leg.arrival_airport)
-        };
-        let is_listed = |planned: &PlannedLeg| it.lists(route(planned).0, route(planned).1);
+        let is_listed = |planned: &PlannedLeg| it.lists(planned.route());
         if !legs.iter().any(is_listed) {
             return false;
         }
-        set_segments(legs, &it.segments);
         for planned in legs.iter_mut().filter(|planned| is_listed(planned)) {
-            match (it.action, &it.equipment) {
-                (Action::Eqt, Some(equipment)) => planned.set_equipment(equipment),
-                (Action::Con, Some(equipment)) => planned.set_cabin(equipment.cabin.as_ref()),
-                _ => {}
+            let Some(equipment) = &it.equipment else { break };
+            let types = (equipment.service_type, equipment.aircraft_type);
+            if it.action == Action::Eqt {
+                planned.set_equipment(equipment);
+                continue;
             }
-            let own = route(planned);
-            let lines =
-                it.legs.iter().filter(|line| (line.departure.airport, line.arrival.airport) == own);
+            planned.set_cabin(equipment.cabin.as_ref());
+            if types != (planned.leg.service_type, planned.leg.aircraft_type) {
+                self.router.remark_once(
+                    "CON ignores the service type and the aircraft type, which EQT changes"
+                        .to_owned(),
+                );
+            }
+        }
+        self.router.set_segments(legs);
+        for planned in legs.iter_mut().filter(|planned| is_listed(planned)) {
+            let own = planned.route();
+            let lines = it.legs.iter().filter(|line| line.route() == own);
             let of_equipment = it.equipment.iter().flat_map(|it| &it.elements);
             let elements = it.elements.iter().chain(target.elements).chain(of_equipment);
             planned.set_elements(elements.chain(lines.flat_map(|line| &line.elements)));
@@ -468,7 +530,7 @@ impl<'a> Editor<'a> {
         let mode = self.router.instruction.mode;
         let lines: Vec<LegLine> = legs.iter().map(|it| it.as_line(from, mode)).collect();
         let mut copies = legs.to_vec();
-        for (copy, times) in copies.iter_mut().zip(self.router.times(&lines, to, legs)?) {
+        for (copy, times) in copies.iter_mut().zip(self.router.times(&lines, to, legs, true)?) {
             times.apply(&mut copy.leg);
             copy.is_named = true;
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use rotabase_engine::schedule::{AirportCode, Leg};
 
 use super::clock::{local_date, utc_date};
-use super::instruction::Kind;
+use super::instruction::{Kind, Route};
 use crate::attributes::SsimAttributes;
 use crate::value::TimeMode;
 
@@ -26,6 +26,12 @@ pub(super) struct PlannedLeg {
     pub(super) is_named: bool,
     /// Whether a message has stated that the leg operates.
     pub(super) is_stated: bool,
+}
+
+impl PlannedLeg {
+    pub(super) fn route(&self) -> Route {
+        (self.leg.designator.departure_airport, self.leg.arrival_airport)
+    }
 }
 
 /// The legs of a day that an ASM has changed.

@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, DayOfOrigin, FlightId,
 
 use super::clock::{self, UtcOffsets};
 use super::elements::{self, NIL, OPERATING_CARRIER};
-use super::instruction::{Action, Cabin, Element, Kind, SegmentLine};
+use super::instruction::{Action, Cabin, Element, Kind, OVERLAP_REMARK, SegmentLine};
 use super::syntax::STATIONS_MAX;
 use crate::attributes::SsimAttributes;
 use crate::record::EQUIPMENT_VARIES;
@@ -14,6 +14,9 @@ use crate::value::TimeMode;
 
 /// The days from a flight's date that both kinds of message can represent.
 const VARIATIONS: std::ops::RangeInclusive<i32> = -2..=9;
+
+/// The maximum length of a line in a teletype message.
+const LINE_BYTES_MAX: usize = 69;
 
 /// A leg with the attributes that messages carry.
 #[derive(Clone, Debug)]
@@ -106,6 +109,7 @@ pub(super) struct Body {
     pub(super) stations: String,
     /// The equipment and leg lines.
     pub(super) lines: Vec<String>,
+    /// The segment lines and the remark.
     pub(super) segments: Vec<String>,
     pub(super) renumbered: Option<FlightId>,
 }
@@ -154,9 +158,16 @@ impl Notation<'_> {
             Some(pairs) if before.len() == after.len() => {
                 let changed: Vec<_> =
                     pairs.into_iter().filter(|(old, new)| !old.is_like(new)).collect();
-                if changed.iter().all(|(old, new)| {
-                    old.cabin == new.cabin && old.has_equipment_of(new) && old.has_elements_of(new)
-                }) {
+                // A receiver refuses a TIM that puts a leg before its predecessor.
+                let keeps_order = !overlaps(after)
+                    && before.iter().map(SentLeg::route).eq(after.iter().map(SentLeg::route));
+                if keeps_order
+                    && changed.iter().all(|(old, new)| {
+                        old.cabin == new.cabin
+                            && old.has_equipment_of(new)
+                            && old.has_elements_of(new)
+                    })
+                {
                     let legs: Vec<&SentLeg> = changed.iter().map(|it| it.1).collect();
                     return Some(Body { lines: self.leg_lines(&legs)?, ..Body::of(Action::Tim) });
                 }
@@ -199,8 +210,9 @@ impl Notation<'_> {
                 line.push_str(&leg.operator_element());
             }
             body.lines.push(line);
-            body.segments.extend(leg.segments.iter().map(segment_line));
+            body.segments.extend(leg.segments.iter().flat_map(wrapped));
         }
+        body.segments.extend(overlaps(legs).then(|| OVERLAP_REMARK.to_owned()));
         Some(body)
     }
 
@@ -230,9 +242,8 @@ impl Notation<'_> {
         if !calls.iter().all(|(_, days, _)| VARIATIONS.contains(days)) {
             return None;
         }
-        // Without any day, a reader moves a leg that departs before the previous arrival to the next day.
-        let overlaps =
-            legs.windows(2).any(|it| it[1].leg.block.departure() < it[0].leg.block.arrival());
+        // Without a day, other readers move a leg that departs before the previous arrival to the next day.
+        let overlaps = overlaps(legs.iter().copied());
         let has_days = overlaps || calls.iter().any(|(_, days, _)| *days != 0);
         let text = |&(airport, days, minutes): &(AirportCode, i32, i64)| {
             let minutes = minutes - i64::from(days) * DAY_MINUTES;
@@ -248,6 +259,13 @@ impl Notation<'_> {
         };
         Some(calls.chunks_exact(2).map(|it| format!("{} {}", text(&it[0]), text(&it[1]))).collect())
     }
+}
+
+/// Returns whether a leg departs before the previous one arrives.
+fn overlaps<'l>(legs: impl IntoIterator<Item = &'l SentLeg>) -> bool {
+    !legs
+        .into_iter()
+        .is_sorted_by(|one, next| one.leg.block.arrival() <= next.leg.block.departure())
 }
 
 /// Describes changes that keep the times as one EQT, CON or ADM, if one fits. The flight has `count` legs.
@@ -269,8 +287,11 @@ fn other_details(changed: &[(&SentLeg, &SentLeg)], count: usize) -> Option<Body>
         return None;
     }
     let mut body = Body::of(Action::Adm);
-    let operated =
-        changed.iter().filter(|(old, new)| old.leg.operating_carrier != new.leg.operating_carrier);
+    // Removing the segment data that names the operating carrier would remove that carrier too.
+    let operated = changed.iter().filter(|(old, new)| {
+        old.leg.operating_carrier != new.leg.operating_carrier
+            || (new.leg.operating_carrier.is_some() && old.segments != new.segments)
+    });
     let operated: Vec<&SentLeg> = operated.map(|it| it.1).collect();
     if let Some(first) = operated.first() {
         let is_uniform =
@@ -284,9 +305,9 @@ fn other_details(changed: &[(&SentLeg, &SentLeg)], count: usize) -> Option<Body>
             old.segments.iter().filter(|old| new.segments.iter().all(|it| key(it) != key(old)))
         {
             let element = Element { number: removed.element.number, value: NIL.to_owned() };
-            body.segments.push(segment_line(&SegmentLine { element, ..*removed }));
+            body.segments.push(SegmentLine { element, ..*removed }.to_string());
         }
-        body.segments.extend(new.segments.iter().map(segment_line));
+        body.segments.extend(new.segments.iter().flat_map(wrapped));
     }
     Some(body)
 }
@@ -302,9 +323,19 @@ fn leg_list(legs: &[&SentLeg], count: usize) -> Option<String> {
     Some(stations.map(|it| it.to_string()).collect::<Vec<_>>().join("/"))
 }
 
-fn segment_line(SegmentLine { board, off, element }: &SegmentLine) -> String {
-    let point =
-        |point: &Option<AirportCode>| point.map_or_else(|| "QQQ".to_owned(), |it| it.to_string());
-    let separator = if element.value.is_empty() { "" } else { "/" };
-    format!("{}{} {}{separator}{}", point(board), point(off), element.number, element.value)
+/// Formats a segment line. A long value is split between its words or flights, and each part repeats the element.
+fn wrapped(line: &SegmentLine) -> Vec<String> {
+    let mut rest = line.element.value.as_str();
+    let room = LINE_BYTES_MAX - (line.to_string().len() - rest.len());
+    let mut parts = Vec::new();
+    while rest.len() > room {
+        let separator = rest[..=room].rfind(['/', ' ']).filter(|at| *at > 0);
+        parts.push(&rest[..separator.unwrap_or(room)]);
+        rest = &rest[separator.map_or(room, |at| at + 1)..];
+    }
+    let with_value = |value: &str| {
+        let element = Element { number: line.element.number, value: value.trim().to_owned() };
+        SegmentLine { element, ..*line }.to_string()
+    };
+    parts.into_iter().chain([rest]).map(with_value).collect()
 }

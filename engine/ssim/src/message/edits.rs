@@ -64,25 +64,16 @@ impl<'a> EditFinder<'a> {
         if it.states_operation() {
             return;
         }
-        let is_named = |(from, to): (AirportCode, AirportCode)| {
-            if it.action == Action::Tim {
-                it.legs
-                    .iter()
-                    .any(|line| (line.departure.airport, line.arrival.airport) == (from, to))
-            } else {
-                it.lists(from, to)
-            }
-        };
         for planned in legs {
             let filed = route(&planned.leg);
-            let (found, text) = match (self.edit(planned), is_named(filed)) {
+            let (found, text) = match (self.edit(planned), it.lists(filed)) {
                 (Some(PlannerEdit::Deleted), true) if it.action != Action::Skd => {
                     (&mut self.removed, "deleted".to_owned())
                 }
                 (Some(PlannerEdit::Renumbered(flight)), true) => {
                     (&mut self.removed, format!("renumbered to {}", AggregateId::Flight(flight)))
                 }
-                (Some(PlannerEdit::Rerouted(from, to)), false) if is_named((from, to)) => {
+                (Some(PlannerEdit::Rerouted(from, to)), false) if it.lists((from, to)) => {
                     (&mut self.rerouted, format!("{}-{} to {from}-{to}", filed.0, filed.1))
                 }
                 _ => continue,

@@ -6,9 +6,9 @@ use super::days::PlannedLeg;
 use super::instruction::{Cabin, Element, Equipment, SegmentLine};
 use super::syntax;
 use crate::attributes::SsimAttributes;
-use crate::operator;
 use crate::record::{DEFAULT_CLASSES, Line};
 use crate::segment::Segment;
+use crate::{codeshare, operator};
 
 /// The value that removes an element.
 pub(super) const NIL: &str = "NIL";
@@ -31,6 +31,46 @@ const MODIFIERS: Field = (96, 5);
 const CONFIGURATION: Field = (173, 20);
 const TERMINALS: [(u32, Field); 2] = [(DEPARTURE_TERMINAL, (53, 2)), (ARRIVAL_TERMINAL, (71, 2))];
 
+/// The value of a field whose content is too long for it, and is in the segment data instead.
+const OVERFLOW: &str = "XX";
+
+/// The fields of a cabin, each with the element that holds its overflow.
+const CABIN_FIELDS: [(u32, Field); 3] = [(106, CLASSES), (107, MODIFIERS), (108, CONFIGURATION)];
+
+/// Returns why all or part of an element is not stored, and whether the rest is. Removes that part from its value.
+pub(super) fn unstored_part(
+    element: &mut Element,
+    is_on_segment: bool,
+) -> Option<(&'static str, bool)> {
+    let Element { number, value } = element;
+    let (first, rest) = value.split_once('/').unwrap_or((value, ""));
+    let (is_valid, is_whole) = match (*number, is_on_segment) {
+        (ARRIVAL_TERMINAL | DEPARTURE_TERMINAL, true) => (value.len() <= 2, true),
+        (SEGMENT_ELEMENT_MIN.., true) => (true, true),
+        (SEGMENT_ELEMENT_MIN.., false) => {
+            return Some(("this element belongs on a segment line", false));
+        }
+        (7 | 8, _) => return Some(("meals and traffic restrictions are not stored", false)),
+        (_, true) => return Some(("this element belongs on a leg line", false)),
+        (1, _) => (joint_operation(value).len() <= 9, true),
+        (OPERATING_CARRIER | WET_LEASE_CARRIER, _) => {
+            (first.parse::<Carrier>().is_ok(), rest.is_empty())
+        }
+        (6, _) => (
+            syntax::designator(first).is_ok(),
+            rest.is_empty() || (rest.len() == 1 && syntax::is_digits(rest)),
+        ),
+        _ => (first.len() <= 3, rest.is_empty()),
+    };
+    if !is_valid && value != NIL {
+        return Some(("the value does not fit the element", false));
+    }
+    (!is_whole).then(|| {
+        value.truncate(value.find('/').unwrap_or(value.len()));
+        ("the part after the first value is not stored", true)
+    })
+}
+
 /// Replaces a field. A value that is too long leaves it blank.
 fn put(line: &mut Line, (first, width): Field, value: &str) {
     let value = if value.len() > width || value == NIL { "" } else { value };
@@ -50,12 +90,35 @@ impl PlannedLeg {
     }
 
     pub(super) fn set_cabin(&mut self, cabin: Option<&Cabin>) {
-        let Some(cabin) = cabin else { return };
-        self.attributes = self.attributes.edited(|line, _| {
-            put(line, CLASSES, &cabin.classes);
-            put(line, MODIFIERS, &cabin.modifiers);
-            put(line, CONFIGURATION, &cabin.configuration);
+        let Some(Cabin { classes, modifiers, configuration }) = cabin else { return };
+        let board = usize::try_from(self.leg.leg_sequence - 1).unwrap_or(0);
+        self.attributes = self.attributes.edited(|line, texts| {
+            for ((number, field), value) in
+                CABIN_FIELDS.into_iter().zip([classes, modifiers, configuration])
+            {
+                let overflows = value.len() > field.1;
+                put(line, field, if overflows { OVERFLOW } else { value });
+                let is_other = |it: Segment<'_>| it.element().parse() != Ok(number);
+                texts.retain(|text| value == OVERFLOW || Segment::read(text).is_some_and(is_other));
+                texts.extend(
+                    overflows.then(|| Segment::text((board, board + 1), number, None, value)),
+                );
+            }
         });
+    }
+
+    /// Returns the cabin with the values that overflow into segment data.
+    pub(super) fn whole_cabin(&self) -> Cabin {
+        let Cabin { classes, modifiers, configuration } = cabin(&self.attributes);
+        let whole = |value: String, (number, _): (u32, Field)| {
+            let own = self.attributes.segments().find(|it| it.element().parse() == Ok(number));
+            own.filter(|_| value == OVERFLOW).map_or(value, |it| it.data.to_owned())
+        };
+        Cabin {
+            classes: whole(classes, CABIN_FIELDS[0]),
+            modifiers: whole(modifiers, CABIN_FIELDS[1]),
+            configuration: whole(configuration, CABIN_FIELDS[2]),
+        }
     }
 
     /// Applies the elements of flight, period, equipment and leg lines. Of equal elements, the last one counts.
@@ -106,9 +169,12 @@ fn onward_flight(value: &str) -> String {
 }
 
 /// Applies segment lines to the legs of one departure. Each is stored with the leg on which its segment starts.
-/// Returns whether any line matches a segment.
-pub(super) fn set_segments(legs: &mut [PlannedLeg], lines: &[SegmentLine]) -> bool {
-    let mut is_matched = false;
+/// Returns the lines that match no segment.
+pub(super) fn set_segments<'l>(
+    legs: &mut [PlannedLeg],
+    lines: &'l [SegmentLine],
+) -> Vec<&'l SegmentLine> {
+    let mut unmatched: Vec<&SegmentLine> = lines.iter().collect();
     for board in 0..legs.len() {
         let leg = legs[board].leg;
         let off = |line: &SegmentLine| {
@@ -118,14 +184,14 @@ pub(super) fn set_segments(legs: &mut [PlannedLeg], lines: &[SegmentLine]) -> bo
             let boards = line.board.is_none_or(|it| it == leg.designator.departure_airport);
             boards.then_some((off, legs[off].leg.arrival_airport))
         };
+        unmatched.retain(|line| off(line).is_none());
         let own: Vec<_> =
             lines.iter().filter_map(|line| Some((off(line)?, &line.element))).collect();
         if !own.is_empty() {
-            is_matched = true;
             set_own_segments(&mut legs[board], board, &own);
         }
     }
-    is_matched
+    unmatched
 }
 
 /// Replaces the segment data of one leg. Each element has the index and the airport of its last leg.
@@ -136,6 +202,7 @@ fn set_own_segments(
 ) {
     let leg = &mut planned.leg;
     let (departure, arrival) = (leg.designator.departure_airport, leg.arrival_airport);
+    let (before, mut stated) = (operator::of_attributes(&planned.attributes), None);
     planned.is_named = true;
     planned.attributes = planned.attributes.edited(|line, texts| {
         texts.retain(|text| {
@@ -151,21 +218,20 @@ fn set_own_segments(
                 put(line, *field, value);
             } else if *number >= SEGMENT_ELEMENT_MIN && value != NIL {
                 let other = Some(*airport).filter(|it| *it != arrival);
-                texts.push(Segment::text((board, off + 1), *number, other, value));
-                let named = named_operator(*number, value)
-                    .map(|it| Some(it).filter(|it| *it != leg.carrier()));
-                leg.operating_carrier = named.unwrap_or(leg.operating_carrier);
+                for data in codeshare::record_data(*number, value) {
+                    texts.push(Segment::text((board, off + 1), *number, other, &data));
+                    stated = operator::of_segment(stated, &format!("{number:03}"), &data);
+                }
             }
         }
     });
-}
-
-fn named_operator(number: u32, value: &str) -> Option<Carrier> {
-    // The flight number may directly follow a two-character airline, unlike in a record.
-    let flight = syntax::designator(value).ok().filter(|_| number == 50);
-    flight
-        .map(|it| it.carrier)
-        .or_else(|| operator::of_segment(None, &format!("{number:03}"), value))
+    let after = operator::of_attributes(&planned.attributes);
+    if stated.is_some() || after != before {
+        leg.operating_carrier = stated.or(after).filter(|it| *it != leg.carrier());
+        if leg.operating_carrier.is_none() {
+            planned.attributes = planned.attributes.edited(|line, _| line.put(149, b" "));
+        }
+    }
 }
 
 /// Returns the cabin of a leg. A leg without classes and configuration has [`DEFAULT_CLASSES`].
@@ -199,9 +265,9 @@ pub(super) fn segment_lines(leg: &Leg, attributes: &SsimAttributes) -> Vec<Segme
             && number != syntax::UTC_OFFSET_ELEMENT
             && segment.data.is_ascii();
         // A planner may have changed the operating carrier since the data was filed.
-        let named = named_operator(number, segment.data);
+        let named = operator::of_segment(None, segment.element(), segment.data);
         if is_writable && named.is_none_or(|it| Some(it) == leg.operating_carrier) {
-            lines.push(line(off, number, segment.data.to_owned()));
+            lines.push(line(off, number, codeshare::message_data(number, segment.data)));
         }
     }
     lines

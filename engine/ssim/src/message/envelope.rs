@@ -10,36 +10,39 @@ pub(super) struct InputLine {
     pub(super) text: String,
 }
 
+impl InputLine {
+    /// Returns the words, of which there is at least one.
+    pub(super) fn words(&self) -> Vec<&str> {
+        self.text.split(' ').collect()
+    }
+}
+
 /// The lines of one message.
 #[derive(Debug)]
 pub(super) struct MessageText<'a> {
     pub(super) kind: Kind,
     /// The number of the line `SSM` or `ASM`.
     pub(super) line: u64,
+    /// The envelope lines between that line and the body.
+    pub(super) heading: &'a [InputLine],
     pub(super) body: &'a [InputLine],
     /// The envelope lines between the body and the next message.
     pub(super) trailer: &'a [InputLine],
 }
 
-/// Normalises line ends, blanks and case. Control characters count as blanks, and other non-ASCII bytes become `?`.
+/// Normalises line ends, blanks and case. Control characters and Unicode spaces count as blanks, and other non-ASCII
+/// characters become `?`.
 pub(super) fn lines(input: &[u8]) -> Vec<InputLine> {
-    let input = input.strip_prefix(b"\xef\xbb\xbf").unwrap_or(input);
-    let line_end = if input.contains(&b'\n') { b'\n' } else { b'\r' };
+    let input = String::from_utf8_lossy(input);
+    let line_end = if input.contains('\n') { '\n' } else { '\r' };
+    let is_blank = |it: char| it.is_whitespace() || it.is_control() || it == '\u{feff}';
+    let printable = |it: char| if it.is_ascii() { it.to_ascii_uppercase() } else { '?' };
     let mut lines = Vec::new();
-    for (number, bytes) in (1..).zip(input.split(|byte| *byte == line_end)) {
-        let mut text = String::with_capacity(bytes.len());
-        for word in bytes.split(|byte| *byte <= b' ').filter(|word| !word.is_empty()) {
-            if !text.is_empty() {
-                text.push(' ');
-            }
-            let printable = |byte: &u8| if byte.is_ascii_graphic() { *byte } else { b'?' };
-            text.extend(word.iter().map(|byte| char::from(printable(byte).to_ascii_uppercase())));
-        }
+    for (number, line) in (1..).zip(input.split(line_end)) {
+        let words: Vec<&str> = line.split(is_blank).filter(|word| !word.is_empty()).collect();
+        let text: String = words.join(" ").chars().map(printable).collect();
         // psql sends this marker after data that is part of a script.
-        if text == "\\." {
-            break;
-        }
-        if !text.is_empty() {
+        if !text.is_empty() && text != "\\." {
             lines.push(InputLine { number, text });
         }
     }
@@ -47,7 +50,9 @@ pub(super) fn lines(input: &[u8]) -> Vec<InputLine> {
 }
 
 fn kind(line: &InputLine) -> Option<Kind> {
-    [Kind::Ssm, Kind::Asm].into_iter().find(|kind| kind.code() == line.text)
+    [Kind::Ssm, Kind::Asm]
+        .into_iter()
+        .find(|kind| kind.code() == line.text.trim_start_matches("=SMI "))
 }
 
 /// Returns whether the beginning of an input contains the first line of an SSM or ASM.
@@ -60,20 +65,32 @@ pub(super) fn messages(lines: &[InputLine]) -> (&[InputLine], Vec<MessageText<'_
     let start = |lines: &[InputLine]| {
         lines.iter().position(|line| kind(line).is_some()).unwrap_or(lines.len())
     };
-    let (heading, mut rest) = lines.split_at(start(lines));
+    let (before, mut rest) = lines.split_at(start(lines));
     let mut messages = Vec::new();
-    while let Some((first, following)) = rest.split_first() {
-        let own;
+    while let Some((mut first, following)) = rest.split_first() {
+        let mut own;
         (own, rest) = following.split_at(start(following));
+        // A SITATEX heading has the kind under `=SMI`, and further sections up to `=TEXT`, which may repeat the kind.
+        let sections = own.first().filter(|line| line.text.starts_with('='));
+        let text = sections.and_then(|_| own.iter().position(|line| line.text == "=TEXT"));
+        let heading;
+        (heading, own) = own.split_at(text.map_or(0, |at| at + 1));
+        if let Some((repeated, following)) =
+            rest.split_first().filter(|_| text.is_some() && own.is_empty())
+        {
+            first = repeated;
+            (own, rest) = following.split_at(start(following));
+        }
         let (body, trailer) = own.split_at(body_length(own));
         messages.extend(kind(first).map(|kind| MessageText {
             kind,
             line: first.number,
+            heading,
             body,
             trailer,
         }));
     }
-    (heading, messages)
+    (before, messages)
 }
 
 /// Returns the number of lines before the end of the envelope or the heading of the next one.

@@ -1,5 +1,6 @@
 //! The errors of schedule messages.
 
+use super::unused::quoted;
 use crate::error::ERRORS_MAX;
 
 /// The reason why a message cannot be read or applied.
@@ -39,6 +40,17 @@ pub struct MessageError {
     pub cause: String,
 }
 
+impl MessageError {
+    /// Returns the error for the part `message` of the group that this error concerns.
+    pub(super) fn of_part(&self, message: usize) -> Self {
+        if message == self.message {
+            return self.clone();
+        }
+        let cause = format!("message {} of the same group has an error", self.message);
+        Self { message, cause, ..*self }
+    }
+}
+
 /// The errors of a rejected input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MessagesRefused {
@@ -69,9 +81,7 @@ impl Cause {
 
     /// Describes a malformed field. `expected` describes the valid form.
     pub(super) fn invalid(field: &str, text: &str, expected: &str) -> Self {
-        const QUOTED_MAX: usize = 70;
-        let quoted: String = text.chars().take(QUOTED_MAX).collect();
-        Self::syntax(format!("invalid {field} \"{quoted}\": expected {expected}"))
+        Self::syntax(format!("invalid {field} \"{}\": expected {expected}", quoted(text)))
     }
 
     pub(super) fn unconfirmed(form: &str) -> Self {

@@ -1,9 +1,18 @@
 //! The parsed form of a sub-message.
 
+use std::fmt;
+
 use rotabase_engine::schedule::{AircraftType, AirportCode, FlightId, ServiceType};
 
 use crate::expansion::Period;
 use crate::value::TimeMode;
+
+/// The remark with which a sender states that a leg departs before the previous one arrives. Planners can create such
+/// flights, and exports must convey them. Without the remark they are refused.
+pub(super) const OVERLAP_REMARK: &str = "SI LEGS OVERLAP AS PLANNED";
+
+/// A departure airport and an arrival airport.
+pub(super) type Route = (AirportCode, AirportCode);
 
 /// The kind of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,6 +98,15 @@ pub(super) struct SegmentLine {
     pub(super) element: Element,
 }
 
+impl fmt::Display for SegmentLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [board, off] =
+            [&self.board, &self.off].map(|it| it.as_ref().map_or("QQQ", AirportCode::as_str));
+        let Element { number, value } = &self.element;
+        write!(f, "{board}{off} {number}{}{value}", if value.is_empty() { "" } else { "/" })
+    }
+}
+
 /// Booking classes, their modifiers and the aircraft configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Cabin {
@@ -138,22 +156,32 @@ pub(super) struct LegLine {
     pub(super) elements: Vec<Element>,
 }
 
+impl LegLine {
+    pub(super) fn route(&self) -> Route {
+        (self.departure.airport, self.arrival.airport)
+    }
+}
+
 /// One action on one flight: a sub-message, or one of its groups of periods and legs.
 #[derive(Clone, Debug)]
 pub struct Instruction {
     pub(super) message: usize,
+    /// The number of the first message of its group.
+    pub(super) group: usize,
     pub(super) line: u64,
     pub(super) kind: Kind,
     pub(super) mode: TimeMode,
     pub(super) action: Action,
     /// Whether the SSM has `XASM`.
     pub(super) withdraws_ad_hoc: bool,
+    /// Whether the sub-message has [`OVERLAP_REMARK`].
+    pub(super) allows_overlap: bool,
     pub(super) flight: FlightId,
     /// The dates. For REV, these are the present dates.
     pub(super) periods: Vec<DatePeriod>,
     /// The new dates of REV.
     pub(super) revised_periods: Vec<DatePeriod>,
-    /// The leg list. If it is empty, the action applies to all legs.
+    /// The leg list.
     pub(super) stations: Vec<AirportCode>,
     /// The new designator of FLT, and the number of days by which the flight moves.
     pub(super) renumbered: Option<(FlightId, i32)>,
@@ -167,6 +195,11 @@ impl Instruction {
     /// Returns the flights that the instruction reads or changes.
     pub fn flights(&self) -> impl Iterator<Item = FlightId> {
         std::iter::once(self.flight).chain(self.renumbered.map(|(flight, _)| flight))
+    }
+
+    /// Returns whether both instructions belong to one message, or to one group of messages.
+    pub fn is_sent_with(&self, other: &Self) -> bool {
+        self.group == other.group
     }
 
     /// Returns whether the instruction is part of an ASM.
@@ -186,9 +219,20 @@ impl Instruction {
         matches!(self.action, Action::New | Action::Rpl | Action::Rrt | Action::Rin)
     }
 
-    /// Returns whether the leg list, if there is one, contains the leg between two airports.
-    pub(super) fn lists(&self, departure: AirportCode, arrival: AirportCode) -> bool {
-        self.stations.is_empty() || self.stations.windows(2).any(|it| it == [departure, arrival])
+    /// Returns the legs that the leg list selects, or else the leg lines. None are selected if the action applies to
+    /// the whole flight.
+    pub(super) fn routes(&self) -> Vec<Route> {
+        if !self.stations.is_empty() {
+            return self.stations.windows(2).map(|it| (it[0], it[1])).collect();
+        }
+        let selects = !matches!(self.action, Action::New | Action::Rpl | Action::Rrt);
+        self.legs.iter().filter(|_| selects).map(LegLine::route).collect()
+    }
+
+    /// Returns whether the action applies to the leg on a route.
+    pub(super) fn lists(&self, route: Route) -> bool {
+        let routes = self.routes();
+        routes.is_empty() || routes.contains(&route)
     }
 }
 

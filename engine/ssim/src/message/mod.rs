@@ -2,8 +2,9 @@
 //!
 //! An SSM changes a flight over a period, and an ASM changes it on one date.
 //!
-//! - Reading: `envelope` finds the messages in the input, `syntax` parses single lines, and `parse` assembles them into
-//!   [`Instruction`]s.
+//! - Reading: `envelope` finds the messages in the input, and `parse` splits them into sub-messages. `syntax` parses
+//!   single lines, `sub_message` assembles them into [`Instruction`]s, and `groups` orders the parts of split messages.
+//!   `unused` collects the input that no instruction consumes.
 //! - Applying: `days` holds the basic and the ad hoc layer of a flight, `actions` applies an instruction to them, and
 //!   `schedule` traces each resulting leg to the leg that it continues. `edits` finds the planners' edits that keep an
 //!   instruction from taking effect.
@@ -18,11 +19,14 @@ mod edits;
 mod elements;
 mod envelope;
 mod error;
+mod groups;
 mod instruction;
 mod parse;
 mod routing;
 mod schedule;
+mod sub_message;
 mod syntax;
+mod unused;
 mod writer;
 
 pub use clock::UtcOffsets;
@@ -31,7 +35,8 @@ pub use edits::PlannerEdit;
 pub use envelope::is_schedule_message;
 pub use error::{MessageError, MessageErrorKind, MessagesRefused};
 pub use instruction::Instruction;
-pub use parse::{Messages, parse_messages};
+pub use parse::{Messages, SKIPPED_MESSAGES_MAX, parse_messages, parse_valid_messages};
 pub use routing::MessageReport;
 pub use schedule::{LayeredLeg, MESSAGE_LEGS_MAX, MessageOutcome, MessageSchedule, SourceLeg};
+pub use unused::{Leftovers, UnusedInput};
 pub use writer::{FlightVersions, MessageWriter, WrittenMessages};

@@ -1,57 +1,62 @@
-//! Assembles the lines of messages into instructions. Lines are recognised by their form, not by their position.
+//! Splits messages into sub-messages, and collects their instructions and everything that these do not consume.
 
 use std::collections::BTreeMap;
 
 use super::dates::{MessageOptions, resembles_date};
 use super::envelope::{self, InputLine, MessageText};
-use super::error::{Cause, MessageErrorKind, MessagesRefused};
-use super::instruction::{Action, DatePeriod, Instruction, Kind};
+use super::error::{Cause, MessageError, MessagesRefused};
+use super::groups::{ParsedMessage, Reference, groups};
+use super::instruction::{Action, Instruction, Kind, OVERLAP_REMARK};
+use super::sub_message::{ActionLine, SubMessage, is_bare_action, resembles_data};
 use super::syntax;
+use super::unused::{Leftovers, quoted};
 use crate::error::ERRORS_MAX;
 use crate::value::TimeMode;
-
-/// The maximum number of legs of one flight.
-const FLIGHT_LEGS_MAX: usize = 99;
 
 /// The maximum number of lines in one sub-message.
 const SUB_MESSAGE_LINES_MAX: usize = 10_000;
 
+/// The maximum number of invalid messages that an input may skip.
+pub const SKIPPED_MESSAGES_MAX: usize = 10_000;
+
 /// The content of an input.
 #[derive(Debug, Default)]
 pub struct Messages {
-    /// The actions that change the schedule, in input order.
+    /// The actions that change the schedule, in input order. The parts of a group are adjacent and in order.
     pub instructions: Vec<Instruction>,
     /// The message number and the code of each ACK, NAC and RSD. These change nothing.
     pub ignored: Vec<(usize, &'static str)>,
     /// The first line of the skipped message that a NAC repeats, by the number of the NAC.
     pub repeated: BTreeMap<usize, u64>,
     /// The number and text of the first [`ERRORS_MAX`] lines that were read as the continuation of an `SI` remark.
+    /// They are also among the `leftovers`.
     pub remark_lines: Vec<(u64, String)>,
     /// The number of all such lines.
     pub remark_line_count: usize,
+    /// The parts of the input that no instruction consumes.
+    pub leftovers: Leftovers,
+    /// One error for each message that [`parse_valid_messages`] has skipped.
+    pub skipped: Vec<MessageError>,
 }
 
 /// Parses any number of SSM and ASM messages, with or without envelopes.
 pub fn parse_messages(input: &[u8], options: MessageOptions) -> Result<Messages, MessagesRefused> {
-    let lines = envelope::lines(input);
-    let (heading, texts) = envelope::messages(&lines);
-    let mut parser = Parser { options, number: 1, ..Parser::default() };
-    match heading.first() {
-        Some(first) if texts.is_empty() => {
-            parser.fail(first.number, Cause::syntax("the input has no line SSM or ASM"));
-        }
-        _ => parser.check_envelope(heading),
+    let Parser { messages, refused, .. } = Parser::run(input, options);
+    if refused.count > 0 { Err(refused) } else { Ok(messages) }
+}
+
+/// Like [`parse_messages`], but skips up to [`SKIPPED_MESSAGES_MAX`] invalid messages, each with the rest of its group.
+pub fn parse_valid_messages(
+    input: &[u8],
+    options: MessageOptions,
+) -> Result<Messages, MessagesRefused> {
+    let Parser { messages, refused, number, .. } = Parser::run(input, options);
+    let has_no_message = number == 1 && refused.count > 0;
+    if has_no_message || messages.skipped.len() > SKIPPED_MESSAGES_MAX {
+        Err(refused)
+    } else {
+        Ok(messages)
     }
-    let mut is_repeated = false;
-    for text in &texts {
-        if std::mem::take(&mut is_repeated) {
-            parser.messages.repeated.insert(parser.number - 1, text.line);
-            continue;
-        }
-        is_repeated = parser.message(text);
-        parser.number += 1;
-    }
-    if parser.refused.count > 0 { Err(parser.refused) } else { Ok(parser.messages) }
 }
 
 #[derive(Default)]
@@ -59,23 +64,13 @@ struct Parser {
     options: MessageOptions,
     /// The number of the current message.
     number: usize,
+    current: ParsedMessage,
     messages: Messages,
     refused: MessagesRefused,
 }
 
-fn words(line: &InputLine) -> Vec<&str> {
-    line.text.split(' ').collect()
-}
-
-/// Returns the action of a line that starts with an action code.
 fn action(line: &InputLine) -> Option<Action> {
     line.text.split(' ').next().and_then(Action::of_code)
-}
-
-/// Returns whether a line is an action, and cannot be free text that starts with the same word.
-fn is_bare_action(line: &InputLine) -> bool {
-    let rest = line.text.split_once(' ').map_or("", |(_, rest)| rest);
-    action(line).is_some() && (rest.is_empty() || rest.split('/').all(|word| word.len() == 4))
 }
 
 fn is_remark(line: &InputLine) -> bool {
@@ -88,16 +83,103 @@ fn is_reference(line: &InputLine) -> bool {
     line.text != "//" && (own.is_empty() || (resembles_date(own) && !own.contains(' ')))
 }
 
+/// Splits off the free text that follows the last schedule data after an empty line, such as a greeting.
+fn split_greeting(lines: &[InputLine], kind: Kind) -> (&[InputLine], &[InputLine]) {
+    let after_data = lines.iter().rposition(|it| resembles_data(it, kind)).map_or(0, |it| it + 1);
+    let begins = |at: &usize| {
+        let (line, words) = (&lines[*at], lines[*at].words());
+        let is_equipment =
+            syntax::resembles_equipment(words[0]) && syntax::equipment(&words).is_ok();
+        line.number > lines[at - 1].number + 1 && !is_remark(line) && !is_equipment
+    };
+    lines.split_at((after_data.max(1)..lines.len()).find(begins).unwrap_or(lines.len()))
+}
+
 impl Parser {
+    fn run(input: &[u8], options: MessageOptions) -> Self {
+        let lines = envelope::lines(input);
+        let (heading, texts) = envelope::messages(&lines);
+        let mut parser = Self { options, number: 1, ..Self::default() };
+        match heading.first() {
+            Some(first) if texts.is_empty() => {
+                parser.skip(Cause::syntax("the input has no line SSM or ASM").at(1, first.number));
+            }
+            _ => parser.envelope(heading),
+        }
+        let (mut parsed, mut is_repeated) = (Vec::new(), false);
+        for text in &texts {
+            parser.envelope(text.heading);
+            if std::mem::take(&mut is_repeated) {
+                parser.messages.repeated.insert(parser.number - 1, text.line);
+                parser.unused_text(text.body, "repeated by a NAC");
+                parser.envelope(text.trailer);
+                continue;
+            }
+            is_repeated = parser.message(text);
+            parsed.push(ParsedMessage {
+                number: parser.number,
+                ..std::mem::take(&mut parser.current)
+            });
+            parser.envelope(text.trailer);
+            parser.number += 1;
+        }
+        parser.take_groups(parsed);
+        parser
+    }
+
+    /// Keeps the instructions of the complete and valid groups, and skips the others.
+    fn take_groups(&mut self, parsed: Vec<ParsedMessage>) {
+        for group in groups(parsed) {
+            let incomplete = group.incomplete().inspect(|error| self.refused.add(error.clone()));
+            let error = group.0.iter().find_map(|it| it.error.clone()).or(incomplete);
+            let first = group.0[0].number;
+            for message in group.0 {
+                if let Some(error) = &error {
+                    self.messages.skipped.push(error.of_part(message.number));
+                    continue;
+                }
+                let grouped =
+                    message.instructions.into_iter().map(|it| Instruction { group: first, ..it });
+                self.messages.instructions.extend(grouped);
+            }
+        }
+    }
+
+    /// Records an error of the current message.
     fn fail(&mut self, line: u64, cause: Cause) {
-        self.refused.add(cause.at(self.number, line));
+        let error = cause.at(self.number, line);
+        self.current.error.get_or_insert_with(|| error.clone());
+        self.refused.add(error);
+    }
+
+    /// Records an error in the lines between two messages.
+    fn skip(&mut self, error: MessageError) {
+        self.messages.skipped.push(error.clone());
+        self.refused.add(error);
+    }
+
+    fn unused_text(&mut self, lines: &[InputLine], reason: &str) {
+        for line in lines {
+            self.messages.leftovers.text.add(line.number, &line.text, reason);
+        }
+    }
+
+    /// Records lines that should be free text, and singles out those that are not.
+    fn unused_lines(&mut self, lines: &[InputLine], reason: &str) {
+        let Leftovers { data, text } = &mut self.messages.leftovers;
+        for line in lines {
+            let is_data = [Kind::Ssm, Kind::Asm].iter().any(|kind| resembles_data(line, *kind));
+            if is_data { &mut *data } else { &mut *text }.add(line.number, &line.text, reason);
+        }
     }
 
     /// Rejects an action in an envelope, because it belongs to a message whose first line is missing or mistyped.
-    fn check_envelope(&mut self, lines: &[InputLine]) {
+    fn envelope(&mut self, lines: &[InputLine]) {
         if let Some(line) = lines.iter().find(|line| is_bare_action(line)) {
-            self.fail(line.number, Cause::syntax("the action is not preceded by SSM or ASM"));
+            let cause = Cause::syntax("the action is not preceded by SSM or ASM");
+            self.skip(cause.at(self.number, line.number));
         }
+        self.unused_lines(lines, "outside a message");
     }
 
     /// Parses one message. Returns whether it is a NAC that repeats the next message.
@@ -107,63 +189,96 @@ impl Parser {
             Some((first, rest)) if first.text == "UTC" => (TimeMode::Utc, rest),
             _ => (TimeMode::Utc, text.body),
         };
-        if rest.first().is_some_and(is_reference) {
-            rest = &rest[1..];
+        let mut reference = None;
+        if let Some((line, following)) = rest.split_first().filter(|it| is_reference(it.0)) {
+            reference =
+                Reference::parse(line.text.split('/').next().unwrap_or_default(), line.number);
+            self.unused_text(&rest[..1], "a reference");
+            rest = following;
         }
-        if let Some((_, reasons)) =
-            rest.split_first().filter(|it| action(it.0) == Some(Action::Nac))
-        {
-            self.messages.ignored.push((self.number, Action::Nac.code()));
-            let repeated = reasons.iter().find(|line| {
-                is_bare_action(line) || is_reference(line) || matches!(&*line.text, "UTC" | "LT")
-            });
-            self.messages.repeated.extend(repeated.map(|line| (self.number, line.number)));
-            return repeated.is_none() && !text.is_terminated();
+        // A response has the reference of the message that it answers, so it belongs to no group.
+        match rest.split_first().map(|(first, reasons)| (action(first), reasons)) {
+            Some((Some(Action::Nac), reasons)) => {
+                self.messages.ignored.push((self.number, Action::Nac.code()));
+                self.unused_text(reasons, "part of a NAC");
+                let repeated = reasons.iter().find(|line| {
+                    is_bare_action(line)
+                        || is_reference(line)
+                        || matches!(&*line.text, "UTC" | "LT")
+                });
+                self.messages.repeated.extend(repeated.map(|line| (self.number, line.number)));
+                return repeated.is_none() && !text.is_terminated();
+            }
+            Some((Some(Action::Ack), following)) => {
+                self.messages.ignored.push((self.number, Action::Ack.code()));
+                self.unused_lines(following, "part of an ACK");
+            }
+            _ => {
+                self.current.reference = reference;
+                let (rest, greeting) = split_greeting(rest, text.kind);
+                self.sub_messages(text, mode, rest);
+                self.greeting(greeting);
+            }
         }
-        if rest.first().and_then(action) == Some(Action::Ack) {
-            self.messages.ignored.push((self.number, Action::Ack.code()));
-            return false;
+        false
+    }
+
+    /// Records the text after a message. A line with digits may be mistyped schedule data.
+    fn greeting(&mut self, lines: &[InputLine]) {
+        let Leftovers { data, text } = &mut self.messages.leftovers;
+        for line in lines {
+            let has_digit = line.text.contains(|it: char| it.is_ascii_digit());
+            if has_digit { &mut *data } else { &mut *text }.add(
+                line.number,
+                &line.text,
+                "text after the message",
+            );
         }
+    }
+
+    fn sub_messages(&mut self, text: &MessageText<'_>, mode: TimeMode, mut rest: &[InputLine]) {
         let mut has_action = false;
         while let Some((first, following)) = rest.split_first() {
+            if first.text == "//" {
+                rest = following;
+                continue;
+            }
             let ends = |line: &InputLine| line.text == "//" || is_bare_action(line);
             let own;
             (own, rest) =
-                following.split_at(following.iter().position(ends).unwrap_or(following.len()));
-            if first.text == "//" {
-                rest = following;
-            } else if is_remark(first) {
-                self.remark(own, rest.first());
-            } else {
+                rest.split_at(1 + following.iter().position(ends).unwrap_or(following.len()));
+            let (own, remark) = own.split_at(own.iter().position(is_remark).unwrap_or(own.len()));
+            if let Some((first, lines)) = own.split_first() {
                 has_action = true;
-                let (own, remark) =
-                    own.split_at(own.iter().position(is_remark).unwrap_or(own.len()));
-                if let Err(cause) = self.sub_message((text.kind, mode), first, own) {
+                let allows_overlap = remark.iter().any(|line| line.text == OVERLAP_REMARK);
+                let parsed = ActionLine::parse(first, (text.kind, mode), allows_overlap)
+                    .and_then(|action| self.sub_message(&action, lines));
+                if let Err(cause) = parsed {
                     self.fail(first.number, cause);
                 }
-                if !remark.is_empty() {
-                    self.remark(remark, rest.first());
-                }
+            }
+            if !remark.is_empty() {
+                self.remark(remark, rest.first());
             }
         }
         if !has_action {
             self.fail(text.line, Cause::syntax("the message has no action"));
         }
-        self.check_envelope(text.trailer);
-        false
     }
 
-    /// Records the `lines` of a remark that lack `SI`, because they may be a mistyped sub-message. Rejects an action
-    /// as the `next` line, because it may be free text or belong to a message with a mistyped heading.
+    /// Records the `lines` of a remark. Those that lack `SI` may be a mistyped sub-message. Rejects an action as the
+    /// `next` line, because it may be free text or belong to a message with a mistyped heading.
     fn remark(&mut self, lines: &[InputLine], next: Option<&InputLine>) {
-        /// The maximum number of characters that are kept of a line.
-        const QUOTED_MAX: usize = 70;
-        for line in lines.iter().filter(|line| !is_remark(line)) {
-            self.messages.remark_line_count += 1;
-            if self.messages.remark_lines.len() < ERRORS_MAX {
-                self.messages
-                    .remark_lines
-                    .push((line.number, line.text.chars().take(QUOTED_MAX).collect()));
+        let Messages { leftovers, remark_lines, remark_line_count, .. } = &mut self.messages;
+        for line in lines.iter().filter(|line| line.text != OVERLAP_REMARK) {
+            if is_remark(line) {
+                leftovers.text.add(line.number, &line.text, "a remark");
+                continue;
+            }
+            leftovers.data.add(line.number, &line.text, "continues an SI remark");
+            *remark_line_count += 1;
+            if remark_lines.len() < ERRORS_MAX {
+                remark_lines.push((line.number, quoted(&line.text)));
             }
         }
         if let Some(line) = next.filter(|line| is_bare_action(line)) {
@@ -172,262 +287,41 @@ impl Parser {
         }
     }
 
-    /// Parses a sub-message. Returns the error of the action line, and records those of other lines.
-    fn sub_message(
-        &mut self,
-        (kind, mode): (Kind, TimeMode),
-        first: &InputLine,
-        lines: &[InputLine],
-    ) -> Result<(), Cause> {
-        let (action, withdraws_ad_hoc) = action_line(first, kind)?;
-        let [flight_line, lines @ ..] = lines else {
-            return Err(Cause::syntax(format!("{} needs a flight line", action.code())));
+    /// Parses the `lines` of a sub-message. Returns an error of the whole, and records those of single lines.
+    fn sub_message(&mut self, action: &ActionLine<'_>, lines: &[InputLine]) -> Result<(), Cause> {
+        let code = action.primary.code();
+        let Some((flight_line, other_lines)) = lines.split_first() else {
+            return Err(Cause::syntax(format!("{code} needs a flight line")));
         };
-        if lines.len() > SUB_MESSAGE_LINES_MAX {
+        if other_lines.len() > SUB_MESSAGE_LINES_MAX {
             return Err(Cause::syntax(format!(
                 "more than {SUB_MESSAGE_LINES_MAX} lines follow the action"
             )));
         }
-        let flight_text = joined_designator(&flight_line.text);
-        let flight_words: Vec<&str> = flight_text.split(' ').collect();
-        let flight = match syntax::designator(flight_words[0].split('/').next().unwrap_or_default())
-        {
-            Ok(flight) => flight,
-            Err(cause) => {
-                self.fail(flight_line.number, cause);
-                return Ok(());
-            }
-        };
-        let current = Instruction {
-            message: self.number,
-            line: first.number,
-            kind,
-            mode,
-            action,
-            withdraws_ad_hoc,
-            flight,
-            periods: Vec::new(),
-            revised_periods: Vec::new(),
-            stations: Vec::new(),
-            renumbered: None,
-            equipment: None,
-            legs: Vec::new(),
-            elements: Vec::new(),
-            segments: Vec::new(),
-        };
-        let mut parsed = SubMessage { options: self.options, groups: Vec::new(), current };
-        let errors_before = self.refused.count;
-        if let Err(cause) = parsed.flight_line(&flight_words) {
-            self.fail(flight_line.number, cause);
-        }
-        for line in lines {
-            if let Err(cause) = parsed.line(line) {
-                self.fail(line.number, cause);
-            }
-        }
-        if action == Action::Rsd {
-            self.messages.ignored.push((self.number, action.code()));
-        } else if self.refused.count == errors_before {
-            self.messages.instructions.append(&mut parsed.finish()?);
-        }
-        Ok(())
-    }
-}
-
-/// Parses an action line into the action and whether it has `XASM`.
-fn action_line(line: &InputLine, kind: Kind) -> Result<(Action, bool), Cause> {
-    let expected = format!("an action of an {}, such as NEW, CNL or TIM", kind.code());
-    let invalid = || Cause::invalid("action", &line.text, &expected);
-    let action = action(line).filter(|it| it.is_allowed_in(kind)).ok_or_else(invalid)?;
-    if matches!(action, Action::Ack | Action::Nac) {
-        return Err(Cause::syntax(format!("{} cannot follow another action", action.code())));
-    }
-    match (kind, &words(line)[1..]) {
-        (_, []) => Ok((action, false)),
-        (Kind::Ssm, ["XASM"]) => Ok((action, true)),
-        (Kind::Asm, [reasons]) if reasons.split('/').any(|reason| reason == "RTNS") => {
-            let text = "the reason RTNS (return to the normal schedule) is not supported";
-            Err(Cause(MessageErrorKind::ReturnToNormal, text.to_owned()))
-        }
-        (Kind::Asm, [reasons]) if *reasons != "XASM" && is_bare_action(line) => Ok((action, false)),
-        _ => Err(invalid()),
-    }
-}
-
-/// Removes the blank from a typed designator such as `X1 83`, and pads its number.
-fn joined_designator(text: &str) -> String {
-    match text.split_once(' ') {
-        Some((carrier, rest)) if matches!(carrier.len(), 2 | 3) => {
-            let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-            format!("{carrier}{}{rest}", "0".repeat(3_usize.saturating_sub(digits)))
-        }
-        _ => text.to_owned(),
-    }
-}
-
-/// A sub-message whose lines are being read.
-struct SubMessage {
-    options: MessageOptions,
-    /// The completed groups of periods and legs.
-    groups: Vec<Instruction>,
-    current: Instruction,
-}
-
-impl SubMessage {
-    /// Reads the flight line after its designator.
-    fn flight_line(&mut self, words: &[&str]) -> Result<(), Cause> {
-        let it = &mut self.current;
-        let invalid = |expected| Cause::invalid("flight line", &words.join(" "), expected);
-        let date = words[0].split_once('/').map(|(_, date)| date);
-        if it.kind == Kind::Ssm {
-            let has_period = words.get(1).is_some_and(|word| resembles_date(word));
-            let (own, elements) = syntax::split_elements(words, if has_period { 4 } else { 1 })?;
-            it.elements = elements;
-            return match (it.action, has_period) {
-                _ if date.is_some() => Err(invalid("no date after the designator of an SSM")),
-                (Action::Rev, true) => {
-                    self.options.period(&own[1..], false).map(|period| it.periods.push(period))
+        let leftovers = &mut self.messages.leftovers;
+        let mut parsed =
+            match SubMessage::new(self.number, action, flight_line, self.options, leftovers) {
+                Ok(parsed) => parsed,
+                Err(cause) => {
+                    self.fail(flight_line.number, cause);
+                    return Ok(());
                 }
-                (Action::Rev, false) => Err(invalid("the present period after the designator")),
-                (_, true) => self.period_line(&own[1..]),
-                (_, false) if own.len() == 1 => Ok(()),
-                (_, false) => Err(invalid("only data elements after the designator")),
             };
+        let mut errors = Vec::from_iter(
+            parsed.flight_line(flight_line).err().map(|it| (flight_line.number, it)),
+        );
+        errors.extend(
+            other_lines.iter().filter_map(|line| Some((line.number, parsed.line(line).err()?))),
+        );
+        if action.primary == Action::Rsd {
+            self.messages.ignored.push((self.number, code));
+            self.unused_text(lines, "part of an RSD");
+        } else if errors.is_empty() {
+            self.current.instructions.append(&mut parsed.finish()?);
         }
-        let date = date.ok_or_else(|| invalid("a designator and a date, such as RB083/02NOV26"))?;
-        let date = self.options.flight_date(date)?;
-        it.periods.push(DatePeriod::single(date));
-        let (own, elements) = syntax::split_elements(words, 1)?;
-        it.elements = elements;
-        for word in &own[1..] {
-            match word.split_once('/') {
-                _ if syntax::resembles_stations(word) && it.stations.is_empty() => {
-                    it.stations = syntax::stations(word)?;
-                }
-                Some((flight, new_date)) if it.action == Action::Flt && it.renumbered.is_none() => {
-                    let days = self.options.flight_date(new_date)? - date;
-                    it.renumbered = Some((syntax::designator(flight)?, days));
-                }
-                _ => return Err(invalid("only a leg list and data elements after the date")),
-            }
+        for (line, cause) in errors {
+            self.fail(line, cause);
         }
         Ok(())
     }
-
-    fn line(&mut self, line: &InputLine) -> Result<(), Cause> {
-        let words = words(line);
-        let (it, first) = (&mut self.current, words[0]);
-        let is_leg = syntax::resembles_call(first)
-            && words.get(1).is_some_and(|it| syntax::resembles_call(it));
-        let designator = syntax::designator(first.split('/').next().unwrap_or_default()).ok();
-        let designator = designator.filter(|_| !is_leg);
-        if it.kind == Kind::Ssm && it.action == Action::Flt && designator.is_some() {
-            if it.renumbered.replace((syntax::designator(first)?, 0)).is_some() {
-                return Err(Cause::syntax("FLT has more than one new designator"));
-            }
-            it.elements.append(&mut syntax::split_elements(&words, 1)?.1);
-        } else if it.kind == Kind::Asm && designator.is_some() && first.contains('/') {
-            return Err(Cause::unconfirmed("more than one flight line under one action"));
-        } else if it.kind == Kind::Ssm && resembles_date(first) {
-            self.period_line(&words)?;
-        } else if syntax::resembles_equipment(first) {
-            let is_single = matches!(it.action, Action::Eqt | Action::Con);
-            if it.equipment.replace(syntax::equipment(&words)?).is_some() && is_single {
-                return Err(Cause::syntax(format!(
-                    "{} has more than one equipment line",
-                    it.action.code()
-                )));
-            }
-        } else if syntax::resembles_stations(first) {
-            let (own, mut elements) = syntax::split_elements(&words, 1)?;
-            if !std::mem::replace(&mut it.stations, syntax::stations(&own.join(" "))?).is_empty() {
-                return Err(Cause::syntax("the action has more than one leg list"));
-            }
-            it.elements.append(&mut elements);
-        } else if syntax::resembles_segment(first) {
-            it.segments.push(syntax::segment(&line.text)?);
-        } else if syntax::resembles_call(first) {
-            let mut leg = syntax::leg(&words, it.kind)?;
-            leg.equipment.clone_from(&it.equipment);
-            it.legs.push(leg);
-        } else {
-            let expected = "a period, equipment, leg, leg list or segment line";
-            return Err(Cause::invalid("line", &line.text, expected));
-        }
-        Ok(())
-    }
-
-    fn period_line(&mut self, words: &[&str]) -> Result<(), Cause> {
-        let it = &mut self.current;
-        if matches!(it.action, Action::Skd | Action::Rsd) {
-            if words.len() > 2 {
-                let expected = "a first date and an optional last date, without days";
-                return Err(Cause::invalid("period", &words.join(" "), expected));
-            }
-            it.periods.push(self.options.range(words[0], words.get(1).copied())?);
-            return Ok(());
-        }
-        let (own, elements) = syntax::split_elements(words, 3)?;
-        let adds_dates = matches!(it.action, Action::New | Action::Rev);
-        let period = DatePeriod { elements, ..self.options.period(own, adds_dates)? };
-        if it.action == Action::Rev {
-            it.revised_periods.push(period);
-            return Ok(());
-        }
-        let has_own_equipment =
-            matches!(it.action, Action::Eqt | Action::Con) && it.equipment.is_some();
-        if !it.periods.is_empty() && (!it.legs.is_empty() || has_own_equipment) {
-            let segments = std::mem::take(&mut it.segments);
-            self.groups.push(it.clone());
-            (it.periods, it.legs, it.stations, it.segments) =
-                (Vec::new(), Vec::new(), Vec::new(), segments);
-            it.equipment.take_if(|_| has_own_equipment);
-        }
-        it.periods.push(period);
-        Ok(())
-    }
-
-    /// Returns one instruction per group. Segment lines apply to all groups.
-    fn finish(mut self) -> Result<Vec<Instruction>, Cause> {
-        for group in &mut self.groups {
-            group.segments.clone_from(&self.current.segments);
-        }
-        self.groups.push(self.current);
-        self.groups.iter().try_for_each(check_complete)?;
-        Ok(self.groups)
-    }
-}
-
-/// Checks that an instruction has the lines that its action needs.
-fn check_complete(it: &Instruction) -> Result<(), Cause> {
-    use Action::{Adm, Cnl, Con, Eqt, Flt, New, Rev, Rpl, Rrt, Tim};
-    let code = it.action.code();
-    let has_elements = !(it.elements.is_empty() && it.segments.is_empty())
-        || it.periods.iter().any(|period| !period.elements.is_empty())
-        || it.equipment.is_some()
-        || !it.legs.is_empty();
-    let missing = match it.action {
-        _ if it.periods.is_empty() => "a period line",
-        New | Rpl | Rrt | Flt if !it.stations.is_empty() => {
-            return Err(Cause::unconfirmed(&format!("{code} with a leg list")));
-        }
-        Cnl if it.kind == Kind::Ssm && !(it.stations.is_empty() && it.legs.is_empty()) => {
-            return Err(Cause::syntax(
-                "CNL in an SSM cancels all legs, so it cannot name single legs",
-            ));
-        }
-        _ if it.legs.len() > FLIGHT_LEGS_MAX => {
-            return Err(Cause::syntax(format!("the flight has more than {FLIGHT_LEGS_MAX} legs")));
-        }
-        New | Rpl | Rrt | Tim if it.legs.is_empty() => "a leg line",
-        New | Rpl if it.legs.iter().any(|leg| leg.equipment.is_none()) => {
-            "an equipment line before its legs"
-        }
-        Eqt | Con if it.equipment.is_none() => "an equipment line",
-        Flt if it.renumbered.is_none() => "the new flight designator",
-        Rev if it.revised_periods.is_empty() => "a line with the new period",
-        Adm if !has_elements => "a data element",
-        _ => return Ok(()),
-    };
-    Err(Cause::syntax(format!("{code} needs {missing}")))
 }

@@ -8,9 +8,9 @@ use rotabase_engine::schedule::{
 
 use super::clock::{self, UtcOffsets};
 use super::days::{PlannedLeg, inherit_sources};
-use super::elements::{cabin, set_segments};
+use super::elements::set_segments;
 use super::error::Cause;
-use super::instruction::{Action, Call, CallDay, Element, Instruction, LegLine};
+use super::instruction::{Action, Call, CallDay, Element, Instruction, LegLine, Route};
 use crate::attributes::SsimAttributes;
 use crate::error::ERRORS_MAX;
 use crate::value::TimeMode;
@@ -20,6 +20,9 @@ const DAYS_OF_MONTH: std::ops::RangeInclusive<i32> = -2..=25;
 
 /// The maximum number of days that are added to a time without a date variation.
 const INFERRED_DAYS_MAX: i32 = 9;
+
+/// The greatest distance, in minutes, between a departure whose day is inferred and the time that suggests that day.
+const INFERRED_DISTANCE_MAX: i64 = DAY_MINUTES / 2;
 
 /// The findings of applying messages, other than errors.
 #[derive(Clone, Debug, Default)]
@@ -61,6 +64,13 @@ struct ResolvedCall {
 }
 
 impl ResolvedCall {
+    fn arrival(leg: &Leg, mode: TimeMode) -> Self {
+        let (minutes, offset) =
+            (clock::minutes(leg.block.arrival()), leg.arrival_utc_offset_minutes);
+        let written = minutes + if mode == TimeMode::Local { i64::from(offset) } else { 0 };
+        Self { airport: leg.arrival_airport, written, minutes, offset, is_skipped: false }
+    }
+
     /// Describes the local time if a clock change skips it.
     fn skipped_time(&self) -> Option<String> {
         self.is_skipped.then(|| {
@@ -103,9 +113,26 @@ pub(super) struct Router<'a> {
     pub(super) instruction: &'a Instruction,
     pub(super) offsets: UtcOffsets<'a>,
     pub(super) report: &'a mut MessageReport,
+    /// The remarks that hold for all dates, and have been made.
+    pub(super) remarked: BTreeSet<String>,
 }
 
 impl Router<'_> {
+    /// Makes a remark, unless the instruction has already caused it on another date.
+    pub(super) fn remark_once(&mut self, text: String) {
+        if !self.remarked.contains(&text) {
+            self.report.remark(self.instruction, &text);
+            self.remarked.insert(text);
+        }
+    }
+
+    /// Applies the segment lines to the legs of one departure.
+    pub(super) fn set_segments(&mut self, legs: &mut [PlannedLeg]) {
+        for line in set_segments(legs, &self.instruction.segments) {
+            self.remark_once(format!("{line} is ignored where the flight has no such segment"));
+        }
+    }
+
     /// Resolves a call on the flight date `date`. In UTC, an airport without a time zone keeps its offset in `known`.
     fn resolve(
         &mut self,
@@ -184,58 +211,127 @@ impl Router<'_> {
         Ok(resolved)
     }
 
-    /// Returns the times of `lines` on the flight date `date`.
+    /// Resolves a departure. One without a day moves to the first day after the `previous` arrival, if that time is near
+    /// one of `expected` or there are none.
+    fn departure(
+        &mut self,
+        call: &Call,
+        date: i32,
+        previous: Option<ResolvedCall>,
+        expected: &[i64],
+        known: &[PlannedLeg],
+    ) -> Result<ResolvedCall, Cause> {
+        let literal = self.resolve(call, date, known)?;
+        let inferred = self.resolve_from(call, date, previous, known)?;
+        let is_near = |time: &i64| (inferred.minutes - time).abs() <= INFERRED_DISTANCE_MAX;
+        if inferred.minutes == literal.minutes
+            || !(expected.is_empty() || expected.iter().any(is_near))
+        {
+            return Ok(literal);
+        }
+        let airport = call.airport;
+        self.remark_once(format!(
+            "the departure from {airport} has no day, and is read as following the previous leg"
+        ));
+        Ok(inferred)
+    }
+
+    /// Returns the times of a leg with this departure, and its arrival.
+    fn leg_times(
+        &mut self,
+        line: &LegLine,
+        date: i32,
+        departure: ResolvedCall,
+        known: &[PlannedLeg],
+    ) -> Result<(LegTimes, ResolvedCall), Cause> {
+        let (from, to) = line.route();
+        let arrival = self.resolve_from(&line.arrival, date, Some(departure), known)?;
+        let minutes = arrival.minutes - departure.minutes;
+        // Without the time zones the block time is unknown. The input is then rejected for that reason.
+        let minutes = if self.report.missing_zones.is_empty() {
+            minutes
+        } else {
+            minutes.clamp(1, DAY_MINUTES)
+        };
+        let block = BlockTime::new(
+            clock::timestamp(departure.minutes),
+            clock::timestamp(departure.minutes + minutes),
+        );
+        let block = block.filter(|_| minutes <= DAY_MINUTES).ok_or_else(|| {
+            let text =
+                format!("leg {from}-{to} would take {minutes} minutes on {}", DayOfOrigin(date));
+            impossible_times(text, [departure, arrival])
+        })?;
+        for skipped in [departure, arrival].iter().filter_map(ResolvedCall::skipped_time) {
+            let text = format!("{skipped}; leg {from}-{to} takes {minutes} minutes");
+            self.report.remark(self.instruction, &text);
+        }
+        Ok((LegTimes { block, offsets: (departure.offset, arrival.offset) }, arrival))
+    }
+
+    /// Returns the times of `lines`, a whole routing, on the flight date `date`.
     pub(super) fn times(
         &mut self,
         lines: &[LegLine],
         date: i32,
         known: &[PlannedLeg],
+        allows_overlap: bool,
     ) -> Result<Vec<LegTimes>, Cause> {
-        // Some senders never specify days. Their legs follow each other as closely as possible.
-        let has_no_days =
-            lines.iter().all(|it| [it.departure.day, it.arrival.day] == [CallDay::Unspecified; 2]);
-        let mut previous = None;
+        let mut previous: Option<ResolvedCall> = None;
         let mut times = Vec::with_capacity(lines.len());
         for line in lines {
-            let departure = self.resolve_from(&line.departure, date, previous, known)?;
-            let (from, to) = (line.departure.airport, line.arrival.airport);
+            let expected = previous.map(|it| it.minutes).filter(|_| has_days(lines));
+            let departure =
+                self.departure(&line.departure, date, previous, expected.as_slice(), known)?;
             if let Some(previous) = previous
                 && departure.minutes < previous.minutes
                 && self.report.missing_zones.is_empty()
             {
-                let text = format!(
-                    "leg {from}-{to} would depart before the previous leg arrives on {}",
-                    DayOfOrigin(date)
-                );
-                return Err(impossible_times(text, [previous, departure]));
+                return Err(impossible_times(
+                    overlap_text(line.route(), date),
+                    [previous, departure],
+                ));
             }
-            let arrival = self.resolve_from(&line.arrival, date, Some(departure), known)?;
-            previous = has_no_days.then_some(arrival);
-            let minutes = arrival.minutes - departure.minutes;
-            // Without the time zones the block time is unknown. The input is then rejected for that reason.
-            let minutes = if self.report.missing_zones.is_empty() {
-                minutes
-            } else {
-                minutes.clamp(1, DAY_MINUTES)
-            };
-            let block = BlockTime::new(
-                clock::timestamp(departure.minutes),
-                clock::timestamp(departure.minutes + minutes),
-            );
-            let block = block.filter(|_| minutes <= DAY_MINUTES).ok_or_else(|| {
-                let text = format!(
-                    "leg {from}-{to} would take {minutes} minutes on {}",
-                    DayOfOrigin(date)
-                );
-                impossible_times(text, [departure, arrival])
-            })?;
-            for skipped in [departure, arrival].iter().filter_map(ResolvedCall::skipped_time) {
-                let text = format!("{skipped}; leg {from}-{to} takes {minutes} minutes");
-                self.report.remark(self.instruction, &text);
-            }
-            times.push(LegTimes { block, offsets: (departure.offset, arrival.offset) });
+            let (own, arrival) = self.leg_times(line, date, departure, known)?;
+            previous = Some(arrival).filter(|_| !allows_overlap);
+            times.push(own);
         }
         Ok(times)
+    }
+
+    /// Applies the times of TIM. `indexes` has the leg of each leg line. Returns each leg that now departs before its
+    /// predecessor arrives, after that predecessor.
+    pub(super) fn retime(
+        &mut self,
+        date: i32,
+        legs: &mut [PlannedLeg],
+        indexes: &[usize],
+    ) -> Result<Vec<[Route; 2]>, Cause> {
+        let it = self.instruction;
+        let predecessors: Vec<Option<usize>> = legs
+            .iter()
+            .map(|leg| predecessor(legs, &leg.leg).filter(|_| !it.allows_overlap))
+            .collect();
+        let mut listed: Vec<(usize, &LegLine)> = indexes.iter().copied().zip(&it.legs).collect();
+        listed.sort_by_key(|(at, _)| legs[*at].leg.block.departure());
+        for (at, line) in listed {
+            let previous =
+                predecessors[at].map(|before| ResolvedCall::arrival(&legs[before].leg, it.mode));
+            let present = clock::minutes(legs[at].leg.block.departure());
+            let follows_line =
+                !has_days(&it.legs) && predecessors[at].is_some_and(|it| indexes.contains(&it));
+            let expected = [previous.map_or(present, |it| it.minutes), present];
+            let expected: &[i64] = if follows_line { &[] } else { &expected };
+            let departure = self.departure(&line.departure, date, previous, expected, legs)?;
+            self.leg_times(line, date, departure, legs)?.0.apply(&mut legs[at].leg);
+        }
+        let pairs = predecessors
+            .into_iter()
+            .zip(&*legs)
+            .filter_map(|(before, next)| Some([&legs[before?], next]));
+        let overlaps =
+            pairs.filter(|[before, next]| next.leg.block.departure() < before.leg.block.arrival());
+        Ok(overlaps.map(|pair| pair.map(PlannedLeg::route)).collect())
     }
 
     /// Builds the legs of NEW, RPL or RRT for one date. They continue the `replaced` legs. The caller sets their day
@@ -247,7 +343,7 @@ impl Router<'_> {
         replaced: &[PlannedLeg],
     ) -> Result<Vec<PlannedLeg>, Cause> {
         let it = self.instruction;
-        let times = self.times(&it.legs, date, replaced)?;
+        let times = self.times(&it.legs, date, replaced, it.allows_overlap)?;
         let mut legs = Vec::with_capacity(times.len());
         for ((leg_sequence, line), times) in (1..).zip(&it.legs).zip(times) {
             let departure_airport = line.departure.airport;
@@ -285,7 +381,7 @@ impl Router<'_> {
             planned.set_passenger_times(line);
             legs.push(planned);
         }
-        set_segments(&mut legs, &it.segments);
+        self.set_segments(&mut legs);
         for (planned, line) in legs.iter_mut().zip(&it.legs) {
             let of_equipment = line.equipment.iter().flat_map(|it| &it.elements);
             planned.set_elements(
@@ -295,6 +391,28 @@ impl Router<'_> {
         inherit_sources(&mut legs, replaced);
         Ok(legs)
     }
+}
+
+/// Returns whether any line specifies a day. Some senders never do, and their legs follow each other as closely as
+/// possible.
+fn has_days(lines: &[LegLine]) -> bool {
+    lines.iter().any(|it| [it.departure.day, it.arrival.day] != [CallDay::Unspecified; 2])
+}
+
+/// Returns the index of the leg that `leg` continues: the last one that arrives at its airport before it departs.
+fn predecessor(legs: &[PlannedLeg], leg: &Leg) -> Option<usize> {
+    let precedes = |other: &Leg| {
+        (other.arrival_airport, other.itinerary_variation)
+            == (leg.designator.departure_airport, leg.itinerary_variation)
+            && other.block.arrival() <= leg.block.departure()
+    };
+    (0..legs.len())
+        .filter(|at| precedes(&legs[*at].leg))
+        .max_by_key(|at| legs[*at].leg.block.arrival())
+}
+
+pub(super) fn overlap_text((from, to): Route, date: i32) -> String {
+    format!("leg {from}-{to} would depart before the previous leg arrives on {}", DayOfOrigin(date))
 }
 
 /// Gives a rerouted leg the equipment of the leg that it replaces, and all attributes if its route is unchanged.
@@ -308,7 +426,7 @@ fn keep_equipment(planned: &mut PlannedLeg, replaced: &[PlannedLeg]) {
     if same.is_some() && old.leg.arrival_airport == planned.leg.arrival_airport {
         planned.attributes = old.attributes.clone();
     } else {
-        planned.set_cabin(Some(&cabin(&old.attributes)));
+        planned.set_cabin(Some(&old.whole_cabin()));
     }
 }
 

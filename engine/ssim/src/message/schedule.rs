@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{FilingLayer, FlightId, Leg};
 
-use super::actions::Editor;
+use super::actions::{Editor, Overlap};
 use super::clock::{UtcOffsets, utc_date};
 use super::days::{FlightDay, FlightDays, PlannedLeg, first_leg, inherit_sources};
 use super::edits::{EditFinder, PlannerEdit};
 use super::error::{Cause, MessageError, MessageErrorKind};
-use super::instruction::{Action, Instruction, Kind};
+use super::instruction::{Instruction, Kind};
 use super::routing::{MessageReport, Router};
 use crate::attributes::SsimAttributes;
 
@@ -107,6 +107,66 @@ impl MessageSchedule {
         instruction: &Instruction,
         offsets: UtcOffsets<'_>,
     ) -> Result<(), MessageError> {
+        self.apply_together(std::slice::from_ref(instruction), offsets)
+            .into_iter()
+            .next()
+            .map_or(Ok(()), Err)
+    }
+
+    /// Applies the instructions that [were sent together](Instruction::is_sent_with), and returns their errors. After an
+    /// error the schedule only serves to find further errors.
+    pub fn apply_together(
+        &mut self,
+        instructions: &[Instruction],
+        offsets: UtcOffsets<'_>,
+    ) -> Vec<MessageError> {
+        let (mut errors, mut overlaps) = (Vec::new(), Vec::new());
+        for instruction in instructions {
+            match self.edit(instruction, offsets) {
+                Ok(found) => overlaps.push((instruction, found)),
+                Err(error) if error.kind == MessageErrorKind::TooManyLegs => return vec![error],
+                Err(error) => errors.push(error),
+            }
+        }
+        for (instruction, found) in overlaps {
+            let cause = found.iter().find_map(|overlap| overlap.check(&self.flights).err());
+            errors.extend(cause.map(|cause| cause.at(instruction.message, instruction.line)));
+        }
+        errors
+    }
+
+    /// Like [`Self::apply_together`], but an error or a missing time zone leaves the schedule unchanged. Returns one
+    /// error for each message that is then skipped.
+    pub fn apply_or_skip(
+        &mut self,
+        instructions: &[Instruction],
+        offsets: UtcOffsets<'_>,
+    ) -> Vec<MessageError> {
+        let Some(first) = instructions.first() else { return Vec::new() };
+        let flights: BTreeSet<FlightId> =
+            instructions.iter().flat_map(Instruction::flights).collect();
+        let days = |flight| (flight, self.flights.get(&flight).cloned().unwrap_or_default());
+        let before: BTreeMap<FlightId, FlightDays> = flights.into_iter().map(days).collect();
+        let report = self.report.clone();
+        let mut error = self.apply_together(instructions, offsets).into_iter().next();
+        if let Some(airport) = self.report.missing_zones.difference(&report.missing_zones).next() {
+            error = Some(
+                Cause::syntax(format!("airport {airport} has no time zone"))
+                    .at(first.message, first.line),
+            );
+        }
+        let Some(error) = error else { return Vec::new() };
+        self.flights.extend(before);
+        self.report = report;
+        let messages = instructions.chunk_by(|one, next| one.message == next.message);
+        messages.map(|it| error.of_part(it[0].message)).collect()
+    }
+
+    fn edit(
+        &mut self,
+        instruction: &Instruction,
+        offsets: UtcOffsets<'_>,
+    ) -> Result<Vec<Overlap>, MessageError> {
         let located = |cause: Cause| cause.at(instruction.message, instruction.line);
         let periods = instruction.periods.iter().chain(&instruction.revised_periods);
         let closed = periods.filter(|it| it.from.is_some() && it.to.is_some());
@@ -121,7 +181,7 @@ impl MessageSchedule {
         self.report
             .registrations
             .extend(equipment.flatten().filter_map(|it| it.registration.clone()));
-        if instruction.action != Action::Tim
+        if instruction.routes().is_empty()
             && instruction
                 .legs
                 .windows(2)
@@ -132,10 +192,16 @@ impl MessageSchedule {
                 "a leg does not depart from the arrival station of the previous leg",
             );
         }
-        let router = Router { instruction, offsets, report: &mut self.report };
-        Editor { router, flights: &mut self.flights, edits: EditFinder::new(&self.edits) }
-            .apply()
-            .map_err(located)
+        let router =
+            Router { instruction, offsets, report: &mut self.report, remarked: BTreeSet::new() };
+        let mut editor = Editor {
+            router,
+            flights: &mut self.flights,
+            edits: EditFinder::new(&self.edits),
+            overlaps: Vec::new(),
+            missing: BTreeMap::new(),
+        };
+        editor.apply().map(|()| editor.overlaps).map_err(located)
     }
 
     /// Returns the new filings.

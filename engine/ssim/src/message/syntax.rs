@@ -1,12 +1,12 @@
 //! Parses the single lines of a sub-message. All text is upper-case ASCII.
 
-use rotabase_engine::schedule::{AirportCode, FlightId, FlightNumber, Registration};
+use rotabase_engine::schedule::{AirportCode, FlightId, Registration};
 
 use super::error::Cause;
 use super::instruction::{Cabin, Call, CallDay, Element, Equipment, Kind, LegLine, SegmentLine};
 use crate::record::EQUIPMENT_VARIES;
 use crate::segment::DATA;
-use crate::value;
+use crate::{codeshare, value};
 
 /// The element for an unusual UTC offset. Its format is not publicly documented.
 pub(super) const UTC_OFFSET_ELEMENT: u32 = 97;
@@ -24,15 +24,12 @@ pub(super) fn is_digits(word: &str) -> bool {
 
 /// Parses a flight designator such as `X1083` or `ABC1234D`.
 pub(super) fn designator(word: &str) -> Result<FlightId, Cause> {
-    let parse = || {
-        let has_third_letter = word.as_bytes().get(2)?.is_ascii_uppercase();
-        let (carrier, rest) = word.split_at_checked(2 + usize::from(has_third_letter))?;
-        let digits = rest.trim_end_matches(|it: char| it.is_ascii_uppercase());
-        let number = value::digits(digits.as_bytes()).filter(|_| matches!(digits.len(), 3 | 4))?;
-        let number = FlightNumber::new(i64::from(number))?;
-        let suffix = rest[digits.len()..].parse().ok()?;
-        Some(FlightId { carrier: carrier.parse().ok()?, number, suffix })
+    // A carrier can end in a digit, so a number with fewer digits would be ambiguous.
+    let has_digits = |flight: &FlightId| {
+        word.len() >= flight.carrier.as_str().len() + 3 + flight.suffix.to_string().len()
     };
+    let parse =
+        || codeshare::flight(word).filter(|flight| has_digits(flight) && !word.contains(' '));
     let expected = "an airline, three or four digits and an optional suffix, such as RB083";
     parse().ok_or_else(|| Cause::invalid("flight designator", word, expected))
 }
@@ -103,6 +100,9 @@ pub(super) fn equipment(words: &[&str]) -> Result<Equipment, Cause> {
     let invalid = || Cause::invalid("equipment line", &words.join(" "), expected);
     let (own, elements) = split_elements(words, 2)?;
     let [service_type, aircraft_type, rest @ ..] = own else { return Err(invalid()) };
+    // Some senders put a blank before the dot of the configuration.
+    let rest = rest.join(" ").replace(" .", ".");
+    let rest: Vec<&str> = rest.split_terminator(' ').collect();
     if rest.len() > 2 || aircraft_type.len() < 3 {
         return Err(invalid());
     }
@@ -122,16 +122,16 @@ pub(super) fn equipment(words: &[&str]) -> Result<Equipment, Cause> {
     })
 }
 
-/// Parses `classes/modifiers.configuration`. Each part must fit into its field of an SSIM record.
+/// Parses `classes/modifiers.configuration`. Each part must fit into a segment data record.
 fn cabin(word: &str) -> Option<Cabin> {
     let (booking, configuration) = word.split_once('.').unwrap_or((word, ""));
     let (classes, modifiers) = booking.split_once('/').unwrap_or((booking, ""));
-    let part = |text: &str, width: usize| (text.len() <= width).then(|| text.to_owned());
+    let part = |text: &str| (text.len() <= DATA.1 - DATA.0 + 1).then(|| text.to_owned());
     let is_code = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric());
     Some(Cabin {
-        classes: part(classes, 20).filter(|it| is_code(it))?,
-        modifiers: part(modifiers, 5)?,
-        configuration: part(configuration, 20)?,
+        classes: part(classes).filter(|it| is_code(it))?,
+        modifiers: part(modifiers)?,
+        configuration: part(configuration)?,
     })
 }
 

@@ -1,8 +1,11 @@
 //! Writes the difference between two versions of a schedule as messages.
 //!
-//! Each changed flight and day of origin gets one action. Dates with the same action form an SSM, and a single date
-//! forms an ASM. A date that the requested time mode cannot represent is written in the other one: two departures can
-//! share a UTC date, and a local time is ambiguous when clocks go back.
+//! Each changed flight and day of origin gets one action. The caller chooses the days that become ASMs, and the other
+//! dates with the same action form an SSM. A date that the requested time mode cannot represent is written in the other
+//! one: two departures can share a UTC date, and a local time is ambiguous when clocks go back.
+//!
+//! A day is *restated*, as a cancellation and a new flight, if no single action fits or if the receiver's legs are
+//! unknown because an earlier export has omitted one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,10 +16,10 @@ use super::dates::{date_text, depends_on_week_start, period_line};
 use super::difference::{Body, Notation, SentLeg, are_alike, are_renumbered};
 use super::instruction::{Action, Kind};
 use crate::attributes::SsimAttributes;
-use crate::chain;
+use crate::codeshare::{self, designator};
 use crate::expansion::Period;
 use crate::series;
-use crate::value::TimeMode;
+use crate::value::{self, TimeMode};
 use crate::writer::{SsimExportError, SsimLeftOut};
 
 /// The legs of one flight at two points in time, with their filed attributes.
@@ -26,7 +29,8 @@ pub struct FlightVersions {
     pub before: Vec<(Leg, SsimAttributes)>,
     /// The legs that the receiver should have.
     pub after: Vec<(Leg, SsimAttributes)>,
-    /// The days of origin for which the receiver may have had an ASM. It would ignore a plain SSM for them.
+    /// The days of origin that are written as ASMs. They must include each day for which the receiver has had an ASM,
+    /// because it would ignore an SSM for that day.
     pub ad_hoc_days: BTreeSet<DayOfOrigin>,
 }
 
@@ -37,7 +41,7 @@ pub struct WrittenMessages {
     pub text: String,
     /// The number of dated legs that the messages add, change or cancel.
     pub legs: u64,
-    /// The legs whose flight and day were omitted, because messages cannot represent them.
+    /// The changed legs that were omitted, because messages cannot represent them.
     pub left_out: SsimLeftOut,
     /// The airports whose time zone local time needs. The text is incomplete unless this is empty.
     pub missing_zones: BTreeSet<AirportCode>,
@@ -51,13 +55,16 @@ struct DayChange {
     after: Vec<SentLeg>,
     /// Whether the UTC date of the first leg in `before` denotes all of these legs and no others.
     has_utc_identity: bool,
-    may_be_ad_hoc: bool,
+    is_ad_hoc: bool,
+    /// Whether the receiver may have legs that are not in `before`.
+    is_uncertain: bool,
     /// The flight that has the same legs now.
     renumbered: Option<FlightId>,
 }
 
 /// A day's change in one time mode.
 struct Described {
+    kind: Kind,
     mode: TimeMode,
     date: i32,
     body: Body,
@@ -80,25 +87,28 @@ impl<'a> MessageWriter<'a> {
 
     /// Compares the two versions of a flight, and keeps the days that differ.
     pub fn flight(&mut self, flight: FlightId, versions: &FlightVersions) {
+        let day_of = |leg: &Leg| leg.designator.day_of_origin.0;
         let mut days: BTreeMap<i32, DayChange> = BTreeMap::new();
-        // The receiver never got a leg that SSIM cannot represent.
-        let is_writable = |leg: &Leg| chain::shape(leg, None).is_ok();
-        for (leg, attributes) in versions.before.iter().filter(|it| is_writable(&it.0)) {
-            days.entry(leg.designator.day_of_origin.0)
-                .or_default()
-                .before
-                .push(SentLeg::new(*leg, attributes));
-        }
-        let mut omitted = BTreeSet::new();
+        let mut omitted: BTreeMap<(i32, LegId), (SsimExportError, bool)> = BTreeMap::new();
         for (leg, attributes) in &versions.after {
-            let day = leg.designator.day_of_origin.0;
-            match chain::shape(leg, None) {
-                Ok(_) => days.entry(day).or_default().after.push(SentLeg::new(*leg, attributes)),
-                Err(_) if versions.before.iter().any(|it| it.0.eq_ignoring_revision(leg)) => {}
-                Err(reason) => {
-                    self.written.left_out.add(SsimExportError::new(leg, reason));
-                    omitted.insert(day);
+            let day = days.entry(day_of(leg)).or_default();
+            match SsimExportError::reason_for(leg) {
+                None => day.after.push(SentLeg::new(*leg, attributes)),
+                Some(reason) => {
+                    omitted
+                        .insert((day_of(leg), leg.id), (SsimExportError::new(leg, reason), true));
                 }
+            }
+        }
+        for (leg, attributes) in &versions.before {
+            let day = days.entry(day_of(leg)).or_default();
+            if let Some((now, is_changed)) = omitted.get_mut(&(day_of(leg), leg.id)) {
+                *is_changed = !now.leg.eq_ignoring_revision(leg);
+            } else if SsimExportError::reason_for(leg).is_none() {
+                day.before.push(SentLeg::new(*leg, attributes));
+            } else {
+                // The receiver keeps the last version that could be written, if there was one.
+                day.is_uncertain |= can_be_named(flight, day_of(leg));
             }
         }
         let mut utc_dates: BTreeMap<i32, usize> = BTreeMap::new();
@@ -115,15 +125,19 @@ impl<'a> MessageWriter<'a> {
                 *utc_dates.entry(utc_date(&sent.leg)).or_default() += 1;
             }
         }
-        days.retain(|day, change| {
-            !omitted.contains(day) && !are_alike(&change.before, &change.after)
-        });
+        days.retain(|_, change| change.is_uncertain || !are_alike(&change.before, &change.after));
+        for ((day, _), (error, is_changed)) in omitted {
+            let restated = days.get_mut(&day).map(|change| change.is_uncertain = true);
+            if is_changed || restated.is_some() {
+                self.written.left_out.add(error);
+            }
+        }
         for (day, mut change) in days {
             let is_unique = |first: &SentLeg| utc_dates.get(&utc_date(&first.leg)) == Some(&1);
             change.day = day;
             change.has_utc_identity =
                 is_one_departure(&change.before) && change.before.first().is_none_or(is_unique);
-            change.may_be_ad_hoc = versions.ad_hoc_days.contains(&DayOfOrigin(day));
+            change.is_ad_hoc = versions.ad_hoc_days.contains(&DayOfOrigin(day));
             self.changes.entry(flight).or_default().push(change);
         }
     }
@@ -138,7 +152,7 @@ impl<'a> MessageWriter<'a> {
                     self.check_zones(change);
                 }
             }
-            self.write_series(flight, changes.iter().collect(), self.mode);
+            self.write_flight(flight, &changes);
         }
         self.written
     }
@@ -147,27 +161,32 @@ impl<'a> MessageWriter<'a> {
     fn find_renumbered(&mut self) {
         let mut added: BTreeMap<LegId, (FlightId, usize)> = BTreeMap::new();
         for (flight, changes) in &self.changes {
-            let new = changes.iter().enumerate().filter(|(_, it)| it.before.is_empty());
+            let new = changes
+                .iter()
+                .enumerate()
+                .filter(|(_, it)| it.before.is_empty() && !it.is_uncertain);
             added.extend(new.map(|(at, it)| (it.after[0].leg.id, (*flight, at))));
         }
         let mut pairs = Vec::new();
         for (flight, changes) in &self.changes {
-            for (at, old) in changes.iter().enumerate().filter(|(_, it)| it.after.is_empty()) {
+            for (at, old) in
+                changes.iter().enumerate().filter(|(_, it)| it.after.is_empty() && !it.is_uncertain)
+            {
                 let Some(&(other, other_at)) = added.get(&old.before[0].leg.id) else { continue };
                 let new = &self.changes[&other][other_at];
                 if new.day == old.day && are_renumbered(&old.before, &new.after) {
-                    pairs.push((*flight, at, other, other_at, new.may_be_ad_hoc));
+                    pairs.push((*flight, at, other, other_at, new.is_ad_hoc));
                 }
             }
         }
-        for (flight, at, other, other_at, may_be_ad_hoc) in pairs {
+        for (flight, at, other, other_at, is_ad_hoc) in pairs {
             let old = &mut self.changes.entry(flight).or_default()[at];
             old.renumbered = Some(other);
-            old.may_be_ad_hoc |= may_be_ad_hoc;
+            old.is_ad_hoc |= is_ad_hoc;
             self.changes.entry(other).or_default()[other_at].after.clear();
         }
         for changes in self.changes.values_mut() {
-            changes.retain(|it| !(it.before.is_empty() && it.after.is_empty()));
+            changes.retain(|it| it.is_uncertain || !(it.before.is_empty() && it.after.is_empty()));
         }
     }
 
@@ -216,84 +235,81 @@ impl<'a> MessageWriter<'a> {
             None => Notation { kind, mode, date, offsets: self.offsets }
                 .describe(&change.before, &change.after)?,
         };
-        Some(Described { mode, date, body })
+        Some(Described { kind, mode, date, body })
     }
 
-    /// Describes a change in the time mode `preferred` if possible, and otherwise in the other one.
-    fn describe_any(
-        &self,
-        change: &DayChange,
-        kind: Kind,
-        preferred: TimeMode,
-    ) -> Option<Described> {
-        let other = if preferred == TimeMode::Utc { TimeMode::Local } else { TimeMode::Utc };
-        self.describe(change, kind, preferred).or_else(|| self.describe(change, kind, other))
+    /// Describes a change in the requested time mode if possible, and otherwise in the other one.
+    fn describe_any(&self, change: &DayChange, kind: Kind) -> Option<Described> {
+        let other = if self.mode == TimeMode::Utc { TimeMode::Local } else { TimeMode::Utc };
+        self.describe(change, kind, self.mode).or_else(|| self.describe(change, kind, other))
     }
 
-    /// Writes an SSM for each set of dates with the same action, and an ASM for each remaining date.
-    fn write_series(&mut self, flight: FlightId, changes: Vec<&DayChange>, mode: TimeMode) {
-        let mut groups: BTreeMap<(Body, TimeMode), BTreeMap<i32, &DayChange>> = BTreeMap::new();
-        let mut singles = Vec::new();
+    fn write_flight(&mut self, flight: FlightId, changes: &[DayChange]) {
+        let (mut cancellations, mut others) = (Vec::new(), Vec::new());
         for change in changes {
-            let allows_xasm = |it: &Described| matches!(it.body.action, Action::New | Action::Cnl);
-            match self
-                .describe_any(change, Kind::Ssm, mode)
-                .filter(|it| allows_xasm(it) || !change.may_be_ad_hoc)
+            let kind = if change.is_ad_hoc { Kind::Asm } else { Kind::Ssm };
+            if let Some(described) =
+                self.describe_any(change, kind).filter(|_| !change.is_uncertain)
             {
-                Some(Described { mode, date, body }) => {
-                    singles.extend(groups.entry((body, mode)).or_default().insert(date, change));
-                }
-                None => singles.push(change),
-            }
-        }
-        let mut groups: Vec<_> = groups.into_iter().collect();
-        groups.sort_by_key(|(_, dates)| dates.keys().next().copied());
-        for ((body, mode), dates) in groups {
-            if dates.len() == 1 {
-                singles.extend(dates.into_values());
+                others.push(described);
                 continue;
             }
-            let xasm = if dates.values().any(|it| it.may_be_ad_hoc) { " XASM" } else { "" };
+            if !change.after.is_empty() {
+                let added = DayChange {
+                    day: change.day,
+                    after: change.after.clone(),
+                    ..DayChange::default()
+                };
+                let Some(added) = self.describe_any(&added, kind) else {
+                    for sent in &change.after {
+                        self.written.left_out.add(SsimExportError::new(
+                            &sent.leg,
+                            "it is too far from its day of origin",
+                        ));
+                    }
+                    continue;
+                };
+                others.push(added);
+            }
+            // Only the local date identifies the old legs in every case.
+            cancellations.push(Described {
+                kind,
+                mode: TimeMode::Local,
+                date: change.day,
+                body: Body::of(Action::Cnl),
+            });
+        }
+        self.write_changes(flight, cancellations);
+        self.write_changes(flight, others);
+    }
+
+    /// Writes an SSM for each set of dates with the same action, and then the ASMs.
+    fn write_changes(&mut self, flight: FlightId, mut changes: Vec<Described>) {
+        let mut series: BTreeMap<(Body, TimeMode), BTreeSet<i32>> = BTreeMap::new();
+        for Described { mode, date, body, .. } in changes.extract_if(.., |it| it.kind == Kind::Ssm)
+        {
+            series.entry((body, mode)).or_default().insert(date);
+        }
+        let mut series: Vec<_> = series.into_iter().collect();
+        series.sort_by_key(|(_, dates)| dates.first().copied());
+        for ((body, mode), dates) in series {
             let mut lines = vec![
-                format!("{}{xasm}", body.action.code()),
+                body.action.code().to_owned(),
                 format!("{}{}", designator(flight), body.elements),
             ];
-            lines.extend(periods(&dates.into_keys().collect::<Vec<_>>()).iter().map(period_line));
+            lines.extend(periods(&Vec::from_iter(dates)).iter().map(period_line));
             lines.extend(body.renumbered.map(designator));
             lines.extend(body.lines);
             lines.extend(Some(body.stations).filter(|it| !it.is_empty()));
             lines.extend(body.segments);
             self.write(Kind::Ssm, mode, &lines);
         }
-        singles.sort_by_key(|change| change.day);
-        for change in singles {
-            self.write_single(flight, change);
+        for change in changes {
+            self.write_asm(flight, change);
         }
     }
 
-    fn write_single(&mut self, flight: FlightId, change: &DayChange) {
-        if let Some(described) = self.describe_any(change, Kind::Asm, self.mode) {
-            return self.write_asm(flight, described);
-        }
-        // Only local time identifies the old legs, and only UTC represents the new times.
-        let removed =
-            DayChange { day: change.day, before: change.before.clone(), ..DayChange::default() };
-        let added =
-            DayChange { day: change.day, after: change.after.clone(), ..DayChange::default() };
-        let removed = self.describe(&removed, Kind::Asm, TimeMode::Local);
-        if let Some((removed, added)) = removed.zip(self.describe(&added, Kind::Asm, TimeMode::Utc))
-        {
-            self.write_asm(flight, removed);
-            return self.write_asm(flight, added);
-        }
-        for sent in &change.after {
-            self.written
-                .left_out
-                .add(SsimExportError::new(&sent.leg, "it is too far from its day of origin"));
-        }
-    }
-
-    fn write_asm(&mut self, flight: FlightId, Described { mode, date, body }: Described) {
+    fn write_asm(&mut self, flight: FlightId, Described { mode, date, body, .. }: Described) {
         let dated = |flight| format!("{}/{}", designator(flight), date_text(date));
         let mut words = vec![dated(flight)];
         words.extend(Some(body.stations).filter(|it| !it.is_empty()));
@@ -325,7 +341,7 @@ impl DayChange {
                 .any(|new| are_alike(std::slice::from_ref(*old), std::slice::from_ref(new)))
         };
         let kept = self.before.iter().filter(is_kept).count();
-        u64::try_from(self.before.len().max(self.after.len()) - kept).unwrap_or(0)
+        u64::try_from(self.before.len().max(self.after.len()) - kept).unwrap_or(0).max(1)
     }
 }
 
@@ -336,8 +352,9 @@ fn is_one_departure(legs: &[SentLeg]) -> bool {
         && legs.iter().all(|it| it.leg.itinerary_variation == legs[0].leg.itinerary_variation)
 }
 
-fn designator(FlightId { carrier, number, suffix }: FlightId) -> String {
-    format!("{carrier}{:03}{suffix}", number.get())
+/// Returns whether a message can name a flight and day.
+fn can_be_named(flight: FlightId, day: i32) -> bool {
+    codeshare::flight(&designator(flight)) == Some(flight) && value::date_text(day).is_some()
 }
 
 /// Returns periods that contain exactly `dates`, wherever the receiver starts to count fortnights.

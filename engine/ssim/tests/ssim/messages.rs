@@ -86,3 +86,67 @@ fn mutated_messages_are_applied_or_rejected_without_a_panic() {
     }
     assert!(accepted > 1000 && rejected > 10_000, "{accepted} accepted, {rejected} rejected");
 }
+
+/// Returns everything that an input causes: its errors, or the filings and the notices.
+fn effect(input: &str) -> String {
+    let options =
+        MessageOptions { sent_on: DayOfOrigin::from_calendar(2026, 11, 1), horizon: None };
+    let messages =
+        match parse_messages(format!("{FLIGHT}{}", input.replace('|', "\n")).as_bytes(), options) {
+            Ok(messages) => messages,
+            Err(refused) => return format!("{refused:?}"),
+        };
+    let mut schedule = MessageSchedule::default();
+    let errors = schedule.apply_together(&messages.instructions, &|_, _| Some(60));
+    format!("{errors:?} {:?} {:?} {:?}", schedule.finish(), messages.leftovers, messages.ignored)
+}
+
+#[test]
+fn changing_any_value_changes_the_result_or_the_notices() {
+    // Each action gets each kind of line, whether it uses that or not.
+    let parts = [
+        "",
+        "J 321 CY/N.C12 DXAAB 3/ZZ",
+        "MUC1010/1005 FCO1140 6/RB201/1",
+        "MUCFCO 10/ZZ900",
+        "MUCFCO 8/A",
+        "SI TEXT 1",
+    ];
+    let mut compared = 0;
+    for (heading, needed) in [
+        (
+            "QD FRAXXRB|.HDQXXRB 011200|ASM|01OCT00017E001/A|NEW TECH|RB200/04NOV26 4/ZZ",
+            "J 319 Y|FRA0700 MUC0800",
+        ),
+        ("ASM|RPL/EQT|RB100/04NOV26 2/ZZ/NAME", "J 319 Y|FRA0700 MUC0800"),
+        ("ASM|RRT|RB100/04NOV26 7/B", "FRA0700 MUC0800"),
+        ("ASM|CNL|RB100/04NOV26 MUC/FCO 5/ZZ", ""),
+        ("ASM|CNL|RB100/04NOV26|//|RIN|RB100/04NOV26", ""),
+        ("ASM|TIM|RB100/04NOV26 FRA/MUC/FCO", "FRA0700 MUC0800"),
+        ("ASM|FLT|RB100/04NOV26 RB101/04NOV26", ""),
+        ("ASM|ADM|RB100/04NOV26 9/ZZ 101/A", ""),
+        ("ASM|EQT|RB100/04NOV26", "J 319 Y"),
+        ("SSM|CNL|RB100|02NOV26 08NOV26 1234567 1/RB/ZZ", ""),
+        ("SSM|SKD|RB100|04NOV26 05NOV26", ""),
+        ("SSM|REV|RB100 02NOV26 08NOV26 1234567|11NOV26 18NOV26 1234567 3/ZZ", "FRA/MUC"),
+        ("SSM|ACK", ""),
+    ] {
+        for part in parts {
+            let input = format!("{heading}|{needed}|{part}").replace("||", "|");
+            let original = effect(&input);
+            // A second equipment line of EQT is an error, which hides the other values.
+            for (at, old) in input
+                .char_indices()
+                .filter(|it| it.1.is_ascii_alphanumeric() && original.starts_with("[]"))
+            {
+                let new = char::from_u32(u32::from(old) + 1)
+                    .filter(char::is_ascii_alphanumeric)
+                    .unwrap_or('A');
+                let changed = format!("{}{new}{}", &input[..at], &input[at + 1..]);
+                assert!(effect(&changed) != original, "{changed} has the effect of {input}");
+                compared += 1;
+            }
+        }
+    }
+    assert!(compared > 3000, "{compared}");
+}

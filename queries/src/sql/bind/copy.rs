@@ -45,7 +45,7 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         if !is_schedule && options.messages != MessageCopy::default() {
-            let message = "SENT_ON, SINCE and TIME_MODE can only be used with COPY schedule_messages or COPY ssim";
+            let message = "SENT_ON, ON_ERROR, SINCE, UNTIL, ASM_UNTIL and TIME_MODE can only be used with COPY schedule_messages or COPY ssim";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         match &node.subject {

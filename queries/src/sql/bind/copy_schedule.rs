@@ -9,13 +9,13 @@ use super::query::from::scan;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::catalog::{Entry, PUBLIC};
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::references::has_subquery;
+use crate::plan::references::{columns, has_subquery};
 use crate::plan::{Expr, Plan, PlanNode, SortKey};
 use crate::relation::Relation;
 use crate::sql::bound::{Bound, CopyFrom, CopySource, CopyTarget, CopyTo};
-use crate::sql::copy_options::CopyOptions;
+use crate::sql::copy_options::{CopyOptions, MessageCopy};
 use crate::sql::statement::CopyNode;
-use crate::tables::legs;
+use crate::tables::{Target, legs};
 
 /// A format in which airlines exchange schedules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,12 +43,13 @@ fn check_options(
         (ScheduleFormat::Messages, true) => {
             valid.ssim.horizon.clone_from(&options.ssim.horizon);
             valid.messages.sent_on.clone_from(&options.messages.sent_on);
-            "Valid options are SENT_ON and HORIZON."
+            valid.messages.skips_errors = options.messages.skips_errors;
+            "Valid options are SENT_ON, HORIZON and ON_ERROR."
         }
         (ScheduleFormat::Messages, false) => {
-            valid.messages.since.clone_from(&options.messages.since);
-            valid.messages.utc = options.messages.utc;
-            "Valid options are SINCE and TIME_MODE."
+            valid.messages =
+                MessageCopy { sent_on: None, skips_errors: None, ..options.messages.clone() };
+            "Valid options are SINCE, UNTIL, ASM_UNTIL and TIME_MODE."
         }
     };
     (valid == *options, hint)
@@ -87,7 +88,9 @@ impl Binder<'_> {
         let filter =
             node.predicate.as_ref().map(|it| self.bind_leg_filter(&legs, name, it)).transpose()?;
         let source = match format {
-            ScheduleFormat::Ssim => CopySource::Ssim(filter.map(|it| in_flight_order(&legs, it))),
+            ScheduleFormat::Ssim => {
+                CopySource::Ssim(filter.map(|it| (in_flight_order(&legs, it.clone()), it)))
+            }
             ScheduleFormat::Messages if options.messages.since.is_none() => {
                 return Err(SqlError::new(SqlState::SYNTAX_ERROR, format!("COPY {name} TO requires SINCE"))
                     .with_hint("Specify the time of the receiver's schedule, as in WITH (SINCE '2026-10-01 12:00Z').")
@@ -114,6 +117,15 @@ impl Binder<'_> {
         }
         Ok(bound)
     }
+}
+
+/// Returns whether a condition on `legs` refers only to carriers and times. Its export is then a complete schedule, with
+/// which a receiver can replace its own.
+pub fn selects_schedule(condition: &Expr) -> bool {
+    let is_scope = |name: &str| {
+        matches!(name, "carrier" | "day_of_origin" | "departure_time" | "arrival_time")
+    };
+    columns(condition).iter().all(|column| is_scope(Target::Legs.columns()[*column]))
 }
 
 /// Plans the matching rows of `legs`, ordered by flight, so that the optimiser can use an index for the condition.

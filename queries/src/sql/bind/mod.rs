@@ -6,7 +6,7 @@
 mod alter_view;
 mod binder;
 mod copy;
-mod copy_schedule;
+pub(super) mod copy_schedule;
 mod definition;
 mod expression;
 mod fuzzy;

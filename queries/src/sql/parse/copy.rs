@@ -175,7 +175,16 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
         "horizon" => raw.horizon.replace(text(cursor, name)?).is_some(),
         "sent_on" => raw.messages.sent_on.replace(text(cursor, name)?).is_some(),
         "since" => raw.messages.since.replace(text(cursor, name)?).is_some(),
-        "time_mode" => raw.messages.utc.replace(is_utc(cursor)?).is_some(),
+        "until" => raw.messages.until.replace(text(cursor, name)?).is_some(),
+        "asm_until" => raw.messages.asm_until.replace(text(cursor, name)?).is_some(),
+        "on_error" => raw
+            .messages
+            .skips_errors
+            .replace(!is_first(cursor, name, ["stop", "ignore"])?)
+            .is_some(),
+        "time_mode" => {
+            raw.messages.utc.replace(is_first(cursor, name, ["utc", "local"])?).is_some()
+        }
         "overwrite" => raw.overwrite.replace(boolean(cursor, name)?).is_some(),
         "replace" => raw.replace.replace(boolean(cursor, name)?).is_some(),
         "strict" => raw.strict.replace(boolean(cursor, name)?).is_some(),
@@ -226,28 +235,27 @@ fn format(cursor: &mut TokenCursor<'_>) -> Result<CopyFormat> {
 }
 
 fn on_conflict(cursor: &mut TokenCursor<'_>) -> Result<CopyConflict> {
-    let position = cursor.position();
-    let action = text(cursor, "on_conflict")?;
-    match action.to_ascii_lowercase().as_str() {
-        "update" => Ok(CopyConflict::Update),
-        "ignore" => Ok(CopyConflict::Ignore),
-        _ => Err(invalid(format!("COPY ON_CONFLICT \"{action}\" not recognized"))
-            .with_hint("Valid values are update and ignore.")
-            .at(position)),
-    }
+    let updates = is_first(cursor, "on_conflict", ["update", "ignore"])?;
+    Ok(if updates { CopyConflict::Update } else { CopyConflict::Ignore })
 }
 
-/// Parses the value of `TIME_MODE`.
-fn is_utc(cursor: &mut TokenCursor<'_>) -> Result<bool> {
+/// Parses the value of an option that has two, and returns whether it is the first.
+fn is_first(
+    cursor: &mut TokenCursor<'_>,
+    option: &str,
+    [first, second]: [&str; 2],
+) -> Result<bool> {
     let position = cursor.position();
-    let mode = text(cursor, "time_mode")?;
-    match mode.to_ascii_lowercase().as_str() {
-        "utc" => Ok(true),
-        "local" => Ok(false),
-        _ => Err(invalid(format!("COPY TIME_MODE \"{mode}\" not recognized"))
-            .with_hint("Valid values are utc and local.")
-            .at(position)),
+    let value = text(cursor, option)?;
+    if ![first, second].iter().any(|it| it.eq_ignore_ascii_case(&value)) {
+        return Err(invalid(format!(
+            "COPY {} \"{value}\" not recognized",
+            option.to_ascii_uppercase()
+        ))
+        .with_hint(format!("Valid values are {first} and {second}."))
+        .at(position));
     }
+    Ok(value.eq_ignore_ascii_case(first))
 }
 
 fn header(cursor: &mut TokenCursor<'_>) -> Result<CopyHeader> {

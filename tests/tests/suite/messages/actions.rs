@@ -48,7 +48,7 @@ fn tim_eqt_con_adm_and_flt_keep_ids() {
     assert_eq!(apply(&server, "SSM|CON|RB100|02NOV26 03NOV26 12|J 320 CY.C12Y150"), 4);
     assert_eq!(apply(&server, "SSM|ADM|RB100 2/ZZ|02NOV26 03NOV26 12|FRAFCO 10/ZZ900"), 4);
     let file = copy_out(&server, "COPY ssim TO STDOUT");
-    assert!(file.contains("C12Y150") && file.contains("AC010FRAFCOZZ900"), "{file}");
+    assert!(file.contains("C12Y150") && file.contains("AC010FRAFCOZZ  900"), "{file}");
     assert_eq!(apply(&server, "ASM|ADM|RB100/02NOV26 MUC/FCO 2/NIL|FRAFCO 10/NIL"), 2);
     assert_eq!(query(&server, "SELECT count(*) FROM legs WHERE operating_carrier = 'ZZ'"), "3");
     assert_eq!(apply(&server, "SSM|FLT|RB100|09NOV26 10NOV26 12|RB101"), 4);

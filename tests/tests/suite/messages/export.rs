@@ -8,7 +8,7 @@ use super::{
 };
 
 /// Runs `edit` and returns the messages for it, with `|` between lines.
-fn messages_for(server: &Server, edit: &str, options: &str) -> String {
+pub(super) fn messages_for(server: &Server, edit: &str, options: &str) -> String {
     let since = mark(server);
     query(server, edit);
     let text =
@@ -16,7 +16,7 @@ fn messages_for(server: &Server, edit: &str, options: &str) -> String {
     text.trim_end().replace('\n', "|")
 }
 
-fn delay(condition: &str) -> String {
+pub(super) fn delay(condition: &str) -> String {
     format!(
         "UPDATE legs SET departure_time = departure_time + interval '5 minutes',
          arrival_time = arrival_time + interval '5 minutes' WHERE {condition}"
@@ -26,7 +26,10 @@ fn delay(condition: &str) -> String {
 #[test]
 fn each_change_gets_the_narrowest_action() {
     let server = with_flight();
-    let check = |edit: &str, expected: &str| assert_eq!(messages_for(&server, edit, ")"), expected);
+    let check = |edit: &str, expected: &str| {
+        let options = if expected.starts_with("ASM") { ", ASM_UNTIL '2026-11-05')" } else { ")" };
+        assert_eq!(messages_for(&server, edit, options), expected);
+    };
     check(
         "INSERT INTO rotations (name) VALUES ('One'); UPDATE legs SET rotation_id = (SELECT id FROM rotations)",
         "",
@@ -61,15 +64,15 @@ fn each_change_gets_the_narrowest_action() {
         &delay("day_of_origin = '2026-11-06' AND leg_sequence = 1"),
         ", TIME_MODE local)",
     );
-    assert_eq!(local, "ASM|LT|TIM|RB100/06NOV26|FRA0905 MUC1005");
+    assert_eq!(local, "SSM|LT|TIM|RB100|06NOV26 06NOV26 5|FRA0905 MUC1005");
     let filtered =
         messages_for(&server, &delay("leg_sequence = 1"), ") WHERE day_of_origin = '2026-11-10'");
-    assert_eq!(filtered, "ASM|UTC|TIM|RB100/10NOV26|FRA0805 MUC0905");
+    assert_eq!(filtered, "SSM|UTC|TIM|RB100|10NOV26 10NOV26 2|FRA0805 MUC0905");
     let uncommitted = format!(
         "BEGIN; DELETE FROM legs WHERE day_of_origin = '2026-11-11'; COPY schedule_messages TO STDOUT (SINCE '{}'); ROLLBACK",
         mark(&server)
     );
-    assert_eq!(copy_out(&server, &uncommitted), "ASM\nUTC\nCNL\nRB100/11NOV26\n");
+    assert_eq!(copy_out(&server, &uncommitted), "SSM\nUTC\nCNL\nRB100\n11NOV26 11NOV26 3\n");
     assert_fails(&verbose(&server, "COPY schedule_messages TO STDOUT;"), "42601", "SINCE");
 }
 
@@ -85,7 +88,7 @@ fn a_receiver_of_successive_exports_gets_series_changes_for_its_ad_hoc_dates() {
         "UPDATE legs SET aircraft_type = '321'".to_owned(),
         "DELETE FROM legs WHERE day_of_origin < '2026-11-20'".to_owned(),
     ] {
-        let messages = messages_for(&sender, &edit, ")");
+        let messages = messages_for(&sender, &edit, ", ASM_UNTIL '2026-11-12')");
         apply(&receiver, &messages);
         assert_eq!(schedule(&receiver), schedule(&sender), "{messages}");
     }

@@ -31,7 +31,7 @@ fn a_remark_hides_no_action() {
         assert_fails(&send(&server, &format!("{cancel}|{rest}")), "22P04", "SI remark");
     }
     let mistyped = send(&server, &format!("{cancel}|SI X|CNX|RB100/05NOV26"));
-    assert_reports(&mistyped, 2, "line 6: CNX\nline 7: RB100/05NOV26");
+    assert_reports(&mistyped, 2, "line 6: CNX (continues an SI remark)\nline 7: RB100/05NOV26");
     let separated = send(&server, "ASM|CNL|RB100/04NOV26|SI X|SI Y|//|CNL|RB100/05NOV26");
     assert!(!separated.err.contains("WARNING"), "{}", separated.err);
     assert_eq!(on_day(&server, 100, 5), "");

@@ -95,7 +95,7 @@ fn messages_merge_with_edits_and_keep_rotations() {
     assert_eq!(on_day(&server, 101, 3), "FRA0805 MUC0905 319, MUC1000 FCO1130 319");
     assert_eq!(on_day(&server, 101, 4), "FRA0805 MUC0905 320, MUC1000 FCO1139 320");
     assert_eq!(query(&server, "SELECT count(*), count(rotation_id) FROM legs"), "54|54");
-    let overlap = send(&server, "ASM|TIM|RB101/09NOV26|FRA0930 MUC1030");
+    let overlap = send(&server, "ASM|TIM|RB101/09NOV26|FRA0930 MUC1030|SI LEGS OVERLAP AS PLANNED");
     assert!(overlap.err.contains("1 removed from their rotations"), "{}", overlap.err);
 }
 

@@ -1,9 +1,11 @@
 //! SSM and ASM messages in and out, and the SSIM import and export around them.
 
+mod accounting;
 mod actions;
 mod export;
 mod input;
 mod merging;
+mod partners;
 mod planner_edits;
 mod round_trip;
 

@@ -94,7 +94,7 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
     let file = copy_out(&server, "COPY ssim TO STDOUT");
     let mut legs = file.lines().filter(|record| record.starts_with('3'));
     assert!(legs.all(|record| record.contains("C12Y150")), "{file}");
-    assert!(file.contains("010FRAFCOZZ900"), "{file}");
+    assert!(file.contains("010FRAFCOZZ  900"), "{file}");
     apply(&server, "SSM|CNL|RB100|29NOV26 29NOV26 7");
     for export in ["COPY ssim TO STDOUT", &changes] {
         let printed = server.psql(&format!("{export};"));

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use rotabase_tests::random::SplitMix;
+use rotabase_tests::server::Server;
 
 use super::{copy_in, copy_out, load_file, mark, query, schedule, with_airports};
 
@@ -111,8 +112,10 @@ fn check_round_trip(seed: u64) {
         let since = mark(&sender);
         let edits: String = (0..30).map(|_| edit(&random, start)).collect();
         query(&sender, &edits);
-        let export =
-            format!("COPY schedule_messages TO STDOUT (SINCE '{since}', TIME_MODE {mode})");
+        let export = format!(
+            "COPY schedule_messages TO STDOUT (SINCE '{since}', TIME_MODE {mode}, ASM_UNTIL '{}')",
+            day_after(&sender, start, random.below(DAYS))
+        );
         let messages = copy_out(&sender, &export);
         let receiver = with_airports();
         load_file(&receiver, &file, "");
@@ -130,6 +133,72 @@ fn check_round_trip(seed: u64) {
     assert!(actions.len() >= 5, "seed {seed} exercises only {actions:?}");
 }
 
+fn day_after(server: &Server, start: &str, days: u64) -> String {
+    query(server, &format!("SELECT date '{start}' + {days}"))
+}
+
+/// One receiver applies every export, while two planners edit the sender's schedule.
+fn check_successive_exports(seed: u64) {
+    let random = SplitMix::new(seed);
+    let start = STARTS[usize::try_from(seed).unwrap() % STARTS.len()];
+    let (sender, receiver) = (with_airports(), with_airports());
+    query(&sender, &(1..=FLIGHTS).map(|flight| insert(&random, flight, start)).collect::<String>());
+    let mut since = query(&sender, "SELECT now()");
+    load_file(
+        &receiver,
+        &copy_out(&sender, &format!("SET rotabase.as_of = '{since}'; COPY ssim TO STDOUT")),
+        "",
+    );
+    let legs = "SELECT carrier, flight_number, suffix, day_of_origin, departure_airport, departure_time, arrival_airport,
+        arrival_time, service_type, aircraft_type, operating_carrier FROM legs ORDER BY 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11";
+    for round in 0..8 {
+        let scripts: [String; 2] =
+            std::array::from_fn(|_| (0..8).map(|_| edit(&random, start)).collect());
+        let options = format!(
+            "TIME_MODE {}, ASM_UNTIL '{}'",
+            random.pick(&["utc", "local"]),
+            day_after(&sender, start, round)
+        );
+        let (until, messages) = std::thread::scope(|scope| {
+            for script in &scripts {
+                scope.spawn(|| sender.psql(script));
+            }
+            let until = query(
+                &sender,
+                &format!("SELECT clock_timestamp() FROM pg_sleep(0.0{})", random.below(9)),
+            );
+            let export = format!(
+                "COPY schedule_messages TO STDOUT (SINCE '{since}', UNTIL '{until}', {options})"
+            );
+            (until, copy_out(&sender, &export))
+        });
+        let applied = receiver.psql(&copy_in(&messages, ""));
+        assert!(
+            applied.success && !applied.err.contains("WARNING"),
+            "seed {seed}, round {round}: {}\n{messages}",
+            applied.err
+        );
+        let sent =
+            query(&sender, &format!("\\set QUIET on\nSET rotabase.as_of = '{until}'; {legs}"));
+        let received = query(&receiver, legs);
+        assert!(
+            sent == received,
+            "seed {seed}, round {round}:\n{}\n{messages}",
+            differences(&sent, &received)
+        );
+        since = until;
+    }
+}
+
+fn seeds(default: u64) -> std::ops::Range<u64> {
+    0..std::env::var("MESSAGE_SEEDS").map_or(default, |count| count.parse().unwrap())
+}
+
+#[test]
+fn receiver_of_many_exports_under_concurrent_writes_does_not_drift() {
+    seeds(2).for_each(check_successive_exports);
+}
+
 fn differences(sent: &str, received: &str) -> String {
     let (sent, received): (BTreeSet<&str>, BTreeSet<&str>) =
         (sent.lines().collect(), received.lines().collect());
@@ -143,6 +212,5 @@ fn differences(sent: &str, received: &str) -> String {
 /// Set `MESSAGE_SEEDS` to run more seeds.
 #[test]
 fn an_export_plus_the_messages_since_equals_the_schedule() {
-    let seeds = std::env::var("MESSAGE_SEEDS").map_or(4, |count| count.parse().unwrap());
-    (0..seeds).for_each(check_round_trip);
+    seeds(4).for_each(check_round_trip);
 }

@@ -1,0 +1,88 @@
+//! A partner that applies exports keeps the sender's flights, or the sender gets a warning.
+
+use super::export::{delay, messages_for};
+use super::{
+    apply, assert_fails, copy_out, load_file, mark, query, schedule, verbose, with_airports,
+    with_flight,
+};
+
+#[test]
+fn until_and_asm_until_bound_an_export() {
+    let server = with_flight();
+    let since = mark(&server);
+    query(&server, &delay("day_of_origin <= '2026-11-04' AND leg_sequence = 2"));
+    let until = mark(&server);
+    query(&server, "DELETE FROM legs");
+    let export =
+        |options: &str| format!("COPY schedule_messages TO STDOUT (SINCE '{since}', {options});");
+    let messages = copy_out(&server, &export(&format!("UNTIL '{until}', ASM_UNTIL '2026-11-02'")));
+    let expected = "SSM|UTC|TIM|RB100|03NOV26 04NOV26 23|MUC1005 FCO1135||ASM|UTC|TIM|RB100/02NOV26|MUC1005 FCO1135|";
+    assert_eq!(messages.replace('\n', "|"), expected);
+    assert_fails(&verbose(&server, &export("UNTIL 'infinity'")), "22023", "in the future");
+    assert_fails(&verbose(&server, &export("UNTIL '2001-01-01'")), "22023", "before SINCE");
+}
+
+#[test]
+fn replacing_with_an_export_cancels_first_and_last_dates() {
+    for (options, condition, legs) in [
+        ("", "", "48"),
+        ("(TIME_MODE utc)", "WHERE carrier = 'RB'", "48"),
+        ("", "WHERE day_of_origin > '2026-11-10'", "52"),
+    ] {
+        let (sender, partner) = (with_flight(), with_flight());
+        apply(&sender, "SSM|CNL|RB100|02NOV26 03NOV26 12");
+        query(&sender, "DELETE FROM legs WHERE day_of_origin > '2026-11-27'");
+        load_file(
+            &partner,
+            &copy_out(&sender, &format!("COPY ssim TO STDOUT {options} {condition}")),
+            "with (replace)",
+        );
+        assert_eq!(query(&partner, "SELECT count(*) FROM legs"), legs, "{options} {condition}");
+    }
+}
+
+#[test]
+fn leg_that_an_export_omitted_is_later_corrected_or_cancelled() {
+    let (sender, partner) = (with_flight(), with_flight());
+    let since = mark(&sender);
+    let entered = verbose(
+        &sender,
+        "UPDATE legs SET arrival_time = arrival_time + interval '30 seconds' WHERE day_of_origin < '2026-11-05';",
+    );
+    assert!(
+        entered.err.contains("6 legs have a value that SSIM files and messages cannot represent"),
+        "{}",
+        entered.err
+    );
+    let omitted = verbose(&sender, &format!("COPY schedule_messages TO STDOUT (SINCE '{since}');"));
+    assert!(
+        omitted.err.contains("could not write 6 legs") && !omitted.out.contains("SSM"),
+        "{}",
+        omitted.err
+    );
+    let edits = "DELETE FROM legs WHERE day_of_origin = '2026-11-02' OR (day_of_origin = '2026-11-03' AND leg_sequence = 2);
+        UPDATE legs SET arrival_time = arrival_time + interval '30 seconds' WHERE day_of_origin < '2026-11-05'";
+    apply(&partner, &messages_for(&sender, edits, ")"));
+    assert_eq!(schedule(&partner), schedule(&sender));
+}
+
+#[test]
+fn renumbered_leg_keeps_its_code_shares_in_lines_of_69_characters() {
+    let server = with_flight();
+    let shares: Vec<String> = (1000..1020).map(|number| format!("ZZ{number}")).collect();
+    apply(&server, &format!("SSM|ADM|RB100|02NOV26 02NOV26 1|FRAMUC 10/{}", shares.join("/")));
+    apply(&server, "SSM|FLT|RB100|02NOV26 02NOV26 1|RB101");
+    for number in [102, 100] {
+        query(
+            &server,
+            &format!("UPDATE legs SET flight_number = {number} WHERE day_of_origin = '2026-11-02'"),
+        );
+        let messages = copy_out(&server, "COPY schedule_messages TO STDOUT (SINCE '2000-01-01')");
+        assert!(messages.lines().all(|line| line.len() <= 69), "{messages}");
+        let partner = with_airports();
+        apply(&partner, &messages);
+        for file in [&server, &partner].map(|it| copy_out(it, "COPY ssim TO STDOUT")) {
+            assert!(shares.iter().all(|it| file.contains(&it.replace("ZZ", "ZZ "))), "{file}");
+        }
+    }
+}
