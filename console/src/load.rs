@@ -35,7 +35,8 @@ pub(crate) async fn load(
             })
         })
         .await?;
-    let notices: Vec<Value> = result.notices.iter().map(notice).collect();
+    let notices: Vec<Value> =
+        result.value.notices.iter().chain(&result.notices).map(notice).collect();
     Ok(result.map(|imported| {
         let rows: u64 = imported.parts.iter().map(|part| part.rows).sum();
         json!({ "tag": format!("COPY {rows}"), "notices": notices, "skipped_sheets": imported.skipped })

@@ -186,7 +186,8 @@ impl FromRequestParts<Console> for AuthenticatedRequest {
 
     async fn from_request_parts(parts: &mut Parts, console: &Console) -> Result<Self, HttpError> {
         let peer = parts.extensions.get::<Peer>().cloned().ok_or_else(HttpError::logged_out)?;
-        let token = cookie(parts, &console.shared.cookie).ok_or_else(HttpError::logged_out)?;
+        let token =
+            cookie(&parts.headers, &console.shared.cookie).ok_or_else(HttpError::logged_out)?;
         let login = console
             .shared
             .logins
@@ -201,13 +202,13 @@ impl FromRequestParts<Console> for AuthenticatedRequest {
 
 /// Returns whether a request has a valid login, without resetting the login's idle timer.
 pub(crate) fn is_logged_in(parts: &Parts, console: &Console) -> bool {
-    let token = cookie(parts, &console.shared.cookie);
+    let token = cookie(&parts.headers, &console.shared.cookie);
     token.is_some_and(|token| console.shared.logins.has(token, console.database()))
 }
 
 /// Returns the value of the cookie called `name`.
-fn cookie<'p>(parts: &'p Parts, name: &str) -> Option<&'p str> {
-    let cookies = parts.headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());
+pub(crate) fn cookie<'h>(headers: &'h header::HeaderMap, name: &str) -> Option<&'h str> {
+    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());
     let mut pairs = cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
     pairs.find_map(|(other, value)| (other == name).then_some(value))
 }

@@ -64,6 +64,8 @@ class ImportForm {
     file = null;
     /** @type {AbortController | null} */
     running = null;
+    /** The user's choices of tables and columns, by the keys in `data-maps`. @type {Map<string, string>} */
+    mapping = new Map();
 
     choices = find('#choices', HTMLFieldSetElement);
     type = find('#load [name=type]', HTMLSelectElement);
@@ -83,6 +85,7 @@ class ImportForm {
         this.running?.abort();
         this.running = null;
         this.file = null;
+        this.mapping.clear();
         this.form.reset();
         this.label.textContent = this.invitation;
         for (const element of [this.choices, this.decision, this.progress]) element.hidden = true;
@@ -119,7 +122,7 @@ class ImportForm {
         this.choices.disabled = !isPreview;
         this.outcome.toggleAttribute('inert', true);
         try {
-            const query = queryOf(fields, { ...await factsOf(file), preview: String(isPreview) });
+            const query = queryOf(fields, { ...await factsOf(file), mapping: JSON.stringify(Object.fromEntries(this.mapping)), preview: String(isPreview) });
             this.show(await part(`${this.form.action}?${query}`, { method: 'POST', body: file, signal: request.signal }));
         } catch (error) {
             if (this.running === request) await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
@@ -131,6 +134,19 @@ class ImportForm {
                 this.outcome.removeAttribute('inert');
             }
         }
+    }
+
+    /**
+     * Repeats the preview with another choice. A sheet's table discards the choices of its columns.
+     * @param {string} key @param {string} value
+     */
+    async map(key, value) {
+        for (const other of this.mapping.keys()) if (other.startsWith(`${key}.`)) this.mapping.delete(other);
+        this.mapping.set(key, value);
+        await this.send(true);
+        this.outcome.querySelector('.mapping')?.toggleAttribute('open', true);
+        const choice = this.outcome.querySelector(`[data-maps="${key}"]`);
+        if (choice instanceof HTMLElement) choice.focus();
     }
 
     /** @param {Element} result */
@@ -207,7 +223,14 @@ function attach(form) {
     });
     find('#leave', HTMLElement).addEventListener('click', () => upload.reset());
     find('#stop', HTMLElement).addEventListener('click', () => upload.running?.abort());
-    upload.choices.addEventListener('change', () => upload.send(true));
+    upload.choices.addEventListener('change', ({ target }) => {
+        if (target === upload.type) upload.mapping.clear();
+        upload.send(true);
+    });
+    upload.outcome.addEventListener('change', ({ target }) => {
+        const key = target instanceof HTMLSelectElement && target.getAttribute('data-maps');
+        if (key) upload.map(key, target.value);
+    });
     upload.outcome.addEventListener('focusin', ({ target }) => {
         if (target instanceof HTMLInputElement && target.list) listTimeZones(target);
     });
@@ -241,9 +264,9 @@ function queryOf(fields, more) {
     const type = text('type');
     const query = new URLSearchParams(FORMATS.includes(type) ? { format: type } : { format: 'csv', table: type });
     query.set('replace', String(type === 'ssim' && fields.has('replace')));
-    for (const name of ['update', 'overwrite']) query.set(name, String(fields.has(name)));
-    const texts = { note: text('note'), horizon: text('horizon'), sent_on: text('sent_on'), seen: text('seen'), ...more };
-    for (const [name, value] of Object.entries(texts)) if (value) query.set(name, value);
+    for (const name of ['update', 'overwrite', 'skip']) query.set(name, String(fields.has(name)));
+    const texts = ['note', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier'].map(name => [name, text(name)]);
+    for (const [name = '', value] of [...texts, ...Object.entries(more)]) if (value) query.set(name, value);
     return query;
 }
 

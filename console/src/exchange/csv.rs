@@ -89,11 +89,6 @@ impl Parser {
     }
 }
 
-/// Returns whether a field is NULL or contains only white space.
-pub(super) fn is_blank(field: Option<&Vec<u8>>) -> bool {
-    field.is_none_or(|text| text.trim_ascii().is_empty())
-}
-
 /// Appends a record as one comma-separated line.
 pub(super) fn write_record(record: &[Option<Vec<u8>>], out: &mut Vec<u8>) {
     for (at, field) in record.iter().enumerate() {

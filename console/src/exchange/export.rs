@@ -1,4 +1,4 @@
-//! Produces the downloads: the schedule as SSIM, tables as CSV, and workbooks.
+//! Produces the downloads: the schedule as SSIM or messages, tables as CSV, and workbooks.
 
 use std::collections::BTreeMap;
 
@@ -15,11 +15,11 @@ use tokio::sync::mpsc;
 use super::csv::{Parser, write_record};
 use super::tables::{Column, Kind, TABLES, Table, TimeMode, Usage, VIOLATIONS};
 use super::workbook_writer::{self, Content};
-use super::{convert_workbook, date_literal, formula};
+use super::{WORKBOOK_PERMITS, blocking, date_literal, formula, may_read};
 use crate::error::{HttpError, Result};
 use crate::filter::{FilterTerm, condition};
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::settings;
+use crate::sessions::{SessionResult, settings};
 
 /// The maximum number of row batches queued for the writer of a workbook.
 const BATCHES_MAX: usize = 4;
@@ -32,7 +32,7 @@ const VIOLATION_ROWS: &str = "(SELECT v.kind, v.registration, v.detail, v.leg_id
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct ExportOptions {
-    /// `ssim`, `csv` or `xlsx`.
+    /// `ssim`, `ssm`, `csv` or `xlsx`.
     pub(crate) format: String,
     /// The table. A CSV file defaults to `legs`, and a workbook to all tables.
     pub(crate) table: Option<String>,
@@ -44,18 +44,45 @@ pub(crate) struct ExportOptions {
     to: String,
     /// `utc` or `local`. The default is local time for SSIM and UTC for workbooks.
     time_mode: String,
+    /// The start and the end of the changes that messages describe, in UTC.
+    pub(crate) since: String,
+    pub(crate) until: String,
+    /// The last day of origin that is written as an ASM.
+    pub(crate) asm_until: String,
 }
 
 impl ExportOptions {
     fn time_mode(&self) -> Result<Option<TimeMode>> {
-        match self.time_mode.as_str() {
-            "" => Ok(None),
-            "utc" => Ok(Some(TimeMode::Utc)),
-            "local" => Ok(Some(TimeMode::Local)),
-            other => Err(HttpError::malformed(format!(
-                "unknown time mode \"{other}\": use utc or local"
-            ))),
+        Ok(TimeMode::parse(&self.time_mode)?)
+    }
+
+    /// Returns the COPY statement for an SSIM file or for messages.
+    fn schedule_statement(&self) -> Result<String> {
+        let mut options =
+            Vec::from_iter(self.time_mode()?.map(|_| format!("TIME_MODE {}", self.time_mode)));
+        if self.format == "ssm" {
+            if self.since.trim().is_empty() {
+                return Err(HttpError::malformed(
+                    "messages need the time since which they describe the changes",
+                ));
+            }
+            let times = [("SINCE", &self.since), ("UNTIL", &self.until)]
+                .into_iter()
+                .filter(|it| !it.1.is_empty());
+            options.extend(
+                times.map(|(option, time)| format!("{option} '{}'", time.replace('\'', "''"))),
+            );
+            options.extend(
+                date_literal("asm_until", &self.asm_until)?.map(|date| format!("ASM_UNTIL {date}")),
+            );
         }
+        let source = if self.format == "ssm" { "schedule_messages" } else { "ssim" };
+        let options = if options.is_empty() {
+            String::new()
+        } else {
+            format!(" WITH ({})", options.join(", "))
+        };
+        Ok(format!("COPY {source} TO STDOUT{options}{}", self.where_clause("legs")?))
     }
 
     fn table(&self) -> Result<Option<&'static Table>> {
@@ -95,6 +122,13 @@ impl ExportOptions {
             _ if of_legs.is_empty() => {}
             "legs" | "violations" => of_table.extend(of_legs),
             "rotations" => of_table.push(format!("id {rotations}")),
+            "timetable" => of_table.push(format!(
+                "EXISTS (SELECT FROM (SELECT carrier AS own_carrier, flight_number AS own_number, suffix AS own_suffix,
+                        min(day_of_origin) AS first_day, max(day_of_origin) AS last_day FROM legs WHERE {} GROUP BY 1, 2, 3) selected
+                    WHERE own_carrier = carrier AND own_number = flight_number AND own_suffix = suffix
+                        AND first_day <= period_to AND last_day >= period_from)",
+                of_legs.join(" AND ")
+            )),
             "airplane_rotations" => of_table.push(format!("rotation_id {rotations}")),
             _ => {}
         }
@@ -104,7 +138,11 @@ impl ExportOptions {
 
     /// Returns the query for a table's rows, sorted for a reader.
     fn query(&self, table: &Table, expressions: &[String]) -> Result<String> {
-        let source = if table.name == VIOLATIONS.name { VIOLATION_ROWS } else { table.name };
+        let source = match table.name {
+            "violations" => VIOLATION_ROWS,
+            "timetable" => "flight_series timetable",
+            name => name,
+        };
         let (expressions, condition) = (expressions.join(", "), self.where_clause(table.name)?);
         let order: Vec<String> =
             table.order.split(", ").map(|it| format!("{}.{it}", table.name)).collect();
@@ -113,6 +151,28 @@ impl ExportOptions {
 
     fn csv_query(&self, table: &Table) -> Result<String> {
         let is_local = self.time_mode()? == Some(TimeMode::Local);
+        if table.name == "timetable" {
+            let time_mode = if is_local { TimeMode::Local } else { TimeMode::Utc };
+            let named = |it: &Column| {
+                let mode = if !matches!(it.kind, Kind::Time(_)) {
+                    ""
+                } else if is_local {
+                    "_local"
+                } else {
+                    "_utc"
+                };
+                format!("{} AS {}{mode}", series_expression(it, time_mode), it.name)
+            };
+            return self.query(
+                table,
+                &table
+                    .columns
+                    .iter()
+                    .filter(|it| it.usage != Usage::Interpreted)
+                    .map(named)
+                    .collect::<Vec<_>>(),
+            );
+        }
         if table.name != VIOLATIONS.name && !(is_local && table.name == "legs") {
             return Ok(format!("SELECT * FROM {}{}", table.name, self.where_clause(table.name)?));
         }
@@ -126,16 +186,34 @@ impl ExportOptions {
             (_, name) => name.to_owned(),
         }
         };
-        let stored = table.columns.iter().filter(|it| !matches!(it.usage, Usage::ReadOnly(_)));
+        let stored = table
+            .columns
+            .iter()
+            .filter(|it| !matches!(it.usage, Usage::ReadOnly(_) | Usage::Interpreted));
         self.query(table, &stored.map(expression).collect::<Vec<_>>())
     }
 
-    /// Returns the columns of a table's sheet, and the query for its rows.
-    fn sheet(&self, table: &'static Table, time_mode: TimeMode) -> Result<SheetQuery> {
-        let is_shown = |it: &&Column| !matches!(it.usage, Usage::ImportOnly | Usage::Ignored);
+    /// Returns the columns of a table's sheet, and the query for its rows. With `uses_zones`, local times follow the
+    /// airports' time zones, as they do in an import. A leg's own offsets can differ from these.
+    fn sheet(
+        &self,
+        table: &'static Table,
+        time_mode: TimeMode,
+        uses_zones: bool,
+    ) -> Result<SheetQuery> {
+        let is_shown = |it: &&Column| {
+            !matches!(it.usage, Usage::ImportOnly | Usage::Interpreted | Usage::Ignored)
+        };
         let columns: Vec<&Column> = table.columns.iter().filter(is_shown).collect();
         let expression = |column: &&Column| match (column.usage, column.kind, time_mode) {
+            _ if table.name == "timetable" => series_expression(column, time_mode),
             (Usage::ReadOnly(expression), ..) => expression.to_owned(),
+            (_, Kind::Time(offset), TimeMode::Local) if uses_zones => format!(
+                "coalesce({0} AT TIME ZONE (SELECT time_zone FROM airports WHERE code = {1}), {2})",
+                column.name,
+                column.name.replace("time", "airport"),
+                local_time(column.name, offset)
+            ),
             (_, Kind::Time(offset), TimeMode::Local) => local_time(column.name, offset),
             (_, Kind::Time(_), TimeMode::Utc) => format!("{} AT TIME ZONE 'UTC'", column.name),
             _ => column.name.to_owned(),
@@ -155,9 +233,27 @@ fn local_time(time: &str, offset: &str) -> String {
     format!("({time} AT TIME ZONE 'UTC') + {offset} * interval '1 minute'")
 }
 
+/// Returns the expression for a column of the timetable, over `flight_series`. Its day offsets count from the day of
+/// origin in either time mode.
+fn series_expression(column: &Column, time_mode: TimeMode) -> String {
+    let (end, rest) = column.name.split_once('_').unwrap_or_default();
+    let clock = if end == "departure" { "std" } else { "sta" };
+    let offset = if time_mode == TimeMode::Utc {
+        format!(" - {end}_utc_offset * interval '1 minute'")
+    } else {
+        String::new()
+    };
+    let time = format!("(period_from + {end}_day_offset + {clock}{offset})");
+    match rest {
+        "time" => format!("{time}::time"),
+        "day_offset" => format!("{time}::date - period_from"),
+        _ => column.name.to_owned(),
+    }
+}
+
 /// Returns the tables that can be exported, in the order of a workbook's sheets.
 pub(crate) fn exported_tables() -> impl Iterator<Item = &'static Table> {
-    let names = ["legs", "rotations", "airplane_rotations", "airplanes", "airports"];
+    let names = ["legs", "rotations", "airplane_rotations", "airplanes", "airports", "timetable"];
     let tables = names.into_iter().filter_map(|name| TABLES.iter().find(|it| it.name == name));
     tables.chain([&VIOLATIONS])
 }
@@ -170,12 +266,10 @@ pub(crate) async fn download(
     let time_mode = options.time_mode()?;
     // Without a time mode, a CSV file follows the role's time zone and output styles, as it does in psql.
     let uses_defaults = options.format == "csv" && time_mode.is_none();
-    let mut settings = if uses_defaults { BTreeMap::new() } else { settings() };
-    settings.insert("statement_timeout".to_owned(), "0".to_owned());
+    let settings = without_timeout(if uses_defaults { BTreeMap::new() } else { settings() });
     let (content_type, name, body) = match options.format.as_str() {
-        "ssim" => {
-            let mode = if time_mode == Some(TimeMode::Utc) { " WITH (TIME_MODE utc)" } else { "" };
-            let sql = format!("COPY ssim TO STDOUT{mode}{}", options.where_clause("legs")?);
+        "ssim" | "ssm" => {
+            let sql = options.schedule_statement()?;
             ("text/plain; charset=us-ascii", "schedule", visit.copy_out(settings, sql).await?)
         }
         "csv" => {
@@ -186,22 +280,54 @@ pub(crate) async fn download(
         }
         "xlsx" => {
             let (table, time_mode) = (options.table()?, time_mode.unwrap_or(TimeMode::Utc));
+            let may_read_zones =
+                visit.work(BTreeMap::new(), |session| Box::pin(may_read(session, "airports")));
+            let uses_zones = time_mode == TimeMode::Local && may_read_zones.await?.value;
             let tables =
                 exported_tables().filter(|it| table.is_none_or(|only| only.name == it.name));
-            let sheets = tables.map(|it| options.sheet(it, time_mode)).collect::<Result<_>>()?;
+            let sheets =
+                tables.map(|it| options.sheet(it, time_mode, uses_zones)).collect::<Result<_>>()?;
             let body = workbook(visit, settings, sheets, time_mode).await?;
             let content_type = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
             (content_type, table.map_or("schedule", |it| it.name), body.into())
         }
         other => {
             return Err(HttpError::malformed(format!(
-                "unknown format \"{other}\": use ssim, csv or xlsx"
+                "unknown format \"{other}\": use ssim, ssm, csv or xlsx"
             )));
         }
     };
     let disposition = format!("attachment; filename=\"{name}.{}\"", options.format);
     let content_type = (header::CONTENT_TYPE, content_type.to_owned());
     Ok(([content_type, (header::CONTENT_DISPOSITION, disposition)], body).into_response())
+}
+
+fn without_timeout(mut settings: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    settings.insert("statement_timeout".to_owned(), "0".to_owned());
+    settings
+}
+
+/// Runs the export of an SSIM file or of messages without keeping it. Returns its number of legs and its warnings.
+pub(crate) async fn try_schedule(
+    visit: &AuthenticatedRequest,
+    options: &ExportOptions,
+) -> Result<SessionResult<u64>> {
+    let sql = options.schedule_statement()?;
+    let tried = visit.work(without_timeout(settings()), move |session| {
+        Box::pin(async move {
+            let mut copy = session.copy_out(&sql).await?;
+            loop {
+                if let CopyStep::Done(tag) = copy.source.next().await? {
+                    return Ok((
+                        tag.trim_start_matches("COPY ").parse().unwrap_or(0),
+                        copy.source.take_notices(),
+                    ));
+                }
+            }
+        })
+    });
+    let SessionResult { value: (value, notices), position, .. } = tried.await?;
+    Ok(SessionResult { value, position, notices })
 }
 
 /// Streams the rows of a query as a CSV file in which a spreadsheet leaves all text as it is.
@@ -255,8 +381,8 @@ async fn workbook(
     let written = visit.work(settings, move |session| {
         Box::pin(async move {
             let (sender, receiver) = mpsc::channel(BATCHES_MAX);
-            let writing =
-                convert_workbook(move || workbook_writer::write(receiver, time_mode, &directory));
+            let _permit = WORKBOOK_PERMITS.acquire().await;
+            let writing = blocking(move || workbook_writer::write(receiver, time_mode, &directory));
             let (read, written) = tokio::join!(send_sheets(session, sheets, sender), writing);
             read.and(written)
         })

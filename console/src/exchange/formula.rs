@@ -28,8 +28,6 @@ pub(super) fn escape(text: &mut Vec<u8>) {
 }
 
 /// Reverses [`escape`].
-pub(super) fn unescape(text: &mut Vec<u8>) {
-    if text.starts_with(b"'") && is_interpreted(text) {
-        text.remove(0);
-    }
+pub(super) fn unescaped(text: &str) -> &str {
+    text.strip_prefix('\'').filter(|_| is_interpreted(text.as_bytes())).unwrap_or(text)
 }

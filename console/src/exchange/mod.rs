@@ -2,33 +2,56 @@
 //!
 //! SSIM files and schedule messages pass through unchanged. Tables do not: a spreadsheet has its own headings, units
 //! and formulas, whereas COPY must stay compatible with PostgreSQL.
+//!
+//! A table's file passes through these modules:
+//!
+//! 1. `upload` receives it, and `source` reads its rows.
+//! 2. `layout` matches its headings with the columns in `tables`.
+//! 3. `rows` converts each row, with `values`, `times`, `legs` and `assignments`. `findings` collects what it does not
+//!    store as written.
+//! 4. `table_import` runs the COPY statements.
 
+mod assignments;
 mod csv;
 pub(crate) mod export;
+mod findings;
 mod formula;
+pub(crate) mod layout;
+mod legs;
 mod rows;
+mod source;
+mod table_import;
 pub(crate) mod tables;
+mod times;
 pub(crate) mod upload;
+mod values;
+mod workbook_limits;
 mod workbook_reader;
 mod workbook_writer;
 
+use rotabase_database::session::Session;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio::sync::Semaphore;
 
 /// Limits the number of workbooks that the process reads or writes at a time, and with it their memory.
 static WORKBOOK_PERMITS: Semaphore = Semaphore::const_new(2);
 
-/// Runs the conversion of a workbook on a blocking thread.
-async fn convert_workbook<T: Send + 'static>(
-    convert: impl FnOnce() -> Result<T> + Send + 'static,
+/// Runs a step of a conversion on a blocking thread.
+async fn blocking<T: Send + 'static>(
+    step: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let permit = WORKBOOK_PERMITS.acquire().await;
-    let conversion = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        convert()
-    });
-    let failed = |error| SqlError::internal(format!("could not convert the workbook: {error}"));
-    conversion.await.map_err(failed)?
+    let failed = |error| SqlError::internal(format!("could not convert the file: {error}"));
+    tokio::task::spawn_blocking(step).await.map_err(failed)?
+}
+
+async fn may_read(session: &mut Session, table: &str) -> Result<bool> {
+    const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege($1, 'SELECT')";
+    Ok(!crate::sessions::texts(session, MAY_READ, &[Some(table.to_owned())]).await?.is_empty())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the function is an argument of map_err")]
+fn temporary_file_error(error: std::io::Error) -> SqlError {
+    SqlError::new(SqlState::IO_ERROR, format!("could not use a temporary file: {error}"))
 }
 
 /// Returns a request parameter as an SQL date literal, or `None` if it is empty.

@@ -1,11 +1,6 @@
 //! The tables that files can contain, and the headings by which their columns are recognised.
 
-use std::cmp::Reverse;
-
-use super::csv::{Record, is_blank};
-
-/// The number of leading rows that are searched for the headings. The rows above the headings are a title.
-pub(super) const TITLE_ROWS_MAX: usize = 20;
+use rotabase_queries::error::{Result, SqlError, SqlState};
 
 /// The representation of a column's values in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +10,7 @@ pub(super) enum Kind {
     /// An interval. A number without a unit means minutes.
     Minutes,
     Date,
-    /// A timestamp, with the name of the column that holds its UTC offset.
+    /// A timestamp or a time of day, with the name of the column that holds its UTC offset.
     Time(&'static str),
 }
 
@@ -27,15 +22,17 @@ pub(super) enum Usage {
     Optional,
     /// An import stores the column, but a workbook omits it.
     ImportOnly,
+    /// An import derives stored values from the column, and a workbook omits it.
+    Interpreted,
     /// A workbook shows the value of this SQL expression, and an import ignores it.
     ReadOnly(&'static str),
     /// Other exports and the console's pages have the column, and an import ignores it.
     Ignored,
 }
 
-#[derive(Debug)]
-pub(super) struct Column {
-    pub(super) name: &'static str,
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Column {
+    pub(crate) name: &'static str,
     /// The heading in a workbook, followed by the other accepted headings.
     pub(super) headings: &'static [&'static str],
     pub(super) kind: Kind,
@@ -49,7 +46,7 @@ pub(crate) struct Table {
     pub(crate) name: &'static str,
     /// The name on the page, and of the sheet.
     pub(crate) title: &'static str,
-    pub(super) columns: &'static [Column],
+    pub(crate) columns: &'static [Column],
     /// The sort order of a sheet.
     pub(super) order: &'static str,
 }
@@ -64,7 +61,7 @@ const fn column(
 }
 
 use Kind::{Date, Minutes, Number, Text, Time};
-use Usage::{Ignored, ImportOnly, Optional, ReadOnly, Required};
+use Usage::{Ignored, ImportOnly, Interpreted, Optional, ReadOnly, Required};
 
 const VERSION: Column = column("version", &[], Number, Ignored);
 const REVISION: Column = column("revision", &["Revision"], Number, Optional);
@@ -72,27 +69,171 @@ const FIRST_DEPARTURE: Column = column("first_departure", &[], Text, Ignored);
 const LAST_ARRIVAL: Column = column("last_arrival", &[], Text, Ignored);
 const GROUND_TIME: Column = column(
     "minimum_ground_time",
-    &["Minimum ground time (min)", "Minimum ground time", "Ground time", "MGT"],
+    &[
+        "Minimum ground time (min)",
+        "Minimum ground time",
+        "Ground time",
+        "MGT",
+        "Min ground time",
+        "Turnaround",
+        "Turn time",
+    ],
     Minutes,
     Optional,
 );
-const REGISTRATION: Column =
-    column("registration", &["Registration", "Aircraft", "Tail"], Text, Required);
-const AIRCRAFT_TYPE: Column = column("aircraft_type", &["Aircraft type", "Type"], Text, Optional);
-const CARRIER: Column = column("carrier", &["Carrier", "Airline"], Text, Required);
-const FLIGHT_NUMBER: Column =
-    column("flight_number", &["Flight number", "Flight"], Number, Required);
+const REGISTRATION: Column = column(
+    "registration",
+    &[
+        "Registration",
+        "Aircraft",
+        "Tail",
+        "Reg",
+        "Rego",
+        "A/C",
+        "A/C reg",
+        "Aircraft registration",
+        "Tail number",
+        "Airplane",
+    ],
+    Text,
+    Required,
+);
+const AIRCRAFT_TYPE: Column = column(
+    "aircraft_type",
+    &[
+        "Aircraft type",
+        "Type",
+        "Aircraft",
+        "A/C",
+        "A/C type",
+        "Equipment",
+        "Equip",
+        "Eqp",
+        "Eqpt",
+        "Fleet",
+        "Subfleet",
+    ],
+    Text,
+    Optional,
+);
+const CARRIER: Column = column(
+    "carrier",
+    &["Carrier", "Airline", "AL", "Airline code", "Carrier code"],
+    Text,
+    Optional,
+);
+const FLIGHT_NUMBER: Column = column(
+    "flight_number",
+    &[
+        "Flight number",
+        "Flight",
+        "Flt",
+        "Flight no",
+        "Flt no",
+        "Flight nr",
+        "Flt nr",
+        "Flt number",
+        "Flight num",
+        "Flt num",
+    ],
+    Number,
+    Required,
+);
 const SUFFIX: Column = column("suffix", &["Suffix"], Text, Optional);
-const DAY: Column = column("day_of_origin", &["Day of origin", "Date", "Day"], Date, Required);
-const FROM: Column = column("departure_airport", &["From", "Origin"], Text, Required);
-const TO: Column = column("arrival_airport", &["To", "Destination"], Text, Required);
-const STD: Column =
-    column("departure_time", &["STD", "Departure"], Time("departure_utc_offset"), Required);
-const STA: Column =
-    column("arrival_time", &["STA", "Arrival"], Time("arrival_utc_offset"), Required);
+const DAY: Column = column(
+    "day_of_origin",
+    &[
+        "Day of origin",
+        "Date",
+        "Day",
+        "Flight date",
+        "Flt date",
+        "Dep date",
+        "Departure date",
+        "DOF",
+    ],
+    Date,
+    Optional,
+);
+const FROM: Column = column(
+    "departure_airport",
+    &[
+        "From",
+        "Origin",
+        "Orig",
+        "Org",
+        "Dep",
+        "Departure",
+        "Dep airport",
+        "Dep station",
+        "Dep stn",
+        "Departure station",
+        "ADEP",
+    ],
+    Text,
+    Required,
+);
+const TO: Column = column(
+    "arrival_airport",
+    &[
+        "To",
+        "Destination",
+        "Dest",
+        "Dst",
+        "Des",
+        "Arr",
+        "Arrival",
+        "Arr airport",
+        "Arr station",
+        "Arr stn",
+        "Arrival station",
+        "ADES",
+    ],
+    Text,
+    Required,
+);
+const STD: Column = column(
+    "departure_time",
+    &["STD", "Departure", "Dep", "Dep time", "Departs", "Scheduled departure", "ETD"],
+    Time("departure_utc_offset"),
+    Required,
+);
+const STA: Column = column(
+    "arrival_time",
+    &["STA", "Arrival", "Arr", "Arr time", "Arrives", "Scheduled arrival", "ETA"],
+    Time("arrival_utc_offset"),
+    Required,
+);
+const DEPARTURE_DAY: Column =
+    column("departure_day_offset", &["Departure day offset"], Number, Optional);
+const ARRIVAL_DAY: Column =
+    column("arrival_day_offset", &["Arrival day offset", "Day change"], Number, Optional);
+const SERVICE_TYPE: Column =
+    column("service_type", &["Service type", "Service", "Svc", "Svc type"], Text, Optional);
+const OPERATING_CARRIER: Column =
+    column("operating_carrier", &["Operating carrier", "Operated by"], Text, Optional);
+const DEPARTURE_OFFSET: Column =
+    column("departure_utc_offset", &["Departure UTC offset (min)"], Number, Optional);
+const ARRIVAL_OFFSET: Column =
+    column("arrival_utc_offset", &["Arrival UTC offset (min)"], Number, Optional);
+const LEG_SEQUENCE: Column = column("leg_sequence", &["Leg sequence"], Number, Optional);
+const VARIATION: Column = column("itinerary_variation", &["Itinerary variation"], Number, Optional);
+const ROTATION: Column =
+    column("rotation", &["Rotation", "Rotation name", "Line of flying"], Text, Interpreted);
+
+/// The columns of a timetable that has one for each day of operation.
+pub(super) const WEEKDAY_COLUMNS: [Column; 7] = [
+    column("monday", &["Monday", "Mon", "Mo"], Text, Interpreted),
+    column("tuesday", &["Tuesday", "Tue", "Tu"], Text, Interpreted),
+    column("wednesday", &["Wednesday", "Wed", "We"], Text, Interpreted),
+    column("thursday", &["Thursday", "Thu", "Th"], Text, Interpreted),
+    column("friday", &["Friday", "Fri", "Fr"], Text, Interpreted),
+    column("saturday", &["Saturday", "Sat", "Sa"], Text, Interpreted),
+    column("sunday", &["Sunday", "Sun", "Su"], Text, Interpreted),
+];
 
 /// The importable tables, each after those that it refers to.
-pub(crate) static TABLES: [Table; 6] = [
+pub(crate) static TABLES: [Table; 7] = [
     Table {
         name: "airports",
         title: "Airports",
@@ -146,20 +287,116 @@ pub(crate) static TABLES: [Table; 6] = [
             STD,
             STA,
             AIRCRAFT_TYPE,
-            column("service_type", &["Service type", "Service"], Text, Optional),
-            column("operating_carrier", &["Operating carrier"], Text, Optional),
+            SERVICE_TYPE,
+            OPERATING_CARRIER,
             column("rotation_read_only", &["Rotation (read-only)"], Text, ReadOnly(ROTATION_NAME)),
             column("aircraft_read_only", &["Aircraft (read-only)"], Text, ReadOnly(AIRCRAFT)),
-            column("departure_utc_offset", &["Departure UTC offset (min)"], Number, Optional),
-            column("arrival_utc_offset", &["Arrival UTC offset (min)"], Number, Optional),
-            column("leg_sequence", &["Leg sequence"], Number, Optional),
-            column("itinerary_variation", &["Itinerary variation"], Number, Optional),
+            DEPARTURE_OFFSET,
+            ARRIVAL_OFFSET,
+            LEG_SEQUENCE,
+            VARIATION,
             column("id", &["Leg ID"], Text, Optional),
             column("rotation_id", &["Rotation ID"], Text, Optional),
             REVISION,
             VERSION,
+            ROTATION,
+            Column { usage: Interpreted, ..REGISTRATION },
+            Column { usage: Interpreted, ..DEPARTURE_DAY },
+            Column { usage: Interpreted, ..ARRIVAL_DAY },
         ],
         order: "carrier, flight_number, suffix, day_of_origin, departure_time, id",
+    },
+    Table {
+        name: "timetable",
+        title: "Timetable",
+        columns: &[
+            CARRIER,
+            FLIGHT_NUMBER,
+            SUFFIX,
+            column(
+                "period_from",
+                &[
+                    "Period from",
+                    "Period",
+                    "From",
+                    "From date",
+                    "Valid from",
+                    "Validity",
+                    "Effective",
+                    "Effective from",
+                    "Effective date",
+                    "Eff",
+                    "Eff date",
+                    "Start",
+                    "Start date",
+                    "First date",
+                ],
+                Date,
+                Required,
+            ),
+            column(
+                "period_to",
+                &[
+                    "Period to",
+                    "To",
+                    "To date",
+                    "Valid to",
+                    "Valid until",
+                    "Until",
+                    "Effective to",
+                    "Discontinue",
+                    "Discontinue date",
+                    "Disc",
+                    "Disc date",
+                    "End",
+                    "End date",
+                    "Last date",
+                ],
+                Date,
+                Optional,
+            ),
+            column(
+                "days_of_operation",
+                &[
+                    "Days",
+                    "Day",
+                    "Weekdays",
+                    "Operating days",
+                    "Op days",
+                    "DOW",
+                    "DOOP",
+                    "Frequency",
+                    "Freq",
+                ],
+                Text,
+                Optional,
+            ),
+            column("frequency_rate", &["Every n weeks"], Number, Optional),
+            FROM,
+            TO,
+            STD,
+            STA,
+            DEPARTURE_DAY,
+            ARRIVAL_DAY,
+            AIRCRAFT_TYPE,
+            SERVICE_TYPE,
+            OPERATING_CARRIER,
+            DEPARTURE_OFFSET,
+            ARRIVAL_OFFSET,
+            LEG_SEQUENCE,
+            VARIATION,
+            column("legs", &["Legs (read-only)"], Number, ReadOnly("legs")),
+            ROTATION,
+            Column { usage: Interpreted, ..REGISTRATION },
+            WEEKDAY_COLUMNS[0],
+            WEEKDAY_COLUMNS[1],
+            WEEKDAY_COLUMNS[2],
+            WEEKDAY_COLUMNS[3],
+            WEEKDAY_COLUMNS[4],
+            WEEKDAY_COLUMNS[5],
+            WEEKDAY_COLUMNS[6],
+        ],
+        order: "carrier, flight_number, suffix, series_number",
     },
     Table {
         name: "leg_rotations",
@@ -170,7 +407,7 @@ pub(crate) static TABLES: [Table; 6] = [
             FLIGHT_NUMBER,
             SUFFIX,
             FROM,
-            DAY,
+            Column { usage: Required, ..DAY },
         ],
         order: "",
     },
@@ -222,6 +459,31 @@ pub(super) enum TimeMode {
     Local,
 }
 
+impl TimeMode {
+    /// Parses a request parameter, which may be empty.
+    pub(super) fn parse(text: &str) -> Result<Option<Self>> {
+        match text {
+            "" => Ok(None),
+            "utc" => Ok(Some(Self::Utc)),
+            "local" => Ok(Some(Self::Local)),
+            other => Err(SqlError::new(
+                SqlState::PROTOCOL_VIOLATION,
+                format!("unknown time mode \"{other}\": use utc or local"),
+            )),
+        }
+    }
+}
+
+impl Column {
+    pub(crate) fn title(&self) -> &'static str {
+        self.headings.first().unwrap_or(&self.name)
+    }
+
+    pub(crate) fn is_imported(&self) -> bool {
+        !matches!(self.usage, ReadOnly(_) | Ignored)
+    }
+}
+
 impl Table {
     /// Returns the importable table with this SQL name.
     pub(crate) fn find(name: &str) -> Option<&'static Self> {
@@ -233,74 +495,22 @@ impl Table {
         [self.name, self.title].map(folded).contains(&folded(sheet))
     }
 
-    /// Returns the column that a heading names, and the time mode that it specifies.
-    pub(super) fn column(&self, heading: &[u8]) -> Option<(&'static Column, Option<TimeMode>)> {
-        const ENDINGS: [(&str, Option<TimeMode>); 6] = [
-            ("", None),
-            ("utc", Some(TimeMode::Utc)),
-            ("local", Some(TimeMode::Local)),
-            ("lt", Some(TimeMode::Local)),
-            ("min", None),
-            ("minutes", None),
-        ];
-        let heading = folded(&String::from_utf8_lossy(heading));
-        ENDINGS.into_iter().find_map(|(ending, mode)| {
-            let stem = heading.strip_suffix(ending)?;
-            let matches = |column: &&Column| {
-                column.headings.iter().chain([&column.name]).any(|it| folded(it) == stem)
-            };
-            Some((self.columns.iter().find(matches)?, mode))
-        })
+    /// Returns whether the table's rows describe legs.
+    pub(super) fn has_legs(&self) -> bool {
+        matches!(self.name, "legs" | "timetable")
     }
 
-    /// Rates a record as the headings of this table. Returns `None` if it names no column.
-    fn fit(&self, record: &Record) -> Option<Fit> {
-        let headings = record.iter().flatten().filter(|it| !is_blank(Some(it)));
-        let columns: Vec<_> = headings.map(|it| Some(self.column(it)?.0)).collect();
-        // A file with aircraft and rotations is a tail assignment, although two other tables have both columns too.
-        let known = columns
-            .iter()
-            .flatten()
-            .filter(|it| it.usage != ImportOnly && it.name != "aircraft")
-            .count();
-        let unknown = Reverse(columns.iter().filter(|it| it.is_none()).count());
-        let mut required = self.columns.iter().filter(|column| column.usage == Required);
-        let is_complete =
-            required.all(|column| columns.iter().flatten().any(|it| it.name == column.name));
-        (known > 0).then_some(Fit { known, is_complete, unknown })
+    /// Returns the table that COPY stores the rows in.
+    pub(super) fn target(&'static self) -> &'static Self {
+        Self::find("legs").filter(|_| self.has_legs()).unwrap_or(self)
     }
-}
 
-/// How well a record matches a table's headings. A better match compares greater.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Fit {
-    /// The number of headings that name a column.
-    known: usize,
-    /// Whether all required columns are among them.
-    pub(super) is_complete: bool,
-    unknown: Reverse<usize>,
-}
-
-/// The row of a file that holds a table's headings.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct HeadingRow {
-    pub(super) table: &'static Table,
-    /// The number of rows above it.
-    pub(super) index: usize,
-    pub(super) fit: Fit,
-}
-
-/// Finds the headings of `table`, or of any table, among the first records of a file.
-pub(super) fn find_headings(records: &[Record], table: Option<&Table>) -> Option<HeadingRow> {
-    let candidates = records.iter().take(TITLE_ROWS_MAX).enumerate().flat_map(|(index, record)| {
-        let tables = TABLES.iter().filter(move |it| table.is_none_or(|only| only.name == it.name));
-        tables.filter_map(move |table| Some(HeadingRow { table, index, fit: table.fit(record)? }))
-    });
-    // The first of equally good candidates wins.
-    candidates.min_by_key(|it| Reverse(it.fit))
+    pub(super) fn required(&self) -> impl Iterator<Item = &'static Column> + use<> {
+        self.columns.iter().filter(|column| column.usage == Required)
+    }
 }
 
 /// Reduces a heading to its letters and digits, in lower case.
-fn folded(heading: &str) -> String {
+pub(super) fn folded(heading: &str) -> String {
     heading.chars().filter(|it| it.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }

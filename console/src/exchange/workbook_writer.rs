@@ -25,6 +25,7 @@ struct Formats {
     text: Format,
     date: Format,
     time: Format,
+    clock: Format,
 }
 
 /// Writes a workbook from the content that arrives. Sheets are buffered in unnamed files in `directory`.
@@ -38,6 +39,7 @@ pub(super) fn write(
         text: Format::new().set_num_format("@"),
         date: Format::new().set_num_format("ddd d mmm yyyy"),
         time: Format::new().set_num_format("ddd d mmm yyyy hh:mm"),
+        clock: Format::new().set_num_format("hh:mm"),
     };
     let mut workbook = Workbook::new();
     workbook.set_tempdir(directory).map_err(failed)?;
@@ -80,11 +82,11 @@ fn begin_sheet(
 ) -> std::result::Result<(), XlsxError> {
     sheet.set_name(name)?.set_freeze_panes(1, 0)?;
     for (at, column) in (0..).zip(columns) {
-        let heading = column.headings.first().unwrap_or(&column.name);
+        let heading = column.title();
         let heading = match (column.kind, time_mode) {
             (Kind::Time(_), TimeMode::Utc) => format!("{heading} (UTC)"),
             (Kind::Time(_), TimeMode::Local) => format!("{heading} (local)"),
-            _ => (*heading).to_owned(),
+            _ => heading.to_owned(),
         };
         let width = match (column.kind, column.name) {
             (_, "detail") => 100,
@@ -120,6 +122,7 @@ fn write_cell(
     let time = match kind {
         Kind::Date if text.len() == "2026-11-02".len() => Some(&formats.date),
         Kind::Time(_) if text.len() == "2026-11-02 07:00:00".len() => Some(&formats.time),
+        Kind::Time(_) if text.len() == "07:00:00".len() => Some(&formats.clock),
         _ => None,
     };
     match (number, time.and_then(|it| Some((ExcelDateTime::parse_from_str(text).ok()?, it)))) {

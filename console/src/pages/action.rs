@@ -5,7 +5,7 @@
 //! even if other users have changed the schedule in between.
 
 use maud::{Markup, html};
-use rotabase_database::session::Session;
+use rotabase_database::session::{Notice, Session, SessionApi as _, Severity};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
@@ -34,6 +34,8 @@ pub(super) struct Preview {
     /// The rows of each probe before and after the change.
     pub(super) probes: Vec<[Vec<TextRow>; 2]>,
     pub(super) effects: Effects,
+    /// The warnings of the statements.
+    pub(super) warnings: Vec<Notice>,
     checksum: String,
 }
 
@@ -128,7 +130,9 @@ impl Action {
         }
         let effects = Effects::since(&violations, session).await?;
         let outcome = format!("{:?} {rows} {probes:?} {}", self.statements, effects.render().0);
-        Ok(Preview { rows, probes, effects, checksum: checksum(&outcome) })
+        let mut warnings = session.take_notices();
+        warnings.retain(|it| it.severity == Severity::Warning);
+        Ok(Preview { rows, probes, effects, warnings, checksum: checksum(&outcome) })
     }
 }
 

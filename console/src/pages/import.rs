@@ -1,6 +1,8 @@
 //! Runs a file import from the Data page and renders its result. A preview runs the import in a transaction that is
 //! rolled back. The confirmed import runs in the same way, and commits only if its outcome has the preview's checksum.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
@@ -14,11 +16,13 @@ use tokio::sync::oneshot;
 use super::action;
 use super::effects::Effects;
 use super::flights::{self, Flights};
+use super::import_columns;
 use super::missing_airports::{self, MissingAirport};
 use super::sql::notice;
 use super::{Reader, counted, grouped, layout, settings};
 use crate::change::change_of;
 use crate::error::{HttpError, Result};
+use crate::exchange::layout::Layout;
 use crate::exchange::upload::{Copied, FileType, ImportOptions, Imported, Upload};
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::texts;
@@ -71,21 +75,22 @@ pub(super) async fn answer(
 ) -> Response {
     let (upload, _request) = match Upload::open(options.clone(), body).await {
         Ok(opened) => opened,
-        Err(error) => return refused(error.into(), None),
+        Err(error) => return refused(error.into(), None, &[]),
     };
-    let file_type = upload.file_type;
+    let (file_type, layouts) = (upload.file_type, Arc::clone(&upload.layouts));
     match load(&visit, &options, upload, form).await {
         Ok(result) => layout::bare("Import", result).into_response(),
-        Err(refusal) => refused(refusal, Some(file_type)),
+        Err(refusal) => refused(refusal, Some(file_type), &layouts.lock()),
     }
 }
 
-fn refused(refusal: HttpError, file_type: Option<FileType>) -> Response {
+fn refused(refusal: HttpError, file_type: Option<FileType>, layouts: &[Layout]) -> Response {
     let without_zones = missing_airports::without_time_zone(&refusal.error);
     let result = html! {
         section data-part data-state="refused" data-type=[file_type.map(FileType::name)] {
             (layout::error(&with_form_hint(refusal.error)))
             (missing_airports::time_zone_form(&without_zones))
+            (import_columns::render(layouts, true))
         }
     };
     (refusal.status, layout::bare("Import", result)).into_response()
@@ -101,14 +106,14 @@ fn with_form_hint(error: SqlError) -> SqlError {
         SqlState::SERIALIZATION_FAILURE if mentions("revision") => {
             "Export the data again, or select \"Overwrite changes made since the export\"."
         }
-        _ if mentions("datestyle") => "Write dates as 2026-11-23, and times as 2026-11-23 14:05.",
+        _ if mentions("ON_ERROR") => {
+            "Correct the message, or select \"Skip messages with errors\"."
+        }
         _ if mentions("HORIZON") => "Enter the last day of operation under \"Horizon\".",
         _ if mentions("SENT_ON") => "Enter the date of the messages under \"Sent on\".",
         _ if mentions("Use COPY ssim") => "Select the file type \"Schedule (SSIM)\".",
         _ if mentions("schedule_messages") => "Select the file type \"SSM or ASM messages\".",
-        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE if mentions("time_zone") => {
-            "Set the time zones below."
-        }
+        _ if mentions("set airports.time_zone") => "Set the time zones below.",
         _ => return error,
     };
     error.with_hint(hint)
@@ -122,6 +127,7 @@ async fn load(
 ) -> Result<Markup> {
     let (file_type, is_preview) = (upload.file_type, options.preview);
     upload.counts_new_rows = true;
+    let layouts = Arc::clone(&upload.layouts);
     let correlation = crate::token(visit.console.shared.random.as_ref());
     let mut settings = settings();
     settings.extend(options.settings());
@@ -139,9 +145,9 @@ async fn load(
         })
     });
     let result = result.await?;
-    let Report { imported, outcome, mut notices } = result.value;
-    notices.extend(result.notices);
-    Ok(render(file_type, &imported, &outcome, &notices))
+    let Report { mut imported, outcome, notices } = result.value;
+    imported.notices.extend(notices.into_iter().chain(result.notices));
+    Ok(render(file_type, &imported, &outcome, &layouts.lock()))
 }
 
 /// Runs the import in a transaction that stays open, and measures its outcome.
@@ -164,7 +170,8 @@ async fn observe(
         after = flights::read(session, Side::After, carriers).await?;
     }
     let (flights, notices) = (before.zip(after), session.take_notices());
-    let counts: Vec<_> = imported.parts.iter().map(|part| (part.rows, part.new)).collect();
+    let counts: Vec<_> =
+        imported.parts.iter().map(|part| (part.rows, part.new, part.changed)).collect();
     let summary = notices.iter().find_map(|it| figures(&it.error.message));
     let series = flights.as_ref().map(|(before, after)| flights::fingerprint(before, after));
     let checksum =
@@ -212,8 +219,9 @@ fn render(
     file_type: FileType,
     imported: &Imported,
     outcome: &Outcome,
-    notices: &[Notice],
+    layouts: &[Layout],
 ) -> Markup {
+    let notices = &imported.notices;
     let summary = notices.iter().find_map(|it| figures(&it.error.message));
     let (state, board) = match outcome {
         Outcome::Previewed(_) => ("tried", None),
@@ -241,10 +249,10 @@ fn render(
                 (None, [part]) if !matches!(file_type, FileType::Workbook) => (row_figures(part)),
                 (None, parts) => (sheet_table(parts)),
             }
-            @for sheet in &imported.skipped { p.notice { "Sheet \"" (sheet) "\" is skipped, because it has no known headings." } }
-            (render_notices(notices, summary.is_some(), offers_airports))
+            (render_notices(notices, file_type, offers_airports))
             @if let Outcome::Previewed(Preview { effects, flights, missing_airports, checksum, .. }) = outcome {
                 input type="hidden" name="seen" value=(checksum);
+                (import_columns::render(layouts, false))
                 // Omit "no violations" if the summary already reports that.
                 @if summary.is_none() || !effects.is_none() { (effects.render()) }
                 (missing_airports::form(missing_airports))
@@ -257,9 +265,10 @@ fn render(
     }
 }
 
-fn render_notices(notices: &[Notice], has_summary: bool, offers_airports: bool) -> Markup {
-    // Collapse the format warnings of a schedule, which concern the file's author. Those of a table concern the planner.
-    let is_collapsed = |it: &&Notice| has_summary && it.severity == Severity::Warning;
+fn render_notices(notices: &[Notice], file_type: FileType, offers_airports: bool) -> Markup {
+    // Collapse the format warnings of an SSIM file, which concern its author. Other warnings concern the planner.
+    let is_collapsed =
+        |it: &&Notice| matches!(file_type, FileType::Ssim) && it.severity == Severity::Warning;
     let (collapsed, shown): (Vec<&Notice>, Vec<&Notice>) = notices.iter().partition(is_collapsed);
     let is_about_airports = |it: &Notice| {
         it.error.hint.as_ref().is_some_and(|hint| hint.contains("unregistered_airports"))
@@ -277,13 +286,14 @@ fn render_notices(notices: &[Notice], has_summary: bool, offers_airports: bool) 
 }
 
 fn row_figures(part: &Copied) -> Markup {
-    let noun = if part.table.is_some() { "row" } else { "leg" };
+    let noun = if part.table.is_some_and(|it| it.name != "timetable") { "row" } else { "leg" };
     html! {
         ul.figures {
             (figure(&grouped(part.rows), &format!("{noun}{}", if part.rows == 1 { "" } else { "s" })))
             @if let Some(new) = part.new {
                 (figure(&grouped(new), "new"))
-                (figure(&grouped(part.rows.saturating_sub(new)), "existing"))
+                (figure(&grouped(part.changed), "changed"))
+                (figure(&grouped(part.rows.saturating_sub(new + part.changed)), "unchanged"))
             }
         }
     }
@@ -293,14 +303,16 @@ fn sheet_table(parts: &[Copied]) -> Markup {
     html! {
         div.frame tabindex="0" role="region" aria-label="Sheets" {
             table.rows.sheets {
-                thead { tr { th { "Table" } th.number { "Rows" } th.number { "New" } th.number { "Existing" } } }
+                thead { tr { th { "Sheet" } th { "Table" } th.number { "Rows" } th.number { "New" } th.number { "Changed" } th.number { "Unchanged" } } }
                 tbody {
-                    @for Copied { table, rows, new } in parts {
+                    @for Copied { table, sheet, rows, new, changed } in parts {
                         tr {
-                            td { b { (table.map_or("", |it| it.title)) } }
+                            td { b { (sheet.as_deref().unwrap_or_default()) } }
+                            td { (table.map_or("", |it| it.title)) }
                             td.number { (grouped(*rows)) }
                             td.number { (new.map(grouped).unwrap_or_default()) }
-                            td.number { (new.map(|new| grouped(rows.saturating_sub(new))).unwrap_or_default()) }
+                            td.number { (new.map(|_| grouped(*changed)).unwrap_or_default()) }
+                            td.number { (new.map(|new| grouped(rows.saturating_sub(new + changed))).unwrap_or_default()) }
                         }
                     }
                 }

@@ -1,14 +1,14 @@
 //! The Import and export tab of the Data page.
 
-use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use maud::{Markup, html};
 
 use super::data::tabs;
+use super::downloads::last_messages;
 use super::{Reader, layout, read, values};
 use crate::error::Result;
-use crate::exchange::export::{ExportOptions, download, exported_tables};
+use crate::exchange::export::exported_tables;
 use crate::exchange::tables::TABLES;
 use crate::logins::AuthenticatedRequest;
 
@@ -19,26 +19,11 @@ pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response 
     let more = html! { script type="module" src=(script) {} };
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     let host = host.rsplit_once(':').map_or(host, |(name, _)| name);
-    let body = body(&visit, host).await;
+    let body = body(&visit, host, last_messages(&visit, &headers)).await;
     layout::answer(&visit, "/data", TITLE, more, body).await
 }
 
-/// Downloads a file such as `legs.csv` or `schedule.xlsx`. An error is shown as a page.
-pub(super) async fn export(
-    Reader(visit): Reader,
-    Path(file): Path<String>,
-    Query(mut options): Query<ExportOptions>,
-) -> Response {
-    let (name, format) = file.rsplit_once('.').unwrap_or((&file, ""));
-    options.format = format.to_owned();
-    options.table = (name != "schedule").then(|| name.to_owned());
-    match download(&visit, &options).await {
-        Ok(response) => response,
-        Err(refusal) => layout::answer(&visit, "/data", TITLE, html! {}, Err(refusal)).await,
-    }
-}
-
-async fn body(visit: &AuthenticatedRequest, host: &str) -> Result<Markup> {
+async fn body(visit: &AuthenticatedRequest, host: &str, sent: (&str, &str)) -> Result<Markup> {
     const STATE: &str =
         "SELECT has_table_privilege('legs', 'INSERT') AND has_table_privilege('legs', 'UPDATE'),
         pg_is_in_recovery(), current_setting('port', true)";
@@ -65,7 +50,7 @@ async fn body(visit: &AuthenticatedRequest, host: &str) -> Result<Markup> {
                         p.quiet { (visit.login.role) " can read legs but cannot add or change them, so importing is disabled." }
                     }
                 }
-                section.box { h2 { "Export" } (export_form()) }
+                section.box { h2 { "Export" } (export_form(sent)) }
             }
         }
     })
@@ -92,9 +77,20 @@ fn import_form(has_legs: bool) -> Markup {
                     } }
                     label data-for="ssim messages" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
                     label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
+                    label data-for="table" { span { "Times without a mode" } select name="time_mode" {
+                        option value="" { "UTC" }
+                        option value="local" { "Local time" }
+                    } }
+                    label data-for="table" { span { "Order of dates" } select name="date_order" {
+                        option value="" { "Detect" }
+                        option value="dmy" { "Day first" }
+                        option value="mdy" { "Month first" }
+                    } }
+                    label data-for="table" { span { "Carrier, if missing" } input name="carrier" size="4" maxlength="3" autocomplete="off" spellcheck="false"; }
                 }
                 div.checks {
                     label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
+                    label data-for="messages" { input type="checkbox" name="skip"; " Skip messages with errors" }
                     label data-for="table" { input type="checkbox" name="update" checked; " Update existing rows" }
                     label data-for="table" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
                 }
@@ -114,7 +110,7 @@ fn import_form(has_legs: bool) -> Markup {
     }
 }
 
-fn export_form() -> Markup {
+fn export_form((since, asm_until): (&str, &str)) -> Markup {
     let button = |title: &str, name: &str, (format, label): (&str, &str)| {
         html! {
             button.main[name == "schedule" && format == "xlsx"] type="submit" formaction={ "/data/export/" (name) "." (format) }
@@ -126,6 +122,7 @@ fn export_form() -> Markup {
     };
     html! {
         form #export action="/data/export/schedule.xlsx" {
+            input type="hidden" name="check" value="true";
             div.export-filters.fields {
                 label { span { "Carrier" } input name="carrier" maxlength="3" placeholder="All" autocomplete="off" spellcheck="false"; }
                 label { span { "Time mode" } select name="time_mode" {
@@ -143,6 +140,13 @@ fn export_form() -> Markup {
                 "The full workbook has a sheet for each table, and imports again in one step. SSIM has only the flights. "
                 "The period refers to the day of origin."
             }
+            h3 { "Changes as SSM and ASM messages" }
+            div.fields {
+                label { span { "Changes since (UTC)" } input name="since" value=(since.replace('T', " ")) size="26" placeholder="2026-10-01 12:00" autocomplete="off"; }
+                label { span { "ASMs for days up to" } input type="date" name="asm_until" value=(asm_until) min=[Some(asm_until).filter(|it| !it.is_empty())] autocomplete="off"; }
+                button type="submit" formaction="/data/export/schedule.ssm" { "Messages…" }
+            }
+            @if !since.is_empty() { p.quiet { "The time is the end of this browser's previous download." } }
         }
     }
 }

@@ -5,7 +5,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::SqlError;
 
 use super::{Reader, array, counted, grouped, layout, settings, time, values};
 use crate::sessions::inspected;
@@ -97,14 +97,10 @@ fn time_zone_picker(code: &str, offsets: &str) -> Markup {
     }
 }
 
-/// Returns the airports that an error names as lacking the time zone that a message needs.
+/// Returns the airports that an error names as lacking the time zone that a file needs.
 pub(super) fn without_time_zone(error: &SqlError) -> Vec<String> {
-    if error.state != SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
-        || !error.message.contains("time zone")
-    {
-        return Vec::new();
-    }
-    let words = error.message.split(|it: char| !it.is_ascii_alphanumeric());
+    let (_, codes) = error.message.rsplit_once(" no time zone: ").unwrap_or_default();
+    let words = codes.split(", ");
     let is_code = |word: &&str| word.len() == 3 && word.bytes().all(|it| it.is_ascii_uppercase());
     words.filter(is_code).map(str::to_owned).collect()
 }

@@ -10,10 +10,12 @@ mod changes;
 mod cluster;
 mod data;
 mod delete;
+mod downloads;
 mod effects;
 mod findings;
 mod flights;
 mod import;
+mod import_columns;
 mod keys;
 mod labels;
 mod layout;
@@ -73,7 +75,7 @@ pub(crate) fn router() -> Router<Console> {
             "/data/airplane_rotations/preview",
             get(tail_assignment::page).post(tail_assignment::save),
         )
-        .route("/data/export/{file}", get(loads::export))
+        .route("/data/export/{file}", get(downloads::answer))
         .route("/data/load", post(import::answer).layer(DefaultBodyLimit::disable()))
         .route("/data/{table}", get(data::page).post(data::change))
         .route("/data/{table}/delete", get(delete::page).post(delete::save))

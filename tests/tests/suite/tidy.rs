@@ -59,7 +59,7 @@ const HOMES: &[(&[&str], &[&str])] = &[
     (&["queries"], &["sqlparser::"]),
     (&["engine/backup"], &["object_store::", "zstd::"]),
     (&["database"], &["tokio_postgres::"]),
-    (&["console"], &["maud::", "tower_http::", "calamine::", "rust_xlsxwriter::"]),
+    (&["console"], &["maud::", "tower_http::", "calamine::", "quick_xml::", "rust_xlsxwriter::"]),
     (&["console", "wire"], &["axum::"]),
     (&["wire"], &["pgwire::", "postgres_protocol::", "clap::"]),
 ];

@@ -128,7 +128,9 @@ export class Form {
             const checks = scope ? [requireChecksum(scope, answer.results.at(-1)?.rows?.[0]?.[0] ?? '')] : [];
             if (isChange(effects.counts)) this.#previewed = { ...change, statements: [...statements, ...checks], previewed: effects.counts };
             const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
-            this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warningsOf(effects), ...details]);
+            const warnings = answer.notices.filter(it => it.severity === 'WARNING')
+                .map(it => make('p', { class: 'notice' }, `${it.message}. ${it.detail?.split('\n')[0] ?? ''}`));
+            this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warnings, ...warningsOf(effects), ...details]);
             if (this.#isWanted) this.#submit();
         } catch (error) {
             if (signal.aborted) return;

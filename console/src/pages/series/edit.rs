@@ -17,7 +17,7 @@ use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
 use crate::pages::action::{self, Decision, Outcome, Preview};
 use crate::pages::address::Address;
-use crate::pages::{Reader, counted, layout, listing, query, read, time, values};
+use crate::pages::{Reader, counted, layout, listing, query, read, sql, time, values};
 use crate::sessions::TextRow;
 
 /// The operations: the name in URLs, the verb of the page's title, and the participle for the preview.
@@ -252,6 +252,7 @@ impl<'v> Editor<'v> {
                     }
                 }
                 @if !is_cancel { (action::type_mismatches(preview.counts(0)[1])) }
+                @for warning in &preview.warnings { (sql::notice(warning)) }
                 (preview.effects.render())
                 (preview.controls(&if is_cancel { format!("Cancel {legs}") } else { "Save".to_owned() }, is_cancel, Some(note), "/flights"))
             }

@@ -55,7 +55,7 @@ pub(super) fn contents(server: &Server) -> String {
     )
 }
 
-fn empty() -> (Server, Client) {
+pub(super) fn empty() -> (Server, Client) {
     let server = Server::start();
     let client = Client::with_key(&server, "rotabase");
     (server, client)
@@ -87,13 +87,13 @@ pub(super) fn import(client: &Client, file: &[u8]) {
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
-fn export(client: &Client, file: &str) -> Answer {
+pub(super) fn export(client: &Client, file: &str) -> Answer {
     let answer = client.get(&format!("/data/export/{file}"));
     assert_eq!(answer.status, 200, "{}", answer.body);
     answer
 }
 
-fn assert_rejected(answer: &Answer, sqlstate: &str, text: &str) {
+pub(super) fn assert_rejected(answer: &Answer, sqlstate: &str, text: &str) {
     assert_eq!(answer.json()["sqlstate"], sqlstate, "{}", answer.body);
     let message = answer.json()["message"].to_string().replace("\\\"", "\"");
     assert!(message.contains(text), "{}", answer.body);
@@ -166,13 +166,14 @@ fn bad_workbooks_store_nothing() {
         "{}",
         answer.body
     );
-    let bad_heading =
-        edited(&workbook, |xl| replace(&xl.join("worksheets/sheet5.xml"), "Time zone", "Zone"));
-    assert_rejected(
-        &upload(&importer, "", &bad_heading),
-        "22P04",
-        "heading \"Zone\" matches no column",
-    );
+    let huge_cell = edited(&workbook, |xl| {
+        replace(
+            &xl.join("worksheets/sheet5.xml"),
+            "<t>FRA</t>",
+            &format!("<t>{}</t>", "x".repeat(2 << 20)),
+        );
+    });
+    assert_rejected(&upload(&importer, "", &huge_cell), "54000", "a cell of more than 1 MiB");
     assert_rejected(
         &upload(&importer, "", &workbook[..workbook.len() / 2]),
         "22P04",

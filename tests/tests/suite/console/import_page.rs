@@ -1,6 +1,7 @@
 //! Tests of the import form in a browser.
 
 use rotabase_tests::browser::Browser;
+use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
 use serde_json::json;
@@ -117,4 +118,77 @@ fn messages_ask_for_missing_time_zones_and_are_previewed() {
             .body;
         assert!(file.contains(departure), "{file}");
     }
+}
+
+#[test]
+fn unknown_headings_are_mapped_and_the_preview_counts_changed_rows() {
+    let server = Server::start();
+    asked(
+        &server,
+        "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-RBAA', '320'), ('D-RBAB', '320')",
+    );
+    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+    browser.press("Data");
+    choose(
+        &browser,
+        &directory,
+        "fleet.csv",
+        "Reg;Muster;Sitze\nD-RBAA;320;180\nD-RBAB;321;200\nD-RBAC;319;140\n",
+    );
+    browser.wait_for_text("column B \"Muster\"");
+    browser.run(
+        "const choice = document.querySelector('[data-maps=\"0.1\"]');
+        choice.value = 'aircraft_type';
+        choice.dispatchEvent(new Event('change', { bubbles: true }))",
+    );
+    browser.wait("[...document.querySelectorAll('.figures li')].map(it => it.textContent).join() === '3 rows,1 new,1 changed,1 unchanged'");
+    browser.click("#decision:not([hidden]) #accept");
+    browser.wait_for_text("The file was imported");
+    assert_eq!(
+        asked(
+            &server,
+            "SELECT string_agg(aircraft_type, ' ' ORDER BY registration) FROM airplanes"
+        ),
+        "320 321 319"
+    );
+}
+
+#[test]
+fn downloads_show_omitted_legs_and_messages_continue_the_previous_download() {
+    let server = Server::start();
+    let insert = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
+        SELECT 'RB', number, '2026-11-02', 'FRA', 'MUC', '2026-11-02 08:00Z', '2026-11-02 09:00Z', type FROM (VALUES (1, 'DH8D'), (2, '320')) v (number, type)";
+    asked(&server, insert);
+    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+    browser.devtools(
+        "Browser.setDownloadBehavior",
+        &json!({ "behavior": "allow", "downloadPath": directory.path() }),
+    );
+    let download = |name: &str, text: &str| {
+        browser.click(&format!("#export [formaction$='/{name}']"));
+        browser.wait_for_text(text);
+        browser.press("Download");
+        let path = directory.path().join(name);
+        let file = eventually(name, || {
+            std::fs::read_to_string(&path)
+                .ok()
+                .filter(|it| !it.is_empty())
+                .ok_or_else(|| browser.text())
+        });
+        std::fs::remove_file(path).unwrap();
+        browser.press("Back");
+        file
+    };
+    browser.press("Data");
+    assert!(
+        download("schedule.ssim", "its aircraft type does not have three characters")
+            .contains("RB    2")
+    );
+    browser.fill("[name=since]", "2020-01-01 00:00");
+    assert!(download("schedule.ssm", "could not write leg").contains("NEW\nRB002"));
+    asked(&server, "DELETE FROM legs WHERE flight_number = 2");
+    assert_eq!(
+        download("schedule.ssm", "change 1 leg"),
+        "SSM\nUTC\nCNL\nRB002\n02NOV26 02NOV26 1\n"
+    );
 }

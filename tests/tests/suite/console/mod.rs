@@ -24,6 +24,7 @@ mod proxy;
 mod resending;
 mod retiming;
 mod review_pages;
+mod sheets;
 mod views;
 
 use rotabase_tests::browser::{Browser, Place};
