@@ -132,7 +132,7 @@ impl End {
         }
     }
 
-    /// Reports what a clock change or the row's offset mean for the time `written`, and corrects that offset.
+    /// Warns if a clock change skips or repeats the time `written`, and corrects an offset that contradicts the zone.
     fn check(
         &self,
         written: i64,

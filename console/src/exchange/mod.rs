@@ -7,8 +7,8 @@
 //!
 //! 1. `upload` receives it, and `source` reads its rows.
 //! 2. `layout` matches its headings with the columns in `tables`.
-//! 3. `rows` converts each row, with `values`, `times`, `legs` and `assignments`. `findings` collects what it does not
-//!    store as written.
+//! 3. `rows` converts each row, with `values`, `times`, `legs` and `assignments`. `findings` collects the values that
+//!    are not stored as written.
 //! 4. `table_import` runs the COPY statements.
 
 mod assignments;

@@ -1,6 +1,6 @@
 //! Rewrites the rows of a CSV file or a sheet as COPY input.
 //!
-//! A value reaches the output only through [`Cells`], which marks it as consumed. Whatever stays unmarked is reported as
+//! A value reaches the output only through [`Cells`], which marks it as consumed. The unmarked values are reported as
 //! ignored.
 
 use std::cell::Cell as Flag;
@@ -114,7 +114,7 @@ impl Values<'_> {
     }
 }
 
-/// The state that the conversion of a sheet reads and extends. A second pass benefits from what the first has learnt.
+/// The state that the conversion of a sheet reads and extends. A second pass starts with the first one's state.
 #[derive(Default)]
 pub(super) struct Context {
     pub(super) times: TimeReader,

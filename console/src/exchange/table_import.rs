@@ -211,7 +211,7 @@ impl TableImport<'_> {
         Ok(())
     }
 
-    /// Reads what the conversion of a sheet needs, including the time zones that earlier sheets have stored.
+    /// Prepares the conversion of a sheet, with the time zones that earlier sheets have stored.
     async fn context(&mut self, table: &Table, overwrites: bool) -> Result<Context> {
         const ZONES: &str = "SELECT code, time_zone FROM airports WHERE time_zone IS NOT NULL";
         let mut context =

@@ -51,7 +51,7 @@ pub(super) fn flight(text: &str) -> Option<Flight<'_>> {
         let separated = text.find([' ', '\u{a0}', '-']).filter(|at| matches!(at, 2 | 3));
         let length =
             separated.unwrap_or(2 + usize::from(text.as_bytes().get(2)?.is_ascii_alphabetic()));
-        let (carrier, rest) = text.split_at_checked(length)?;
+        let (carrier, rest) = text.split_at_checked(length).filter(|it| it.0.bytes().all(|it| it.is_ascii_alphanumeric()))?;
         numbered(Some(carrier), rest.strip_prefix('-').unwrap_or(rest))
     })
 }
@@ -144,6 +144,7 @@ mod tests {
             ("DLH0400", "DLH|0400|"),
             ("U2\u{a0}8", "U2|8|"),
             ("LH", ""),
+            ("1,102", ""),
             ("LH 4 0 0", ""),
             ("Zürich", ""),
         ] {

@@ -1,4 +1,4 @@
-//! The SQL statements that an undo is equivalent to. They determine what a role may learn about a conflict.
+//! The SQL statements that an undo is equivalent to. They determine the details of a conflict that a role may see.
 
 use std::collections::BTreeSet;
 
