@@ -1,4 +1,4 @@
-//! Reads and writes CSV records by the rules of COPY, in any encoding that is a superset of ASCII.
+//! Reads and writes CSV records as COPY and spreadsheets write them, in any encoding that is a superset of ASCII.
 
 use rotabase_queries::error::Result;
 
@@ -50,7 +50,8 @@ impl Parser {
                     self.field.get_or_insert_default().push(byte);
                     State::Quoted
                 }
-                (_, b'"') => {
+                // A quote within a field, as in `30" pitch`, must not swallow the following lines.
+                (_, b'"') if self.field.as_ref().is_none_or(|it| it.trim_ascii().is_empty()) => {
                     self.field.get_or_insert_default();
                     State::Quoted
                 }

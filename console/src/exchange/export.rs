@@ -168,7 +168,7 @@ impl ExportOptions {
                 &table
                     .columns
                     .iter()
-                    .filter(|it| it.usage != Usage::Interpreted)
+                    .filter(|it| !matches!(it.usage, Usage::Interpreted | Usage::ImportOnly))
                     .map(named)
                     .collect::<Vec<_>>(),
             );

@@ -18,6 +18,14 @@ use super::values::{days_of_operation, whole_number};
 /// The longest block time that causes no warning if the day of the arrival is inferred.
 const INFERRED_BLOCK_TIME_MAX: i64 = 18 * HOUR;
 
+/// The longest stop of a through flight.
+const STOP_MAX: i64 = 6 * HOUR;
+
+/// The greatest distance between a row's date and its departure that causes no warning.
+const DATE_DISTANCE_MAX: i64 = 2 * DAY;
+
+const DATE: &str = "day_of_origin";
+
 /// The columns of the airport, the time, the UTC offset and the day offset at each end of a leg.
 const DEPARTURE: [&str; 4] =
     ["departure_airport", "departure_time", "departure_utc_offset", "departure_day_offset"];
@@ -32,6 +40,32 @@ pub(super) struct LegReader {
     /// The time mode of the headings that specify none, if the user has selected one.
     pub(super) time_mode: Option<TimeMode>,
     pub(super) assignments: Assignments,
+    /// The legs of each flight's previous row, ordered by arrival.
+    pub(super) previous: BTreeMap<Vec<u8>, Vec<FlightSoFar>>,
+}
+
+/// A flight on one day, up to the arrival of one of its legs.
+#[derive(Clone)]
+pub(super) struct FlightSoFar {
+    origin: i64,
+    legs: u32,
+    first_airport: String,
+    last_airport: String,
+    arrival: i64,
+}
+
+/// Returns the leg of the previous row that a departure continues as a through flight.
+fn continued<'f>(
+    previous: &'f [FlightSoFar],
+    airport: &str,
+    departure: i64,
+) -> Option<&'f FlightSoFar> {
+    let before = previous[..previous.partition_point(|it| it.arrival <= departure)].last();
+    before.filter(|it| {
+        it.last_airport == airport
+            && it.first_airport != airport
+            && departure - it.arrival <= STOP_MAX
+    })
 }
 
 /// The departure or the arrival of a row.
@@ -60,12 +94,24 @@ fn number(cells: &Cells<'_>, name: &str, limit: i64) -> Result<Option<i64>> {
     cells.text(name).map(parse).transpose()
 }
 
+/// Splits the time mode off a time such as `08:05Z` or `0805 LT`.
+fn split_time_mode(text: &str) -> (&str, Option<TimeMode>) {
+    let bare = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
+    match text[bare.len()..].to_ascii_uppercase().as_str() {
+        "Z" | "UTC" => (bare.trim_end(), Some(TimeMode::Utc)),
+        "L" | "LT" => (bare.trim_end(), Some(TimeMode::Local)),
+        _ => (text, None),
+    }
+}
+
 impl End {
     fn read(context: &mut Context, cells: &Cells<'_>, columns: [&'static str; 4]) -> Result<Self> {
         let [airport, time, offset, days] = columns;
         let (airport, text) = (cells.required(airport)?.to_uppercase(), cells.required(time)?);
-        let mut moment = context.times.moment(text).map_err(|cause| cells.invalid(time, &cause))?;
-        let mode = cells.heading(time).and_then(|it| it.time_mode).or(context.legs.time_mode);
+        let (bare, own_mode) = split_time_mode(text);
+        let mut moment = context.times.moment(bare).map_err(|cause| cells.invalid(time, &cause))?;
+        let mode =
+            own_mode.or(cells.heading(time).and_then(|it| it.time_mode)).or(context.legs.time_mode);
         if let Moment::Clock(clock, own) = &mut moment {
             *own = match (*own, number(cells, days, 9)?) {
                 (Some(own), Some(other)) if own != other => {
@@ -164,20 +210,90 @@ impl End {
                 ),
             );
         }
-        // A stored leg in UTC keeps the offset that was filed for it.
-        let (offset, is_filed) =
-            (self.local(time) - time, !self.is_local && cells.text("id").is_some());
-        if let Some(own) = self.offset.filter(|own| *own != offset && !is_filed) {
+        let offset = self.local(time) - time;
+        if let Some(own) = self.offset.filter(|own| *own != offset) {
             let (own, offset) = (own / MINUTE, offset / MINUTE);
             warn(
                 offset_column,
                 &format!(
-                    "the offset {own} contradicts the time zone of {airport}, so {offset} was used"
+                    "the offset {own} contradicts the time zone of {airport}, which has {offset}"
                 ),
             );
-            leg.set(offset_column, offset.to_string());
+            // A stored leg in UTC keeps the offset that was filed for it.
+            if self.is_local || cells.text("id").is_none() {
+                leg.set(offset_column, offset.to_string());
+            }
         }
     }
+}
+
+/// The times of one leg, each in the time mode of its column.
+struct Timing {
+    /// The day of origin, if the row states it.
+    origin: Option<i64>,
+    leaves: i64,
+    lands: i64,
+}
+
+/// Places the ends of a row on one of its dates.
+fn timing(
+    [departure, arrival]: [&End; 2],
+    date: Option<i64>,
+    cells: &Cells<'_>,
+    findings: &mut Findings,
+) -> Result<Timing> {
+    let heading = cells.heading(DATE);
+    let date_mode = heading.and_then(|it| it.time_mode);
+    // Under other headings, the date beside a time of day is the date of that time.
+    let is_origin = heading.is_some_and(|it| folded(&it.text) == folded(DATE));
+    let mut leaves = departure.written(date.unwrap_or(0));
+    let (utc_date, local_date) =
+        (midnight(departure.utc(leaves)), midnight(departure.local(departure.utc(leaves))));
+    let (origin, first_day) = match (departure.moment, date) {
+        (Moment::Clock(..), None) => {
+            return Err(
+                cells.invalid(DEPARTURE[1], "the time has no date, and there is no column Date")
+            );
+        }
+        (Moment::Clock(_, Some(_)), Some(date)) => (Some(date), date),
+        (Moment::Clock(..), Some(date)) => {
+            leaves += match date_mode {
+                Some(TimeMode::Utc) => date - utc_date,
+                _ if is_origin || date_mode.is_some() => date - local_date,
+                _ => 0,
+            };
+            (Some(date).filter(|_| is_origin), midnight(leaves))
+        }
+        (_, date) => (date, midnight(leaves)),
+    };
+    let mut warn =
+        |column, text: &str| findings.interpreted.add(format!("{}: {text}", cells.place(column)));
+    if !matches!(departure.moment, Moment::Clock(..))
+        && date.is_some_and(|date| (date - local_date).abs() > DATE_DISTANCE_MAX)
+    {
+        warn(DATE, "the day of origin is far from the departure");
+    }
+    let mut lands = arrival.written(first_day);
+    let block_time = |lands| arrival.utc(lands) - departure.utc(leaves);
+    if matches!(arrival.moment, Moment::Clock(_, None)) {
+        let mut candidates = (-1..=2).map(|days| arrival.written(midnight(leaves) + days * DAY));
+        lands = candidates.find(|lands| block_time(*lands) >= 0).unwrap_or(lands);
+        if block_time(lands) > INFERRED_BLOCK_TIME_MAX {
+            warn(
+                ARRIVAL[1],
+                &format!(
+                    "the arrival was read as more than {} hours after the departure",
+                    INFERRED_BLOCK_TIME_MAX / HOUR
+                ),
+            );
+        }
+    } else if cells.text(ARRIVAL[3]).is_some() && !(0..=DAY).contains(&block_time(lands)) {
+        return Err(cells.invalid(
+            ARRIVAL[3],
+            "with this day offset, the leg does not arrive within a day of its departure",
+        ));
+    }
+    Ok(Timing { origin, leaves, lands })
 }
 
 /// Returns the legs of a row, each with the `common` values.
@@ -186,7 +302,6 @@ pub(super) fn dated<'c>(
     cells: &Cells<'_>,
     common: &Values<'c>,
 ) -> Result<Vec<Values<'c>>> {
-    const DATE: &str = "day_of_origin";
     let dates = match cells.heading(DATE) {
         Some(_) => vec![Some(context.date(cells, DATE, cells.required(DATE)?)?)],
         None if cells.heading("period_from").is_some() => {
@@ -196,52 +311,40 @@ pub(super) fn dated<'c>(
     };
     let (departure, arrival) =
         (End::read(context, cells, DEPARTURE)?, End::read(context, cells, ARRIVAL)?);
-    // Under other headings, the date beside a time of day is the date of that time.
-    let is_origin = cells.heading(DATE).is_some_and(|it| {
-        folded(&it.text) == folded(DATE) || it.time_mode == Some(TimeMode::Local)
-    });
-    let mut legs = Vec::with_capacity(dates.len());
+    let flight = ["carrier", "flight_number", "suffix"].map(|it| common.get(it)).join(&b' ');
+    let previous = context.legs.previous.remove(&flight).unwrap_or_default();
+    let (mut legs, mut flown) = (Vec::with_capacity(dates.len()), Vec::with_capacity(dates.len()));
     for date in dates {
-        let mut leaves = departure.written(date.unwrap_or(0));
-        let local_date = midnight(departure.local(departure.utc(leaves)));
-        let (origin, first_day) = match (departure.moment, date) {
-            (Moment::Clock(..), None) => {
-                return Err(cells
-                    .invalid(DEPARTURE[1], "the time has no date, and there is no column Date"));
-            }
-            (Moment::Clock(_, Some(_)), Some(date)) => (date, date),
-            (Moment::Clock(..), Some(date)) if is_origin => {
-                leaves += date - local_date;
-                (date, midnight(leaves))
-            }
-            (Moment::Clock(..), Some(date)) => (local_date, date),
-            (_, date) => (date.unwrap_or(local_date), midnight(leaves)),
-        };
-        let mut lands = arrival.written(first_day);
-        let block_time = |lands| arrival.utc(lands) - departure.utc(leaves);
-        if matches!(arrival.moment, Moment::Clock(_, None)) {
-            let mut candidates =
-                (-1..=2).map(|days| arrival.written(midnight(leaves) + days * DAY));
-            lands = candidates.find(|lands| block_time(*lands) >= 0).unwrap_or(lands);
-            if block_time(lands) > INFERRED_BLOCK_TIME_MAX {
-                let text = format!(
-                    "the arrival was read as more than {} hours after the departure",
-                    INFERRED_BLOCK_TIME_MAX / HOUR
-                );
-                context.findings.interpreted.add(format!("{}: {text}", cells.place(ARRIVAL[1])));
-            }
-        }
+        let Timing { origin, leaves, lands } =
+            timing([&departure, &arrival], date, cells, &mut context.findings)?;
         let mut leg = common.clone();
-        leg.set(DATE, context.times.date_text(origin));
         for (end, written) in [(&departure, leaves), (&arrival, lands)] {
             end.check(written, cells, &mut context.findings, &mut leg);
             leg.set(end.columns[1], context.times.time_text(end.utc(written)));
         }
-        if let Some(rotation) = context.legs.assignments.rotation(cells, departure.utc(leaves))? {
+        let leaves = departure.utc(leaves);
+        let before = continued(&previous, &departure.airport, leaves)
+            .filter(|it| origin.is_none_or(|own| own == it.origin));
+        let so_far = FlightSoFar {
+            origin: origin
+                .or(before.map(|it| it.origin))
+                .unwrap_or_else(|| midnight(departure.local(leaves))),
+            legs: before.map_or(1, |it| it.legs + 1),
+            first_airport: before.map_or(&departure.airport, |it| &it.first_airport).clone(),
+            last_airport: arrival.airport.clone(),
+            arrival: arrival.utc(lands),
+        };
+        leg.set(DATE, context.times.date_text(so_far.origin));
+        if before.is_some() && cells.heading("leg_sequence").is_none() {
+            leg.set("leg_sequence", so_far.legs.to_string());
+        }
+        if let Some(rotation) = context.legs.assignments.rotation(cells, leaves)? {
             leg.set("rotation_id", rotation);
         }
         legs.push(leg);
+        flown.push(so_far);
     }
+    context.legs.previous.insert(flight, flown);
     Ok(legs)
 }
 

@@ -106,6 +106,12 @@ pub(super) struct Values<'c> {
 }
 
 impl Values<'_> {
+    /// Returns the text of a column, which is empty if it is not set.
+    pub(super) fn get(&self, name: &str) -> &[u8] {
+        let at = self.columns.iter().position(|it| *it == name);
+        at.and_then(|at| self.record[at].as_deref()).unwrap_or_default()
+    }
+
     /// Sets a column, if the output has it.
     pub(super) fn set(&mut self, name: &str, value: impl Into<String>) {
         if let Some(at) = self.columns.iter().position(|it| *it == name) {
@@ -170,6 +176,7 @@ impl<'a, W: Write> RowConverter<'a, W> {
             "carrier" | "day_of_origin" => true,
             // A file with ids and without suffixes leaves the stored ones alone.
             "suffix" => has("suffix") || !has("id") || context.has_suffixes,
+            "leg_sequence" => has("leg_sequence") || !has("id"),
             "rotation_id" if table.has_legs() => {
                 has("rotation_id") || has("rotation") || has("registration")
             }
@@ -276,13 +283,17 @@ impl<'a, W: Write> RowConverter<'a, W> {
                 .strip_prefix(it)
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with([' ', ':']))
         });
+        // A code has no spaces, whereas the name of a rotation can.
+        let has_code_key = matches!(self.table.name, "airports" | "airplanes");
+        let is_note =
+            |text: &str| has_code_key && text.contains(' ') && self.read_headings().count() > 1;
         if values.is_empty() {
             Some("no value in an imported column")
         } else if is_total
-            && (is_incomplete() || matches!(self.table.name, "airports" | "airplanes"))
+            && (is_incomplete() || has_code_key || (self.table.has_legs() && values.len() <= 2))
         {
             Some("total")
-        } else if values.len() == 1 && self.table.has_legs() {
+        } else if values.len() == 1 && (self.table.has_legs() || values[0].is_some_and(is_note)) {
             Some("a single value")
         } else {
             let is_repeated = |it: &Heading| row.text(it.at) == Some(&it.text);
@@ -340,9 +351,10 @@ impl<'a, W: Write> RowConverter<'a, W> {
                     let (interval, is_guess) = values::duration(text);
                     if is_guess {
                         context.findings.interpreted.add(format!(
-                            "{}: {} was read as {interval}",
+                            "{}: {} was read as {interval}{}",
                             cells.place(name),
-                            quoted(text)
+                            quoted(text),
+                            if interval == text { " hours" } else { "" }
                         ));
                     }
                     values.set(name, interval);

@@ -7,7 +7,7 @@ use std::io::{BufWriter, Read as _, Seek as _};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_database::session::{Notice, Session, SessionApi as _};
+use rotabase_database::session::{Notice, Session, SessionApi as _, Severity};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::types::datetime::{DateOrder, zone};
 
@@ -185,6 +185,7 @@ impl TableImport<'_> {
         }
         if is_decided_late || lacks_suffixes || has_assignments {
             (context.times.undecided, context.findings) = (None, Findings::default());
+            context.legs.previous.clear();
             converted = self.convert(table, layout, converted.context).await?;
         }
         let Converted { mut context, file, lines } = converted;
@@ -203,6 +204,22 @@ impl TableImport<'_> {
         if is_copied {
             let mut notices = context.findings.notices();
             let copied = self.copy(table, file, &mut notices, &lines).await?;
+            let earlier = self
+                .imported
+                .parts
+                .iter()
+                .find(|it| it.table.is_some_and(|it| it.target().name == table.target().name));
+            if let Some(earlier) =
+                earlier.and_then(|it| it.sheet.as_ref()).filter(|_| copied.changed > 0)
+            {
+                let message = format!(
+                    "existing rows are changed, which can include those of sheet \"{earlier}\""
+                );
+                notices.push(Notice {
+                    severity: Severity::Warning,
+                    error: SqlError::new(SqlState::WARNING, message),
+                });
+            }
             self.imported.parts.push(Copied { sheet: layout.sheet.clone(), ..copied });
             let located =
                 |it: Notice| Notice { error: in_sheet(layout.sheet.as_ref(), it.error), ..it };

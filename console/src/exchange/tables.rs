@@ -383,8 +383,9 @@ pub(crate) static TABLES: [Table; 7] = [
             OPERATING_CARRIER,
             DEPARTURE_OFFSET,
             ARRIVAL_OFFSET,
-            LEG_SEQUENCE,
-            VARIATION,
+            // A series has the numbers of an SSIM export, which can differ from those of its legs.
+            Column { usage: ImportOnly, ..LEG_SEQUENCE },
+            Column { usage: ImportOnly, ..VARIATION },
             column("legs", &["Legs (read-only)"], Number, ReadOnly("legs")),
             ROTATION,
             Column { usage: Interpreted, ..REGISTRATION },

@@ -41,6 +41,15 @@ pub(super) struct TimeReader {
     settings: Settings,
 }
 
+/// Returns whether a date has the name of its month, or begins with a whole year. PostgreSQL would guess the order of
+/// other dates, and would read `today`.
+fn has_clear_month(text: &str) -> bool {
+    let first =
+        text.split(|it: char| !it.is_ascii_digit()).find(|it| !it.is_empty()).unwrap_or_default();
+    let has_year = first.len() == 4 || (first.len() == 8 && first.starts_with("20"));
+    has_year || MONTHS.iter().any(|month| text.to_ascii_lowercase().contains(month))
+}
+
 impl TimeReader {
     /// Parses a date, and returns its midnight. A time in the cell is dropped, which counts as a guess.
     pub(super) fn date(&mut self, text: &str) -> Result<i64, String> {
@@ -53,7 +62,7 @@ impl TimeReader {
 
     pub(super) fn moment(&mut self, text: &str) -> Result<Moment, String> {
         self.has_guessed = false;
-        self.parse(text).ok_or_else(|| {
+        self.parse(text).or_else(|| self.other_timestamp(text)).ok_or_else(|| {
             format!("{} is not a time such as 08:05 or 2026-11-23 08:05", quoted(text))
         })
     }
@@ -84,6 +93,15 @@ impl TimeReader {
         self.has_guessed = false;
         self.typed(PgType::TimestampTz, &format!("{} {clock}", self.date_text(date)))
             .map(Moment::Instant)
+    }
+
+    /// Parses the other forms that PostgreSQL accepts, such as `20261123T140500Z`, if their month is unambiguous.
+    fn other_timestamp(&mut self, text: &str) -> Option<Moment> {
+        self.has_guessed = false;
+        let time = self.typed(PgType::TimestampTz, text).filter(|_| has_clear_month(text))?;
+        // Only a time without a zone accepts one.
+        let has_zone = self.typed(PgType::TimestampTz, &format!("{text} +01")).is_none();
+        Some(if has_zone { Moment::Instant(time) } else { Moment::Dated(time) })
     }
 
     /// Parses a time of day with an optional number of days, such as `01:30+1`.
@@ -130,6 +148,8 @@ impl TimeReader {
             }
             _ => match own.split_once(['.', ','])? {
                 ("0", _) => minutes_of_days(decimal(own)?)? * MINUTE,
+                // A departure plus a block time can exceed a day.
+                ("1", fraction) if fraction.len() > 2 => minutes_of_days(decimal(own)?)? * MINUTE,
                 (hours, minutes) => of_parts(hours, minutes).filter(|time| *time <= DAY)?,
             },
         };
@@ -148,9 +168,8 @@ impl TimeReader {
     fn calendar_date(&mut self, text: &str) -> Option<i64> {
         let numbers: Vec<&str> =
             text.split(|it: char| !it.is_ascii_digit()).filter(|it| !it.is_empty()).collect();
-        let has_month = || MONTHS.iter().any(|month| text.to_ascii_lowercase().contains(month));
         match numbers[..] {
-            [first, second, year] if first.len() <= 2 && !has_month() => {
+            [first, second, year] if first.len() <= 2 && !has_clear_month(text) => {
                 let (first, second): (i64, i64) = (first.parse().ok()?, second.parse().ok()?);
                 if first > 12 || second > 12 {
                     self.day_first.get_or_insert(first > 12);
@@ -166,10 +185,10 @@ impl TimeReader {
                 };
                 self.typed(PgType::Date, &format!("{century}{year}-{month:02}-{day:02}"))
             }
-            // PostgreSQL would read `today`, and take six digits for a year, a month and a day.
-            [] => None,
-            [digits] if digits.len() != 8 || !digits.starts_with("20") => None,
-            _ => self.typed(PgType::Date, text),
+            // A date would drop a time that follows it.
+            _ => self
+                .typed(PgType::TimestampTz, text)
+                .filter(|time| time % DAY == 0 && has_clear_month(text) && numbers.len() <= 3),
         }
     }
 
@@ -231,7 +250,7 @@ mod tests {
                 ][..],
                 "08:05:00",
             ),
-            (&["1:30+1", "0130 +1", "01:30 (+1)", "25:30:00"], "01:30:00 1"),
+            (&["1:30+1", "0130 +1", "01:30 (+1)", "25:30:00", "1.0625"], "01:30:00 1"),
             (&["12:10 am", "00.10", "10"], "00:10:00"),
             (
                 &[
@@ -241,10 +260,21 @@ mod tests {
                     "11/23/26 2:05 PM",
                     "46349.586805",
                     "23NOV26 14:05",
+                    "23NOV26 1405",
+                    "2026-11-23 1405",
+                    "20261123T1405",
                 ],
                 "2026-11-23 14:05:00",
             ),
-            (&["2026-11-23 15:05+01", "23/11/2026 14:05Z"], "2026-11-23 14:05:00+00"),
+            (
+                &[
+                    "2026-11-23 15:05+01",
+                    "23/11/2026 14:05Z",
+                    "20261123T140500Z",
+                    "Mon Nov 23 14:05:00 2026 UTC",
+                ],
+                "2026-11-23 14:05:00+00",
+            ),
             (
                 &["46349", "20261123", "Mon 23 Nov 2026", "23-Nov-26", "2026-11-22 23:59:59.995"],
                 "2026-11-23 00:00:00",
@@ -257,6 +287,7 @@ mod tests {
                     "now",
                     "today 08:00",
                     "231126",
+                    "02.11.2026 0800",
                     "08:05 LT",
                     "31.02.2026",
                     "-1:00",

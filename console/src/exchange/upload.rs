@@ -269,6 +269,9 @@ impl Upload {
         let (mapping, encoding) = (self.options.mapping()?, self.options.encoding(&self.head));
         let delimiter = table.map(|table| self.delimiter(table));
         let file = self.spool().await?;
+        if session.transaction_status() == b'I' {
+            wait_for_other_imports(session).await?;
+        }
         let _permit = if table.is_none() { WORKBOOK_PERMITS.acquire().await.ok() } else { None };
         let opened = blocking(move || {
             let mut source = match delimiter {
@@ -345,6 +348,12 @@ impl Upload {
                 .unwrap_or(b','),
         }
     }
+}
+
+/// Waits until the node's other imports of tables have ended. Otherwise two uploads of one file would each find its legs
+/// missing, and add them. Call this before the import's transaction takes its snapshot. The request's end unlocks.
+pub(crate) async fn wait_for_other_imports(session: &mut Session) -> Result<()> {
+    session.run_text("SELECT pg_advisory_lock(hashtext('rotabase.import'))", &[], 1).await.map(drop)
 }
 
 /// Moves the line and column of a COPY error into its detail, unless that already lists them.

@@ -51,7 +51,9 @@ pub(super) fn flight(text: &str) -> Option<Flight<'_>> {
         let separated = text.find([' ', '\u{a0}', '-']).filter(|at| matches!(at, 2 | 3));
         let length =
             separated.unwrap_or(2 + usize::from(text.as_bytes().get(2)?.is_ascii_alphabetic()));
-        let (carrier, rest) = text.split_at_checked(length).filter(|it| it.0.bytes().all(|it| it.is_ascii_alphanumeric()))?;
+        let (carrier, rest) = text
+            .split_at_checked(length)
+            .filter(|it| it.0.bytes().all(|it| it.is_ascii_alphanumeric()))?;
         numbered(Some(carrier), rest.strip_prefix('-').unwrap_or(rest))
     })
 }
@@ -73,7 +75,13 @@ pub(super) fn duration(text: &str) -> (String, bool) {
         }
         _ => match text.strip_prefix('-').and_then(decimal) {
             Some(minutes) => (format!("-{minutes} minutes"), false),
-            None => (text.to_owned(), false),
+            // `45:00` is 45 hours.
+            None => (
+                text.to_owned(),
+                text.split_once(':')
+                    .and_then(|it| decimal(it.0))
+                    .is_some_and(|hours| hours >= 24.0),
+            ),
         },
     }
 }
@@ -85,6 +93,12 @@ pub(super) fn days_of_operation(text: &str) -> Result<u8, String> {
     let days = match lower.strip_prefix('x').filter(|it| is_digits(it)) {
         Some(except) => listed_days(except).map(|days| EVERY_DAY & !days),
         None if matches!(lower.as_str(), "daily" | "d" | "dly") => Some(EVERY_DAY),
+        // Ones and zeros mark the days. Fewer than seven have lost their leading zeros, or mean something else.
+        None if lower.len() > 1 && lower.bytes().all(|it| b"01".contains(&it)) => {
+            u8::from_str_radix(&lower.chars().rev().collect::<String>(), 2)
+                .ok()
+                .filter(|_| lower.len() == WEEKDAYS.len())
+        }
         None => positional_days(&lower).or_else(|| listed_days(&lower)),
     };
     days.filter(|days| *days != 0)
@@ -182,6 +196,7 @@ mod tests {
             "X2467",
             "135.0",
             "x-x-x--",
+            "1010100",
         ] {
             assert_eq!(days_of_operation(text), Ok(0b001_0101), "{text}");
         }
@@ -193,7 +208,7 @@ mod tests {
         ] {
             assert_eq!(days_of_operation(text), Ok(days), "{text}");
         }
-        for text in ["8", "weekly", "0", "1-3-5", "......."] {
+        for text in ["8", "weekly", "0", "1-3-5", ".......", "11"] {
             assert!(days_of_operation(text).is_err(), "{text}");
         }
     }

@@ -23,7 +23,9 @@ use super::{Reader, counted, grouped, layout, settings};
 use crate::change::change_of;
 use crate::error::{HttpError, Result};
 use crate::exchange::layout::Layout;
-use crate::exchange::upload::{Copied, FileType, ImportOptions, Imported, Upload};
+use crate::exchange::upload::{
+    Copied, FileType, ImportOptions, Imported, Upload, wait_for_other_imports,
+};
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::texts;
 
@@ -193,6 +195,9 @@ async fn store(
     const FIRST_DAY: &str = "SELECT min(departure_time)::date FROM legs";
     let is_first = upload.file_type.has_legs() && texts(session, ANY_LEG, &[]).await?.is_empty();
     let (imported, notices) = if let Some(seen) = &form.seen {
+        if matches!(upload.file_type, FileType::Workbook | FileType::Csv(_)) {
+            wait_for_other_imports(session).await?;
+        }
         let (imported, preview, notices) = observe(session, upload, &form.carriers).await?;
         if preview.checksum != *seen || request.is_closed() {
             session.run_text("ROLLBACK", &[], 0).await?;

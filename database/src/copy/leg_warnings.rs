@@ -22,13 +22,13 @@ const STABLE_PERIOD: i64 = 7 * DAY;
 
 /// The number of legs that a warning concerns, and a line of detail for the first ones.
 #[derive(Debug, Default)]
-struct LegList {
+pub(super) struct LegList {
     count: usize,
     lines: Vec<String>,
 }
 
 impl LegList {
-    fn add(&mut self, line: impl FnOnce() -> String) {
+    pub(super) fn add(&mut self, line: impl FnOnce() -> String) {
         self.count += 1;
         if self.lines.len() < LEGS_LISTED_MAX {
             self.lines.push(line());
@@ -36,7 +36,7 @@ impl LegList {
     }
 
     /// Returns the warning, unless the list is empty. `fault` completes the message "1 leg has …".
-    fn warning(mut self, fault: &str, hint: &str) -> Option<SqlError> {
+    pub(super) fn warning(mut self, fault: &str, hint: &str) -> Option<SqlError> {
         let message = match self.count {
             0 => return None,
             1 => format!("1 leg has {fault}"),

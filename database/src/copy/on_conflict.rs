@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::schedule::LegId;
+use rotabase_engine::schedule::Leg;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::CopyConflict;
 use rotabase_queries::tables::{InsertRow, RowChange, Target, command, follow_clocks, legs};
+use rotabase_queries::types::datetime::DAY;
 use rotabase_queries::types::{Datum, compare};
 use rustc_hash::FxHashMap;
 
+use super::leg_warnings::LegList;
 use crate::session::api::{Notice, Severity};
 use crate::write::keep_existing_assignment;
 
@@ -25,6 +27,8 @@ pub(super) struct ExistingRows {
     /// The numbers of existing rows that stay unchanged, and that change.
     kept: u64,
     changed: u64,
+    /// The stored legs that a row without an id moves so far that it may mean another day's leg.
+    distant_matches: LegList,
 }
 
 impl ExistingRows {
@@ -34,7 +38,16 @@ impl ExistingRows {
         context: ExecContext,
         action: CopyConflict,
     ) -> Self {
-        Self { table, target, context, action, lines: FxHashMap::default(), kept: 0, changed: 0 }
+        Self {
+            table,
+            target,
+            context,
+            action,
+            lines: FxHashMap::default(),
+            kept: 0,
+            changed: 0,
+            distant_matches: LegList::default(),
+        }
     }
 
     /// Returns the insert `inserted` for a new key, an update for an existing key, or `None` if the row is ignored.
@@ -47,9 +60,17 @@ impl ExistingRows {
     ) -> Result<Option<RowChange>> {
         let has_id = !given[0].as_ref().is_none_or(Datum::is_null);
         if (self.target, self.action, has_id) == (Target::Legs, CopyConflict::Update, false)
-            && let Some(id) = self.leg_with_designator(&inserted.row)?
+            && let Some(stored) = self.leg_with_designator(line, &inserted.row)?
         {
-            inserted.row[legs::ID] = Datum::Uuid(id.0);
+            // The row identifies the leg by its designator, so empty cells leave the rest of its identity alone.
+            let stored = legs::leg_row(&stored, None);
+            for (at, name) in self.target.columns().iter().enumerate() {
+                if matches!(*name, "id" | "leg_sequence" | "itinerary_variation")
+                    && given[at].as_ref().is_none_or(Datum::is_null)
+                {
+                    inserted.row[at] = stored[at].clone();
+                }
+            }
         }
         let key = inserted.row[0].clone();
         let text = match &key {
@@ -100,7 +121,7 @@ impl ExistingRows {
     }
 
     /// Returns the stored leg that has the flight designator of a row. Among several, the departure time decides.
-    fn leg_with_designator(&self, row: &[Datum]) -> Result<Option<LegId>> {
+    fn leg_with_designator(&mut self, line: u64, row: &[Datum]) -> Result<Option<Leg>> {
         let (leg, _) = legs::read_leg(row)?;
         let mut stored = self.context.snapshot.legs_by_designator(&leg.designator)?;
         let count = stored.len();
@@ -111,7 +132,13 @@ impl ExistingRows {
             return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
                 .with_hint("Identify these legs by their ids."));
         }
-        Ok(stored.first().map(|it| it.leg.id))
+        let stored = stored.first().map(|it| it.leg);
+        if stored
+            .is_some_and(|it| (it.block.departure().0 - leg.block.departure().0).abs() > DAY / 2)
+        {
+            self.distant_matches.add(|| format!("Leg {} matches line {line}.", leg.label()));
+        }
+        Ok(stored)
     }
 
     /// Fails with 40001 if the stored row has a newer revision than the input, which would overwrite that change.
@@ -130,6 +157,14 @@ impl ExistingRows {
         Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message)
             .with_detail(detail)
             .with_hint("Export the row again, or omit the column \"revision\" to overwrite it."))
+    }
+
+    /// Returns a warning about the legs that may have been mistaken for others.
+    pub(super) fn warning(self) -> Option<SqlError> {
+        self.distant_matches.warning(
+            "moved by more than 12 hours to the times of a row without an id",
+            "Such a row updates the leg with its flight, departure airport and local day of origin. Check these days.",
+        )
     }
 
     /// Returns a notice with the numbers of existing rows, if there are any.

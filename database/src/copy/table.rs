@@ -305,7 +305,9 @@ impl TableRows {
         for notice in ground_times.into_iter().chain(existing) {
             converter.notice(notice);
         }
-        for warning in self.suspicious_legs.warnings() {
+        for warning in
+            self.suspicious_legs.warnings().chain(self.existing.and_then(ExistingRows::warning))
+        {
             converter.output.notice(Severity::Warning, warning);
         }
         self.flown.map_or(Ok(()), |flown| flown.finish(converter))

@@ -305,3 +305,30 @@ fn changing_any_cell_changes_the_result_or_a_notice_names_it() {
         }
     }
 }
+
+#[test]
+fn through_flights_keep_their_day_and_concurrent_imports_add_them_once() {
+    let (server, client) = with_airports();
+    let file = "Flight,Date (UTC),From,To,STD,STA,Remark
+        RB1,2026-11-20,FRA,MUC,2200L,2300L,30\" pitch
+        RB2,2026-11-20,MUC,FRA,00:30 LT,00:30Z,
+        RB1,2026-11-21,MUC,AKL,00:30,17:00,31\" pitch
+        Total,Total,Total,Total,Total,3,";
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| notices(&client, "", file));
+        }
+    });
+    let stored = "SELECT flight_number, leg_sequence, day_of_origin, to_char(departure_time, 'DD HH24:MI') FROM legs ORDER BY 1, 2";
+    let expected = "1|1|2026-11-20|20 21:00\n1|2|2026-11-20|21 00:30\n2|1|2026-11-21|20 23:30";
+    assert_eq!(asked(&server, stored), expected);
+    notices(
+        &client,
+        "",
+        "Flight,Day of origin,From,To,STD,STA\nRB1,2026-11-20,MUC,AKL,2026-11-21 0030,2026-11-21 1705",
+    );
+    assert_eq!(asked(&server, stored), expected);
+    let next_day =
+        notices(&client, "", "Flight,Date,From,To,STD,STA\nRB2,2026-11-21,MUC,FRA,22:00,23:00");
+    assert_contains(&next_day, &["moved by more than 12 hours"]);
+}
