@@ -49,8 +49,8 @@ impl MemoryGuard {
         let previous = self.previous.take();
         let Some(resident) = resident_bytes() else { return false };
         let cancelling_from = self.limit / 5 * 4;
-        // An operator's real size exceeds its reservation, so it gets only a part of the remaining memory.
-        let spare = cancelling_from.saturating_sub(resident) / 2;
+        // An operator's real size exceeds its reservation, and spilling needs buffers. It gets only a part of the rest.
+        let spare = (self.limit / 3 * 2).saturating_sub(resident) / 2;
         self.pool.spill_after(usize::try_from(spare).unwrap_or(usize::MAX));
         if resident <= self.limit / 3 {
             return false;
