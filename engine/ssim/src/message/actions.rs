@@ -168,6 +168,18 @@ impl<'a> Editor<'a> {
                     found = ad_hoc;
                 }
             }
+            if let Some(delayed) = found.first().filter(|first| first.day != date)
+                && it.mode == TimeMode::Local
+            {
+                // A sender may cancel a date that the receiver never had, and does not mean the delayed flight then.
+                if it.action == Action::Cnl {
+                    found.clear();
+                } else {
+                    let (day, date) = (DayOfOrigin(delayed.day), DayOfOrigin(date));
+                    self.router
+                        .remark_once(format!("the flight that departs on {date} is that of {day}"));
+                }
+            }
             let sets_times = matches!(it.action, Action::Tim | Action::Rpl | Action::Rev);
             if found.iter().any(|other| other.day != found[0].day)
                 && (sets_times || it.kind == Kind::Asm)
@@ -425,7 +437,10 @@ impl<'a> Editor<'a> {
         for (at, line) in indexes.into_iter().zip(&it.legs) {
             let planned = &mut legs[at];
             planned.set_passenger_times(line);
-            planned.set_elements(it.elements.iter().chain(target.elements).chain(&line.elements));
+            self.router.set_elements(
+                planned,
+                it.elements.iter().chain(target.elements).chain(&line.elements),
+            );
             planned.is_named = true;
         }
         Ok(true)
@@ -459,7 +474,8 @@ impl<'a> Editor<'a> {
             let lines = it.legs.iter().filter(|line| line.route() == own);
             let of_equipment = it.equipment.iter().flat_map(|it| &it.elements);
             let elements = it.elements.iter().chain(target.elements).chain(of_equipment);
-            planned.set_elements(elements.chain(lines.flat_map(|line| &line.elements)));
+            self.router
+                .set_elements(planned, elements.chain(lines.flat_map(|line| &line.elements)));
             planned.is_named |= it.action != Action::Adm || it.segments.is_empty();
         }
         true
@@ -506,7 +522,7 @@ impl<'a> Editor<'a> {
                 legs = self.copied(&legs, target.date, target.date + days)?;
             }
             for planned in &mut legs {
-                planned.set_elements(it.elements.iter().chain(target.elements));
+                self.router.set_elements(planned, it.elements.iter().chain(target.elements));
                 planned.is_named = true;
             }
             let day = target.selection.day + days;

@@ -121,19 +121,23 @@ impl PlannedLeg {
         }
     }
 
-    /// Applies the elements of flight, period, equipment and leg lines. Of equal elements, the last one counts.
-    pub(super) fn set_elements<'e>(&mut self, elements: impl Iterator<Item = &'e Element>) {
+    /// Applies elements, and describes the data that they overrule. Of those that share a field, the last one counts.
+    pub(super) fn set_elements<'e>(
+        &mut self,
+        elements: impl Iterator<Item = &'e Element>,
+    ) -> Vec<String> {
         let mut elements: Vec<&Element> = elements.collect();
         // An explicit operating carrier takes precedence over the aircraft owner.
         elements.sort_by_key(|element| element.number != AIRCRAFT_OWNER);
-        for Element { number, value } in elements {
-            let first = value.split('/').next().unwrap_or_default();
-            let names_operator =
-                matches!(*number, OPERATING_CARRIER | AIRCRAFT_OWNER | WET_LEASE_CARRIER);
-            let carrier: Option<Carrier> = first.parse().ok().filter(|_| first != NIL);
-            if names_operator && (carrier.is_some() || first == NIL) {
-                self.leg.operating_carrier = carrier.filter(|it| *it != self.leg.carrier());
+        let mut overruled = Vec::new();
+        for (at, Element { number, value }) in elements.iter().enumerate() {
+            let last = elements[at..].iter().rfind(|it| field_of(it.number) == field_of(*number));
+            if let Some(last) = last.filter(|last| last.value != *value) {
+                overruled
+                    .push(format!("{}/{} overrules {number}/{value}", last.number, last.value));
             }
+            let first = value.split('/').next().unwrap_or_default();
+            let carrier: Option<Carrier> = first.parse().ok().filter(|_| first != NIL);
             self.attributes = self.attributes.edited(|line, _| match *number {
                 1 => put(line, (111, 9), &joint_operation(value)),
                 OPERATING_CARRIER if first == NIL || carrier.is_some() => {
@@ -149,8 +153,36 @@ impl PlannedLeg {
                 6 => put(line, (138, 9), &onward_flight(value)),
                 _ => {}
             });
+            if field_of(*number) == AIRCRAFT_OWNER && (carrier.is_some() || first == NIL) {
+                let named =
+                    operator::of_attributes(&self.attributes).filter(|_| *number == AIRCRAFT_OWNER);
+                self.leg.operating_carrier =
+                    named.or(carrier).filter(|it| *it != self.leg.carrier());
+            }
         }
+        let named =
+            operator::of_attributes(&self.attributes).filter(|it| *it != self.leg.carrier());
+        if let Some(named) =
+            named.filter(|it| !elements.is_empty() && Some(*it) != self.leg.operating_carrier)
+        {
+            overruled.push(format!(
+                "the operating carrier overrules the segment data that names {named}"
+            ));
+        }
+        overruled
     }
+}
+
+/// Identifies the field of the leg record that holds an element. All carriers share that of the aircraft owner.
+fn field_of(number: u32) -> u32 {
+    if matches!(number, OPERATING_CARRIER | WET_LEASE_CARRIER) { AIRCRAFT_OWNER } else { number }
+}
+
+/// Returns whether two segment lines set the same terminal.
+pub(super) fn share_terminal(one: &SegmentLine, other: &SegmentLine) -> bool {
+    let number = one.element.number;
+    (number, one.board) == (other.element.number, other.board)
+        && TERMINALS.iter().any(|it| it.0 == number)
 }
 
 fn joint_operation(value: &str) -> String {

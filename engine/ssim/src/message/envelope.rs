@@ -2,6 +2,10 @@
 
 use super::instruction::Kind;
 
+/// The first lines of other operational messages that share a mailbox with schedule messages.
+const OTHER_KINDS: [&str; 12] =
+    ["MVT", "MVA", "DIV", "LDM", "CPM", "UCM", "PTM", "PSM", "SCR", "SMA", "SIR", "SAL"];
+
 /// A non-blank line of the input: upper-case ASCII words, separated by single blanks.
 #[derive(Clone, Debug)]
 pub(super) struct InputLine {
@@ -93,10 +97,13 @@ pub(super) fn messages(lines: &[InputLine]) -> (&[InputLine], Vec<MessageText<'_
     (before, messages)
 }
 
-/// Returns the number of lines before the end of the envelope or the heading of the next one.
+/// Returns the number of lines before the end of the envelope, or the heading of the next envelope or message.
 fn body_length(lines: &[InputLine]) -> usize {
     let is_envelope = |line: &InputLine| {
-        line.text == "NNNN" || line.text.starts_with(['=', '.']) || line.text.starts_with("ZCZC")
+        line.text == "NNNN"
+            || OTHER_KINDS.contains(&line.text.as_str())
+            || line.text.starts_with(['=', '.'])
+            || line.text.starts_with("ZCZC")
     };
     let Some(end) = lines.iter().position(is_envelope) else { return lines.len() };
     if !lines[end].text.starts_with('.') {

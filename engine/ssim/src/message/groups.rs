@@ -28,6 +28,11 @@ impl Reference {
         let part = part.parse().ok().filter(|_| is_valid)?;
         Some(Self { group: group.to_owned(), part, is_last: mark == "E", line })
     }
+
+    /// Returns whether the group has other parts.
+    pub(super) fn is_partial(&self) -> bool {
+        self.part > 1 || !self.is_last
+    }
 }
 
 /// A message that is not a response.

@@ -1,6 +1,6 @@
 //! Splits messages into sub-messages, and collects their instructions and everything that these do not consume.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::dates::{MessageOptions, resembles_date};
 use super::envelope::{self, InputLine, MessageText};
@@ -65,6 +65,8 @@ struct Parser {
     /// The number of the current message.
     number: usize,
     current: ParsedMessage,
+    /// The lines of each part of a group so far, which identify a retransmission.
+    parts: BTreeSet<Vec<String>>,
     messages: Messages,
     refused: MessagesRefused,
 }
@@ -214,6 +216,13 @@ impl Parser {
                 self.unused_lines(following, "part of an ACK");
             }
             _ => {
+                let lines = || text.body.iter().map(|line| line.text.clone()).collect();
+                if reference.as_ref().is_some_and(Reference::is_partial)
+                    && !self.parts.insert(lines())
+                {
+                    self.unused_text(rest, "repeats an earlier part");
+                    return false;
+                }
                 self.current.reference = reference;
                 let (rest, greeting) = split_greeting(rest, text.kind);
                 self.sub_messages(text, mode, rest);

@@ -133,6 +133,18 @@ impl Router<'_> {
         }
     }
 
+    /// Applies the elements of flight, period, equipment and leg lines to a leg, after its segment lines.
+    pub(super) fn set_elements<'e>(
+        &mut self,
+        planned: &mut PlannedLeg,
+        elements: impl Iterator<Item = &'e Element>,
+    ) {
+        let (from, to) = planned.route();
+        for overruled in planned.set_elements(elements) {
+            self.remark_once(format!("on leg {from}-{to}, {overruled}"));
+        }
+    }
+
     /// Resolves a call on the flight date `date`. In UTC, an airport without a time zone keeps its offset in `known`.
     fn resolve(
         &mut self,
@@ -384,7 +396,8 @@ impl Router<'_> {
         self.set_segments(&mut legs);
         for (planned, line) in legs.iter_mut().zip(&it.legs) {
             let of_equipment = line.equipment.iter().flat_map(|it| &it.elements);
-            planned.set_elements(
+            self.set_elements(
+                planned,
                 it.elements.iter().chain(of_period).chain(of_equipment).chain(&line.elements),
             );
         }

@@ -5,7 +5,7 @@
 use rotabase_engine::schedule::AirportCode;
 
 use super::dates::{MessageOptions, resembles_date};
-use super::elements::unstored_part;
+use super::elements::{share_terminal, unstored_part};
 use super::envelope::InputLine;
 use super::error::{Cause, MessageErrorKind};
 use super::instruction::{Action, DatePeriod, Element, Instruction, Kind, LegLine};
@@ -35,10 +35,19 @@ pub(super) fn resembles_data(line: &InputLine, kind: Kind) -> bool {
         || (resembles_date(words[0]) && words[0].len() <= 7)
         || (syntax::resembles_stations(words[0]) && syntax::stations(words[0]).is_ok())
         || (syntax::resembles_segment(words[0]) && syntax::segment(&line.text).is_ok())
-        || syntax::designator(
-            joined_designator(&line.text).split(['/', ' ']).next().unwrap_or_default(),
-        )
-        .is_ok()
+        || resembles_flight_line(&joined_designator(&line.text))
+}
+
+/// Returns whether `text` begins with a designator, and is not a postal address or a telephone number.
+fn resembles_flight_line(text: &str) -> bool {
+    let (designator, rest) = text.split_at(text.find(['/', ' ']).unwrap_or(text.len()));
+    let next = rest.split(' ').nth(1).filter(|_| rest.starts_with(' '));
+    syntax::designator(designator).is_ok()
+        && !syntax::is_digits(designator)
+        && rest.strip_prefix('/').is_none_or(|date| {
+            resembles_date(date) || date.split(' ').next().is_some_and(|day| day.len() <= 2)
+        })
+        && next.is_none_or(|word| word.contains('/') || resembles_date(word))
 }
 
 /// The first line of a sub-message, with the settings of its message.
@@ -287,6 +296,16 @@ impl<'a> SubMessage<'a> {
             let mut segment = syntax::segment(&line.text)?;
             if let Some(element) = self.stored(vec![segment.element], Some(first)).pop() {
                 segment.element = element;
+                let earlier = self.current.segments.iter().rfind(|it| share_terminal(it, &segment));
+                if let Some(earlier) =
+                    earlier.filter(|it| it.element.value != segment.element.value)
+                {
+                    self.leftovers.data.add(
+                        self.line,
+                        &earlier.to_string(),
+                        "this line overrules it",
+                    );
+                }
                 self.current.segments.push(segment);
             }
         } else if syntax::resembles_call(first) {

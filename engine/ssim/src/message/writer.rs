@@ -217,7 +217,12 @@ impl<'a> MessageWriter<'a> {
                 Some(utc_date(&first.leg)).filter(|_| change.has_utc_identity)?
             }
             (TimeMode::Utc, None, first) => {
-                change.day + utc_date(&first?.leg) - self.zone_date(&first?.leg)
+                let shift = change.day - self.zone_date(&first?.leg);
+                // Other systems would take the shifted date for that of another day's flight.
+                if shift != 0 && self.describe(change, kind, TimeMode::Local).is_some() {
+                    return None;
+                }
+                utc_date(&first?.leg) + shift
             }
         };
         // The receiver of an SSM in UTC would move this flight to another day of origin.

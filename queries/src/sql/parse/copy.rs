@@ -499,7 +499,9 @@ fn check_force(force: &[ForceColumns; 3], csv: bool, from: bool) -> Result<()> {
 pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
     cursor.expect("subscribe")?;
     cursor.take("to");
-    let relation = cursor.object_name()?;
+    let hint =
+        "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, or subscribe to events.";
+    let relation = cursor.object_name().map_err(|error| error.with_hint(hint))?;
     let after = if cursor.take("after") { Some(cursor.string()?) } else { None };
     let with_snapshot = after.is_none() && cursor.take_all(&["with", "snapshot"]);
     let mut predicate = None;

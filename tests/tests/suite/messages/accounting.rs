@@ -26,6 +26,23 @@ fn leg_lines_select_legs_and_unused_values_are_reported() {
         ("ASM|ADM|RB100/07NOV26 7/B|FRALHR 10/ZZ123", 0, "FRALHR 10/ZZ123 is ignored"),
         ("ASM|ADM|RB100/07NOV26 7/B", 0, "line 3: 7/B (meals"),
         ("ASM|ACK|//|CNL|RB100/08NOV26", 0, "line 5: RB100/08NOV26 (part of an ACK)"),
+        ("ASM|ADM|RB100/10NOV26 3/X4 2/X5", 2, "on leg FRA-MUC, 2/X5 overrules 3/X4"),
+        (
+            "ASM|ADM|RB100/11NOV26 2/X5|FRAMUC 50/X7123",
+            2,
+            "overrules the segment data that names X7",
+        ),
+        (
+            "ASM|ADM|RB100/12NOV26|FRAMUC 99/1|FRAMUC 99/2",
+            1,
+            "FRAMUC 99/1 (this line overrules it)",
+        ),
+        (
+            "ASM|CNL|RB100/13NOV26||Regards|60549 Frankfurt|Tel 069 1234567",
+            2,
+            "line 6: 60549 FRANKFURT",
+        ),
+        ("ASM|CNL|RB100/14NOV26||MVT|RB100/13.DAAAA.FRA|AD0805/0815", 2, "line 5: MVT"),
         ("ASM|TIM/EQT|RB100/09NOV26|J 321 CY|MUC1005 FCO1135", 1, "1 re-timed"),
     ] {
         assert_reports(&send(&server, message), legs, notice);
@@ -90,7 +107,10 @@ fn parts_of_a_group_apply_in_order_or_not_at_all() {
     let second = "SSM|UTC|01NOV00007E002/PLAN|NEW|RB100|02NOV26 29NOV26 1234567|J 321 CY|FRA0800 MUC0900|MUC1000 FCO1130";
     assert_fails(&send(&server, first), "22P04", "01NOV00007 is incomplete: part 2 is missing");
     assert_fails(&send(&server, second), "22P04", "part 1 is missing");
-    assert_eq!(apply(&server, &format!("{second}|ASM|01NOV00007C001|ACK|{first}")), 56);
+    assert_eq!(
+        apply(&server, &format!("{second}|{second}|ASM|01NOV00007C001|ACK|{first}|{first}")),
+        56
+    );
     assert_eq!(query(&server, "SELECT count(rotation_id), min(aircraft_type) FROM legs"), "56|321");
 }
 
@@ -98,6 +118,7 @@ fn parts_of_a_group_apply_in_order_or_not_at_all() {
 fn code_shares_take_the_form_of_each_format() {
     let server = with_flight();
     apply(&server, "ASM|ADM|RB100/02NOV26|FRAMUC 10/X24500/X3045|MUCFCO 50/X4012A");
+    apply(&server, "ASM|ADM|RB100/02NOV26 MUC/FCO 3/X9");
     let operators = "SELECT string_agg(operating_carrier, ' ') FROM legs";
     assert_eq!(query(&server, operators), "X4");
     let file = copy_out(&server, "COPY ssim TO STDOUT");
@@ -120,7 +141,7 @@ fn ordinary_forms_are_accepted() {
     let legs = "FRA0800 MUC0900|MUC1000 FCO1130";
     for (message, count) in [
         ("=PRIORITY|QU|=SMI|ASM|=SUBJECT|CHANGE|=TEXT|UTC|CNL|RB100/02NOV26".to_owned(), 2),
-        ("=SMI|ASM|=TEXT|ASM|UTC|CNL|RB100/03NOV26".to_owned(), 2),
+        ("=MSGID|011200|=SMI|ASM|=TEXT|ASM|UTC|CNL|RB100/03NOV26".to_owned(), 2),
         (format!("ASM|RPL/EQT WEAT|RB100/04NOV26|J 321 CY|{legs}"), 2),
         (
             "ASM|EQT|RB100/05NOV26|J 321 JCDIZRYBHKMLVSNQOGXEUT.J12C24W21Y150M100VV321NEO"

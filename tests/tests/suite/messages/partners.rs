@@ -2,8 +2,8 @@
 
 use super::export::{delay, messages_for};
 use super::{
-    apply, assert_fails, copy_out, load_file, mark, query, schedule, verbose, with_airports,
-    with_flight,
+    apply, assert_fails, assert_reports, copy_out, load_file, mark, query, schedule, send, verbose,
+    with_airports, with_flight,
 };
 
 #[test]
@@ -85,4 +85,20 @@ fn renumbered_leg_keeps_its_code_shares_in_lines_of_69_characters() {
             assert!(shares.iter().all(|it| file.contains(&it.replace("ZZ", "ZZ "))), "{file}");
         }
     }
+}
+
+#[test]
+fn cancelling_a_local_date_spares_the_flight_that_was_delayed_into_it() {
+    let server = with_airports();
+    apply(&server, "SSM|LT|NEW|RB100|04NOV26 04NOV26 3|J 320 CY|FRA2200 MUC2300");
+    let since = mark(&server);
+    apply(&server, "ASM|LT|TIM|RB100/04NOV26|FRA050030 MUC050130");
+    assert_reports(&send(&server, "ASM|LT|CNL|RB100/05NOV26"), 0, "does not operate on 2026-11-05");
+    let retimed = send(&server, "ASM|LT|TIM|RB100/05NOV26|FRA0035 MUC0135");
+    assert_reports(&retimed, 1, "the flight that departs on 2026-11-05 is that of 2026-11-04");
+    let export = |since: &str| {
+        copy_out(&server, &format!("COPY schedule_messages TO STDOUT (SINCE '{since}')"))
+    };
+    assert!(export(&since).contains("04NOV26 04NOV26"));
+    assert!(export("2000-01-01").starts_with("SSM\nLT\nNEW\nRB100\n04NOV26 04NOV26"));
 }
