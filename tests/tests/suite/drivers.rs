@@ -130,7 +130,9 @@ fn pgbench_runs_scripts_in_all_query_modes() {
                 "{mode} {name}: {out}{}",
                 printed.err
             );
-            assert!(!printed.err.contains("WARNING"), "{mode} {name}: {}", printed.err);
+            // The legs have seconds, which each of the two sessions reports once. More warnings would slow the benchmark.
+            let warnings = printed.err.matches("WARNING").count();
+            assert_eq!(warnings, if rows { 2 } else { 0 }, "{mode} {name}: {}", printed.err);
             slot += if rows { 20 } else { 0 };
         }
     }

@@ -12,6 +12,7 @@ const ITEM_KEYWORDS: [&str; 8] =
 
 /// Hidden names that the workspace uses only for a documented item of the same name.
 const HOMONYMS: &[(&str, &str)] = &[
+    ("regex", "pos"),
     ("rustls-pki-types", "remainder"),
     ("serde", "from_utf8_lossy"),
     ("serde", "size_hint"),

@@ -80,8 +80,16 @@ async fn feed_after(server: &Server, position: &str) -> Result<Vec<String>, Erro
             rows.sort();
             return Ok(rows);
         }
-        rows.push(row.rsplit_once('\t').unwrap().0.to_owned());
+        rows.push(without_added_keys(row.rsplit_once('\t').unwrap().0));
     }
+}
+
+/// Removes the keys that release 91ed30c omitted from a leg: `revision`, and `operating_carrier` if it is null.
+fn without_added_keys(row: &str) -> String {
+    let row = row.replace("\"operating_carrier\": null, ", "");
+    let mut parts = row.split("\"revision\": ");
+    let first = parts.next().unwrap().to_owned();
+    parts.fold(first, |kept, part| kept + part.split_once(", ").unwrap().1)
 }
 
 /// Resumes the leg feed at each saved position. One without saved rows belongs to another history.
