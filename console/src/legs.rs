@@ -143,7 +143,7 @@ pub(crate) async fn answer(
 }
 
 /// Handles `/api/days`: returns block minutes and leg counts per rotation and day.
-pub(crate) async fn answer_days(
+pub(crate) async fn handle_days(
     visit: AuthenticatedRequest,
     Json(question): Json<LegsRequest>,
 ) -> Result<Response> {

@@ -161,7 +161,7 @@ impl Console {
             .route("/change", post(change::answer))
             .route("/lines", post(lines::answer))
             .route("/legs", post(legs::answer))
-            .route("/days", post(legs::answer_days))
+            .route("/days", post(legs::handle_days))
             .route("/live", get(live::answer))
             .route("/unload", get(load::unload))
             .layer(DefaultBodyLimit::max(REQUEST_BYTES_MAX))

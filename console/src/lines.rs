@@ -37,7 +37,7 @@ const AIRPORTS: &str =
 const AIRPLANES: &str =
     "SELECT registration, aircraft_type, extract(epoch FROM minimum_ground_time)::float8 / 60
     FROM airplanes ORDER BY registration";
-const FLOWN: &str = "SELECT registration, rotation_id FROM airplane_rotations";
+const ASSIGNMENTS: &str = "SELECT registration, rotation_id FROM airplane_rotations";
 const ROTATIONS: &str = "SELECT id, name, legs, first_departure, last_arrival FROM rotations
     ORDER BY name, first_departure, id";
 const VIOLATIONS: &str = "SELECT rotation_id, kind, count(*) FROM schedule_violations
@@ -77,7 +77,7 @@ fn read(
         Ok(json!({
             "airports": rows(&ask(session, AIRPORTS, &[]).await?),
             "airplanes": rows(&ask(session, AIRPLANES, &[]).await?),
-            "flown": rows(&ask(session, FLOWN, &[]).await?),
+            "flown": rows(&ask(session, ASSIGNMENTS, &[]).await?),
             "rotations": rows(&rotations),
             "has_more": rotations.has_more,
             "in_view": sums,

@@ -19,7 +19,7 @@ use rotabase_queries::types::Interval;
 use rotabase_raft::ShardStatus;
 use rotabase_raft::cluster::voter_placement::Placement;
 use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 
 use crate::database::DatabaseState;
 use crate::replica::ReplicationStreams;
@@ -263,7 +263,7 @@ impl SystemState for RunningSystem {
             let row = |it: rotabase_raft::ShardStatus| ShardRow {
                 stored: it.stored,
                 shard: i32::from(it.shard.0),
-                leader: it.leader.as_ref().map(|machine| i64::from(machine.id.0)),
+                leader: it.leader.as_ref().map(|node_address| i64::from(node_address.id.0)),
                 leading: it.leading,
                 term: signed(it.term),
                 last_index: signed(it.last_index.0),
@@ -427,10 +427,10 @@ fn shard_sizes(shared: &DatabaseState, status: &[rotabase_raft::ShardStatus]) ->
 /// Returns one row per cluster member, as seen from this node.
 fn members(status: &ClusterStatus) -> Vec<NodeRow> {
     let row = |member: &MemberStatus| {
-        let id = member.machine;
+        let id = member.node_id;
         let led = |shard: &&ShardStatus| shard.leader.as_ref().is_some_and(|it| it.id == id);
         let voted = status.shards.iter().filter(|shard| shard.voters.contains(&id)).count();
-        let this_node = id == status.machine;
+        let this_node = id == status.node_id;
         NodeRow {
             node: number_of(id),
             address: member.address.clone(),
@@ -449,10 +449,10 @@ fn members(status: &ClusterStatus) -> Vec<NodeRow> {
 
 /// Returns one row for each voter and learner of a shard.
 fn copies(shard: &ShardStatus, placement: &Placement) -> Vec<ReplicaRow> {
-    let leads = |id: &MachineId| shard.leader.as_ref().is_some_and(|leader| leader.id == *id);
-    let role = |id: &MachineId, otherwise| if leads(id) { "leader" } else { otherwise };
+    let leads = |id: &NodeId| shard.leader.as_ref().is_some_and(|leader| leader.id == *id);
+    let role = |id: &NodeId, otherwise| if leads(id) { "leader" } else { otherwise };
     let placed = placement.of(shard.shard);
-    let row = |(id, role): (&MachineId, &'static str)| ReplicaRow {
+    let row = |(id, role): (&NodeId, &'static str)| ReplicaRow {
         shard: i32::from(shard.shard.0),
         node: number_of(*id),
         role,
@@ -480,6 +480,6 @@ fn attribute_name(attribute: Attribute) -> &'static str {
 }
 
 /// Converts a node id to its SQL value.
-fn number_of(machine: MachineId) -> i64 {
-    i64::from(machine.0)
+fn number_of(node_id: NodeId) -> i64 {
+    i64::from(node_id.0)
 }

@@ -117,25 +117,25 @@ pub(crate) async fn execute(
     (node, index): (&Node<Schedule>, &impl KeyIndex),
     (requests, ids): (Vec<Request<Schedule>>, LegIdSource),
     metadata: Metadata,
-    patience: Timeouts,
+    timeouts: Timeouts,
     nowait: bool,
 ) -> Result<Outcome> {
     let changes = leg_ids::to_check(&requests, ids);
     if changes.additions() == 0 && metadata.idempotency_key.is_none() {
         return if nowait {
-            node.execute_computed(requests, metadata, patience).await
+            node.execute_computed(requests, metadata, timeouts).await
         } else {
-            node.execute(requests, metadata, patience).await
+            node.execute(requests, metadata, timeouts).await
         };
     }
-    let until = Instant::now() + patience.started;
+    let until = Instant::now() + timeouts.started;
     if node.is_sole_voter()
         && metadata.idempotency_key.is_none()
         && changes.additions() <= INLINE_IDS_MAX
         && let Ok(ids) = changes.clone().into_new_ids()
     {
         let statement = (requests.as_slice(), &metadata);
-        match execute_in_one_step((node, index), statement, &ids, (until, patience.ended)).await {
+        match execute_in_one_step((node, index), statement, &ids, (until, timeouts.ended)).await {
             Ok(Some(outcome)) => return Ok(outcome),
             Ok(None) | Err(WriteError::Conflict) => {}
             Err(error) => return Err(error),
@@ -145,14 +145,14 @@ pub(crate) async fn execute(
     loop {
         let mut write = node.begin(metadata.clone()).nowait(nowait);
         let checked = timeout_at(until, async {
-            let decided = write.decide(requests.clone(), patience.started).await?;
+            let decided = write.decide(requests.clone(), timeouts.started).await?;
             let checked = check(&mut write, index, changes.clone()).await;
             checked.map_err(|error| with_request(error, &requests))?;
             moves.record_progress();
             Ok(decided)
         });
         let error = match checked.await.unwrap_or(Err(WriteError::Deadline)) {
-            Ok(decided) => match write.commit(patience.ended).await {
+            Ok(decided) => match write.commit(timeouts.ended).await {
                 Ok(outcome) => {
                     let (versions, emitted) = (decided.versions, decided.emitted);
                     return Ok(Outcome { versions, emitted, ..outcome });

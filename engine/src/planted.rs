@@ -30,7 +30,7 @@ pub enum Bug {
     /// A transaction's decision is logged before all of its prepares.
     DecisionBeforePrepares,
     /// A statement with an unknown outcome is reported to the client as not stored.
-    UnknownSaidRefused,
+    UnknownReportedAsRefused,
     /// A statement with an unknown outcome is retried.
     StatementRepeated,
     /// Projections report a position that their rows have not reached.
@@ -68,7 +68,7 @@ pub enum Bug {
     /// A sole voter treats entries as committed once they are submitted to the log writer.
     CommittedWhenGiven,
     /// A pipelined statement does not wait until its predecessors have reached the log writer.
-    SeriesOvertakes,
+    PipelinedStatementOvertakes,
     /// A leader decides commands for rows that another transaction has locked.
     RowLocksIgnored,
     /// A transaction does not lock its rows again after a leader change.
@@ -103,7 +103,7 @@ impl Bug {
         Self::LostPrepare,
         Self::DroppedOutcome,
         Self::DecisionBeforePrepares,
-        Self::UnknownSaidRefused,
+        Self::UnknownReportedAsRefused,
         Self::StatementRepeated,
         Self::PositionAheadOfRows,
         Self::ResumeOffByOne,
@@ -122,7 +122,7 @@ impl Bug {
         Self::NumberGivenTwice,
         Self::StaleTaken,
         Self::CommittedWhenGiven,
-        Self::SeriesOvertakes,
+        Self::PipelinedStatementOvertakes,
         Self::RowLocksIgnored,
         Self::RowLocksNotRetaken,
         Self::DeadlockUndetected,

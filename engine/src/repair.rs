@@ -44,17 +44,17 @@ pub struct RepairReport {
     pub fetched: u64,
 }
 
-/// Writes a repaired version of the log in `damaged` to the new directory `to`. The corrupt log must not be open.
+/// Writes a repaired version of the log in `corrupt` to the new directory `to`. The corrupt log must not be open.
 pub fn repair_log(
-    damaged: &Path,
+    corrupt: &Path,
     to: &Path,
     db: &DbOptions,
     missing: &mut dyn EntrySource,
 ) -> Result<RepairReport, StoreError> {
-    let old = Db::open(damaged, &families(), db)?;
+    let old = Db::open(corrupt, &families(), db)?;
     let (log, records) = (old.family("log"), old.family("meta"));
     let identity = meta::read_identity(&old, records)?.ok_or_else(|| {
-        StoreError::Incompatible(format!("\"{}\" does not hold a Rotabase log", damaged.display()))
+        StoreError::Incompatible(format!("\"{}\" does not hold a Rotabase log", corrupt.display()))
     })?;
     let options = LogOptions { create: Some(identity), db: db.clone(), ..LogOptions::default() };
     let new = LogStore::open(to, &options)?;
@@ -88,7 +88,7 @@ enum RunEnd {
     /// The log ended.
     Log,
     /// The next entry is corrupt or missing.
-    Damage,
+    Corruption,
 }
 
 /// The result of seeking the first entry at or after an index.
@@ -96,7 +96,7 @@ enum RunEnd {
 enum SeekResult {
     Row(LogIndex),
     Nothing,
-    Damage,
+    Corruption,
 }
 
 impl LogRepair<'_> {
@@ -114,7 +114,7 @@ impl LogRepair<'_> {
             match end {
                 RunEnd::More => {}
                 RunEnd::Log => return Ok(()),
-                RunEnd::Damage => {
+                RunEnd::Corruption => {
                     let behind = self.next_readable(shard, next)?;
                     match self.fetch(shard, next..behind.unwrap_or(LogIndex(u64::MAX)), &leaders)? {
                         Some(reached) if behind == Some(reached) => next = reached,
@@ -136,7 +136,7 @@ impl LogRepair<'_> {
             self.old.scan(&self.range(shard, from), Direction::Forward, &mut |key, value| {
                 let row = LogRow::decode(shard, key, value).ok().filter(|row| row.index == next);
                 let Some(row) = row else {
-                    end = RunEnd::Damage;
+                    end = RunEnd::Corruption;
                     return ControlFlow::Break(());
                 };
                 next.0 += 1;
@@ -150,7 +150,7 @@ impl LogRepair<'_> {
             });
         match scanned {
             Ok(()) => Ok((rows, end)),
-            Err(StoreError::Corrupted(_)) => Ok((rows, RunEnd::Damage)),
+            Err(StoreError::Corrupted(_)) => Ok((rows, RunEnd::Corruption)),
             Err(error) => Err(error),
         }
     }
@@ -164,9 +164,9 @@ impl LogRepair<'_> {
             Ok(None) => Ok(SeekResult::Nothing),
             Ok(Some((key, value))) => {
                 let row = LogRow::decode(shard, &key, &value);
-                Ok(row.map_or(SeekResult::Damage, |row| SeekResult::Row(row.index)))
+                Ok(row.map_or(SeekResult::Corruption, |row| SeekResult::Row(row.index)))
             }
-            Err(StoreError::Corrupted(_)) => Ok(SeekResult::Damage),
+            Err(StoreError::Corrupted(_)) => Ok(SeekResult::Corruption),
             Err(error) => Err(error),
         }
     }
@@ -174,19 +174,19 @@ impl LogRepair<'_> {
     /// Finds the first readable entry after the corrupt entry `at`, by exponential and then binary search. Returns
     /// `None` if there is none.
     fn next_readable(&self, shard: ShardId, at: LogIndex) -> Result<Option<LogIndex>, StoreError> {
-        let (mut damaged, mut step) = (at.0, 1);
+        let (mut corrupt, mut step) = (at.0, 1);
         let mut found = loop {
             match self.seek_entry(shard, LogIndex(at.0 + step))? {
-                SeekResult::Damage if step >= SEARCH_DISTANCE_MAX => return Ok(None),
-                SeekResult::Damage => (damaged, step) = (at.0 + step, step * 2),
+                SeekResult::Corruption if step >= SEARCH_DISTANCE_MAX => return Ok(None),
+                SeekResult::Corruption => (corrupt, step) = (at.0 + step, step * 2),
                 found => break found,
             }
         };
         let mut sound = at.0 + step;
-        while damaged + 1 < sound {
-            let middle = damaged + (sound - damaged) / 2;
+        while corrupt + 1 < sound {
+            let middle = corrupt + (sound - corrupt) / 2;
             match self.seek_entry(shard, LogIndex(middle))? {
-                SeekResult::Damage => damaged = middle,
+                SeekResult::Corruption => corrupt = middle,
                 nearer => (sound, found) = (middle, nearer),
             }
         }

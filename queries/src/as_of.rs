@@ -15,7 +15,7 @@ use crate::exec::{ExecContext, Reservation, evaluate};
 use crate::optimize::relations_read;
 use crate::plan::Plan;
 use crate::projection::packed::View;
-use crate::relation::{Access, Relation, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Relation, RelationSchema, RowScan};
 use crate::statistics::TableStatistics;
 use crate::types::Datum;
 
@@ -97,7 +97,7 @@ impl Relation for AsOf {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         self.relation.scan(&self.past_context(context)?, access, columns)
@@ -106,7 +106,7 @@ impl Relation for AsOf {
     fn scan_within(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
         reserve: &dyn Fn() -> Reservation,
     ) -> Result<Box<dyn RowScan>> {
@@ -129,7 +129,7 @@ impl Relation for AsOf {
         self.relation.packed(&self.past_context(context)?, effort)
     }
 
-    fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
+    fn finds_more(&self, context: &ExecContext, access: &AccessPath, entries: u64) -> Result<bool> {
         self.relation.finds_more(&self.past_context(context)?, access, entries)
     }
 

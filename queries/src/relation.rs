@@ -183,7 +183,7 @@ pub enum Bound {
 
 /// The access path of a scan, with its key expressions already evaluated.
 #[derive(Clone, Debug)]
-pub enum Access {
+pub enum AccessPath {
     /// A full scan.
     Full,
     /// The rows whose leading index columns equal `prefix` and whose next index column lies within the bounds. All
@@ -227,7 +227,7 @@ pub trait Relation: Debug + Send + Sync {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>>;
 
@@ -236,7 +236,7 @@ pub trait Relation: Debug + Send + Sync {
     fn scan_within(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
         _reserve: &dyn Fn() -> Reservation,
     ) -> Result<Box<dyn RowScan>> {
@@ -286,7 +286,12 @@ pub trait Relation: Debug + Send + Sync {
     fn note_unpacked_read(&self, _context: &ExecContext, _rows: usize) {}
 
     /// Whether an index access reads more than `entries` index entries. Returns false if that is unknown.
-    fn finds_more(&self, _context: &ExecContext, _access: &Access, _entries: u64) -> Result<bool> {
+    fn finds_more(
+        &self,
+        _context: &ExecContext,
+        _access: &AccessPath,
+        _entries: u64,
+    ) -> Result<bool> {
         Ok(false)
     }
 

@@ -15,7 +15,7 @@ use rotabase_queries::catalog::{Catalog, NoState, System, with_system_relations}
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{ExecContext, Settings};
 use rotabase_queries::relation::{
-    Access, Column, Index, Relation, RelationKind, RelationSchema, RowScan,
+    AccessPath, Column, Index, Relation, RelationKind, RelationSchema, RowScan,
 };
 use rotabase_queries::sql::{Bound, bind, parse};
 use rotabase_queries::types::PgType;
@@ -28,7 +28,7 @@ impl Relation for Table {
         &self.0
     }
 
-    fn scan(&self, _: &ExecContext, _: &Access, _: &[usize]) -> Result<Box<dyn RowScan>> {
+    fn scan(&self, _: &ExecContext, _: &AccessPath, _: &[usize]) -> Result<Box<dyn RowScan>> {
         Err(SqlError::internal("nothing is run here"))
     }
 

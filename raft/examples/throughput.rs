@@ -28,7 +28,7 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_raft::router::Router;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, Request};
 
 /// A domain of counters, in which each command emits one 64-byte event.
@@ -112,7 +112,7 @@ async fn main() {
     let system = Arc::new(System(AtomicU64::new(1)));
     let environment = Environment::<Counters> {
         store,
-        transport: Router::new().attach(MachineId(1)),
+        transport: Router::new().attach(NodeId(1)),
         clock: Arc::<System>::clone(&system),
         random: system,
     };

@@ -6,7 +6,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::ShardId;
 use uuid::Uuid;
 
-use crate::replica::type_config::Machine;
+use crate::replica::type_config::NodeAddress;
 
 /// The reason why a statement failed. Every variant except [`WriteError::OutcomeUnknown`] guarantees that nothing was
 /// stored.
@@ -32,7 +32,7 @@ pub enum WriteError<D: Domain> {
         /// The shard that rejected the statement.
         shard: ShardId,
         /// The shard's current leader.
-        leader: Machine,
+        leader: NodeAddress,
     },
     /// The shard cannot serve the request now, typically because it has no leader, has just lost it, or is closing.
     #[error("shard {shard} currently has no leader")]
@@ -92,7 +92,7 @@ pub enum KeyError {
 
 impl<D: Domain> WriteError<D> {
     /// Returns the error for a shard that this node does not lead, naming the leader if it is known.
-    pub(crate) fn not_led(shard: ShardId, leader: Option<Machine>) -> Self {
+    pub(crate) fn not_led(shard: ShardId, leader: Option<NodeAddress>) -> Self {
         match leader {
             Some(leader) => Self::NotLeader { shard, leader },
             None => Self::Unavailable { shard },

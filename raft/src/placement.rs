@@ -4,7 +4,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
 
-use crate::replica::type_config::{MachineId, ReplicaId};
+use crate::replica::type_config::{NodeId, ReplicaId};
 
 /// Returns the shard for an encoded aggregate id. The function must never change, because stored data is placed by it.
 ///
@@ -33,18 +33,18 @@ pub fn shard_of<D: Domain>(id: &D::Id, shards: u16) -> ShardId {
 }
 
 /// Returns the id of a full node's replica of a shard.
-pub fn first_replica_id(machine: MachineId, shard: ShardId) -> ReplicaId {
-    ReplicaId(u64::from(machine.0) << 32 | u64::from(shard.0) << 16 | 1)
+pub fn first_replica_id(node_id: NodeId, shard: ShardId) -> ReplicaId {
+    ReplicaId(u64::from(node_id.0) << 32 | u64::from(shard.0) << 16 | 1)
 }
 
 /// Returns the id of a write node's replica that is added on top of the membership entry at `membership`.
 ///
 /// A membership has only one committed successor, so a shard's ids ascend and never repeat. Bit 62 separates them from
 /// the ids of [`first_replica_id`].
-pub(crate) fn placed_replica_id(machine: MachineId, membership: LogIndex) -> ReplicaId {
+pub(crate) fn placed_replica_id(node_id: NodeId, membership: LogIndex) -> ReplicaId {
     const NODE_BITS: u32 = 20;
     let membership = if planted::has(Bug::ReplicaIdReused) { LogIndex(0) } else { membership };
-    ReplicaId(1 << 62 | membership.0 << NODE_BITS | u64::from(machine.0 % (1 << NODE_BITS)))
+    ReplicaId(1 << 62 | membership.0 << NODE_BITS | u64::from(node_id.0 % (1 << NODE_BITS)))
 }
 
 #[cfg(test)]

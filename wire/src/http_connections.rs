@@ -67,7 +67,7 @@ impl Client {
 #[derive(Debug)]
 pub(crate) struct LimitedListener {
     listener: TcpListener,
-    patience: Duration,
+    timeout: Duration,
     most: usize,
     tls: HttpTls,
     /// The open connections, oldest first. Dropping a sender closes its connection.
@@ -77,7 +77,7 @@ pub(crate) struct LimitedListener {
 impl LimitedListener {
     pub(crate) fn new(listener: TcpListener, tls: HttpTls) -> Self {
         let most = DescriptorBudget::now().http_connections();
-        Self { listener, patience: HTTP_TIMEOUT, most, tls, open: VecDeque::new() }
+        Self { listener, timeout: HTTP_TIMEOUT, most, tls, open: VecDeque::new() }
     }
 
     fn admit(&mut self, stream: TcpStream, address: SocketAddr) -> LimitedStream {
@@ -92,7 +92,7 @@ impl LimitedListener {
         let client = Client { address, stays: Arc::default(), is_encrypted: Arc::default() };
         let (connection, given_up) = oneshot::channel();
         self.open.push_back((client.clone(), connection));
-        let late = Box::pin(tokio::time::sleep(self.patience));
+        let late = Box::pin(tokio::time::sleep(self.timeout));
         let transport = Transport::New(stream, self.tls.read().clone());
         LimitedStream { transport, client, late, given_up }
     }
@@ -263,9 +263,9 @@ mod tests {
 
     use super::*;
 
-    async fn listener(patience: Duration) -> LimitedListener {
+    async fn listener(timeout: Duration) -> LimitedListener {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        LimitedListener { patience, ..LimitedListener::new(listener, HttpTls::default()) }
+        LimitedListener { timeout, ..LimitedListener::new(listener, HttpTls::default()) }
     }
 
     #[tokio::test]

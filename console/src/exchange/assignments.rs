@@ -184,7 +184,7 @@ impl Assignments {
 
     /// Gives each rotation with a registration beside it to that airplane, instead of any other.
     async fn assign_airplanes(&mut self, session: &mut Session) -> Result<()> {
-        const FLOWN: &str =
+        const ASSIGNMENTS: &str =
             "SELECT rotation_id FROM airplane_rotations WHERE rotation_id = ANY ($1::uuid[])";
         const RELEASE: &str = "DELETE FROM airplane_rotations WHERE rotation_id = ANY ($1::uuid[])";
         const ASSIGN: &str = "INSERT INTO airplane_rotations (registration, rotation_id)
@@ -209,7 +209,7 @@ impl Assignments {
             "{{{}}}",
             pairs.iter().map(|it| it.1.as_str()).collect::<Vec<_>>().join(",")
         ))];
-        if !texts(session, FLOWN, &ids).await?.is_empty() {
+        if !texts(session, ASSIGNMENTS, &ids).await?.is_empty() {
             texts(session, RELEASE, &ids).await?;
         }
         texts(session, ASSIGN, &[Some(json!(pairs).to_string())]).await.map(drop)

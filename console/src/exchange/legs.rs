@@ -313,7 +313,8 @@ pub(super) fn dated<'c>(
         (End::read(context, cells, DEPARTURE)?, End::read(context, cells, ARRIVAL)?);
     let flight = ["carrier", "flight_number", "suffix"].map(|it| common.get(it)).join(&b' ');
     let previous = context.legs.previous.remove(&flight).unwrap_or_default();
-    let (mut legs, mut flown) = (Vec::with_capacity(dates.len()), Vec::with_capacity(dates.len()));
+    let (mut legs, mut routings) =
+        (Vec::with_capacity(dates.len()), Vec::with_capacity(dates.len()));
     for date in dates {
         let Timing { origin, leaves, lands } =
             timing([&departure, &arrival], date, cells, &mut context.findings)?;
@@ -342,9 +343,9 @@ pub(super) fn dated<'c>(
             leg.set("rotation_id", rotation);
         }
         legs.push(leg);
-        flown.push(so_far);
+        routings.push(so_far);
     }
-    context.legs.previous.insert(flight, flown);
+    context.legs.previous.insert(flight, routings);
     Ok(legs)
 }
 

@@ -18,10 +18,10 @@ const ROWS: usize = 50;
 
 /// Two limits on the legs of a change. Up to the first, its details load automatically. Up to the second, they load on
 /// a click.
-const LEGS_TOLD_MAX: [u64; 2] = [2000, 100_000];
+const LEGS_REPORTED_MAX: [u64; 2] = [2000, 100_000];
 
 /// The same two limits for airplanes and airports, each of which can affect a season's legs.
-const OTHERS_TOLD_MAX: [u64; 2] = [20, 200];
+const OTHERS_REPORTED_MAX: [u64; 2] = [20, 200];
 
 /// The count at which the number of new changes by other roles is capped.
 const NEWS_MAX: usize = 999;
@@ -103,8 +103,9 @@ impl ChangeRow {
     /// if the change is too large to analyse.
     pub(super) fn violations_link(&self, text: &str) -> Markup {
         let Extent { legs, others: [_, airplanes, airports] } = self.extent;
-        let fits =
-            |at: usize| legs <= LEGS_TOLD_MAX[at] && airplanes + airports <= OTHERS_TOLD_MAX[at];
+        let fits = |at: usize| {
+            legs <= LEGS_REPORTED_MAX[at] && airplanes + airports <= OTHERS_REPORTED_MAX[at]
+        };
         html! {
             @if fits(1) { a href={ "/changes/" (self.id) "/violations" } data-part=(if fits(0) { "view" } else { "click" }) { (text) } }
             @else { span.quiet title="The Violations page lists all current violations." { "too many to list" } }

@@ -31,9 +31,9 @@ pub(super) async fn page(
     Query(asked): Query<PageParams>,
 ) -> Response {
     let trusts = console.options().proofs[0] != PasswordPolicy::Password;
-    let may_go_on = trusts && asked.key == console.key();
+    let may_continue = trusts && asked.key == console.key();
     let go_on = html! {
-        @if may_go_on {
+        @if may_continue {
             form method="post" action="/login" {
                 input type="hidden" name="user" value=(OWNER);
                 input type="hidden" name="key" value=(asked.key);
@@ -47,7 +47,7 @@ pub(super) async fn page(
         @if !asked.ended.is_empty() { p.note { "Your login has expired. Log in again to continue." } }
     };
     let advice = html! {
-        @if trusts && !may_go_on { p.or { "No password? Use the link printed at startup." } }
+        @if trusts && !may_continue { p.or { "No password? Use the link printed at startup." } }
     };
     let body = card(&html! { (ended) (go_on) (form("", &asked.key, &asked.next)) (advice) });
     layout::bare(TITLE, body).into_response()

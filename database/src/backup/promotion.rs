@@ -22,7 +22,7 @@ use crate::database::{FailurePolicy, LOG_DIRECTORY};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SurvivorKind {
     /// A single-node database, which needs no conversion.
-    Alone,
+    SingleNode,
     /// A read replica.
     Replica,
     /// A member of a cluster.
@@ -53,7 +53,7 @@ pub fn inspect_directory(data: &Path) -> Result<Survivor> {
     } else if is_member(data) {
         SurvivorKind::Member
     } else {
-        SurvivorKind::Alone
+        SurvivorKind::SingleNode
     };
     let newest = store.newest_event_time()?.map(rotabase_engine::env::Timestamp::microseconds);
     let (complete, database) =

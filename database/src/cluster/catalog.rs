@@ -49,7 +49,7 @@ pub(crate) fn knows_origins(database: &Database) -> Result<bool> {
     let state = cluster.state();
     let catalog = state.catalog.as_deref().map(roles::parse).transpose()?;
     let (published, known) = (catalog.map(|it| it.origins).unwrap_or_default(), database.origins());
-    Ok(state.last >= cluster.machine().id && published.iter().all(|it| known.contains(it)))
+    Ok(state.last >= cluster.node_address().id && published.iter().all(|it| known.contains(it)))
 }
 
 /// Installs each new revision of the cluster's catalog on this node, until `stop` is signalled.
@@ -82,7 +82,7 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
 
 /// Publishes the founder's roles and views as the cluster's initial catalog, unless the cluster already has one.
 pub(crate) async fn publish_initial_catalog(database: &Database, cluster: &Cluster) -> Result<()> {
-    let founder = cluster.machine().id == rotabase_raft::cluster::BOOTSTRAP_NODE;
+    let founder = cluster.node_address().id == rotabase_raft::cluster::BOOTSTRAP_NODE;
     let state = cluster.state();
     if !founder || state.catalog.is_some() || state.members.len() != 1 {
         return Ok(());

@@ -55,7 +55,7 @@ pub fn is_marked_for_repair(data: &Path) -> bool {
 
 /// The former name of [`is_marked_for_repair`].
 #[deprecated(note = "use `is_marked_for_repair`")]
-pub fn is_damaged(data: &Path) -> bool {
+pub fn is_corrupt(data: &Path) -> bool {
     is_marked_for_repair(data)
 }
 
@@ -122,7 +122,7 @@ async fn copy(
     directories: &Directories,
     mut missing: Box<dyn EntrySource + Send>,
 ) -> Result<RepairReport> {
-    let (from, to) = (directories.log.clone(), directories.mended.clone());
+    let (from, to) = (directories.log.clone(), directories.repaired.clone());
     let copying = move || {
         rotabase_engine::repair::repair_log(&from, &to, &DbOptions::default(), &mut *missing)
     };
@@ -142,35 +142,35 @@ async fn copy(
 struct Directories {
     data: PathBuf,
     log: PathBuf,
-    mended: PathBuf,
-    damaged: PathBuf,
+    repaired: PathBuf,
+    corrupt: PathBuf,
 }
 
 impl Directories {
     fn of(data: &Path) -> Self {
         let at = |name: &str| data.join(name);
-        let (mended, damaged) = (at("log.mended"), at("log.damaged"));
-        Self { data: data.to_owned(), log: at(LOG_DIRECTORY), mended, damaged }
+        let (repaired, corrupt) = (at("log.mended"), at("log.damaged"));
+        Self { data: data.to_owned(), log: at(LOG_DIRECTORY), repaired, corrupt }
     }
 
     /// Completes a directory swap that a crash interrupted, and removes leftover directories. Returns whether the
     /// repaired log is already in place.
     fn finish_exchange(&self) -> Result<bool> {
-        let is_cut_short = !Db::exists(&self.log) && self.damaged.exists();
+        let is_cut_short = !Db::exists(&self.log) && self.corrupt.exists();
         if is_cut_short {
-            self.rename(&self.mended, &self.log)?;
+            self.rename(&self.repaired, &self.log)?;
         }
-        let is_mended = self.damaged.exists();
-        remove(&self.damaged)?;
-        remove(&self.mended)?;
-        Ok(is_mended)
+        let is_repaired = self.corrupt.exists();
+        remove(&self.corrupt)?;
+        remove(&self.repaired)?;
+        Ok(is_repaired)
     }
 
     /// Replaces the log with its repaired copy.
     fn exchange(&self) -> Result<()> {
-        self.rename(&self.log, &self.damaged)?;
-        self.rename(&self.mended, &self.log)?;
-        remove(&self.damaged)
+        self.rename(&self.log, &self.corrupt)?;
+        self.rename(&self.repaired, &self.log)?;
+        remove(&self.corrupt)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> Result<()> {

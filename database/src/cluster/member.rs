@@ -14,7 +14,7 @@ use rotabase_raft::cluster::{
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};
-use rotabase_raft::type_config::{Machine, MachineId};
+use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{DirectoryStore, NodeConfig, NodeType};
 use tokio::net::TcpListener;
 
@@ -43,8 +43,12 @@ pub(crate) fn alone(store: &DirectoryStore, data: &Path) -> Result<NodeConfig> {
         return Ok(config);
     }
     // A member opened offline is only inspected, and must not lead any shard.
-    let id = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
-    Ok(NodeConfig { machine: Machine { id, address: String::new() }, joins: true, ..config })
+    let id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    Ok(NodeConfig {
+        node_address: NodeAddress { id, address: String::new() },
+        joins: true,
+        ..config
+    })
 }
 
 /// Opens the node's log and its cluster membership. Bootstraps or joins a cluster if the node is not yet a member.
@@ -64,16 +68,16 @@ pub(crate) async fn open(
     })?;
     let address = advertised_address(&peer.address, &listener);
     let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
-    let Admission { cluster, shards, machine, members, level } = admission;
+    let Admission { cluster, shards, node_id, members, level } = admission;
     let control = open_control(&config.path, failures, cluster)?;
-    let identity = net::Identity { cluster, shards, machine };
+    let identity = net::Identity { cluster, shards, node_id };
     let network = Network::start(&identity, listener, Arc::clone(&peer.security));
     network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
     network.raise_level(level);
     network.record_rollback_in(&control.shard_log()).map_err(SqlError::from)?;
     network.set_disk_reserve(Arc::clone(reserve));
     let options = ClusterOptions {
-        machine: Machine { id: machine, address },
+        node_address: NodeAddress { id: node_id, address },
         members: members.into_iter().collect(),
         timing: Timing::RoundTrip(config.peer_round_trip_ms),
         clock_offset_max: config.clock_offset_max,
@@ -112,7 +116,7 @@ async fn open_data(
         let store = open_log(config, reserve, failures, Some(Identity { cluster, shards }))?;
         // Persist the node id, so that after a crash here the node keeps it instead of bootstrapping a new cluster.
         store
-            .claim_as(admission.machine, config.node_type.unwrap_or_default())
+            .claim_as(admission.node_id, config.node_type.unwrap_or_default())
             .await
             .map_err(SqlError::from)?;
         return Ok((store, admission));
@@ -122,8 +126,8 @@ async fn open_data(
         Identity { cluster, shards: config.shards_of_new() }
     };
     let store = open_log(config, reserve, failures, (!exists).then(new))?;
-    let machine = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
-    if exists && peer.join.is_some() && machine == BOOTSTRAP_NODE && !is_member(&config.path) {
+    let node_id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    if exists && peer.join.is_some() && node_id == BOOTSTRAP_NODE && !is_member(&config.path) {
         let data = config.path.display();
         let message = format!("data directory \"{data}\" already contains a database");
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
@@ -131,12 +135,12 @@ async fn open_data(
     }
     // `rotabase init` and a start without a peer address leave log entries, but only events make a directory a database
     // that is worth serving at another member's address.
-    let bootstraps = machine == BOOTSTRAP_NODE && !is_member(&config.path);
+    let bootstraps = node_id == BOOTSTRAP_NODE && !is_member(&config.path);
     if bootstraps && store.log_store().newest_event_time()?.is_none() {
         store.record_bootstrap().await.map_err(SqlError::from)?;
     }
     let Identity { cluster, shards } = store.log_store().identity();
-    Ok((store, Admission { cluster, shards, machine, members: Vec::new(), level: 0 }))
+    Ok((store, Admission { cluster, shards, node_id, members: Vec::new(), level: 0 }))
 }
 
 /// Requests admission from `seed`, retrying until it accepts or rejects this node.
@@ -164,7 +168,7 @@ async fn ask_to_join(
         };
         match asked.await {
             Ok(admission) => {
-                let node = admission.machine.0;
+                let node = admission.node_id.0;
                 tracing::info!(node, seed, "admitted to the cluster");
                 return Ok(admission);
             }
@@ -206,13 +210,13 @@ async fn reject_member_address(
     let Some(member) = status.members.iter().find(|member| member.address == address) else {
         return Ok(());
     };
-    let node = member.machine;
+    let node = member.node_id;
     // The last full node cannot be removed until its replacement has joined, and any of several lost ones may be it.
     let mut full_nodes = status.members.iter().filter(|it| it.node_type == NodeType::Full);
     let are_full = node_type == NodeType::Full && member.node_type == NodeType::Full;
     // Neither can a voter without which write nodes would delete their logs.
     let has_write_nodes =
-        status.members.iter().any(|it| it.node_type == NodeType::Write && it.machine != node);
+        status.members.iter().any(|it| it.node_type == NodeType::Write && it.node_id != node);
     let voters = status.members.iter().filter(|it| !it.draining).count();
     let is_needed_voter =
         has_write_nodes && !member.draining && voters <= status.placement.system.len();
@@ -229,11 +233,11 @@ async fn reject_member_address(
 }
 
 /// Returns the members that a stopped node last knew, and the node's own id.
-pub(super) fn others(data: &Path) -> Result<(Members, MachineId)> {
+pub(super) fn others(data: &Path) -> Result<(Members, NodeId)> {
     // The store is only read.
     let store = open_control_as(data, &FailurePolicy::poison(), None)?;
     let members = known_members(&store).map_err(SqlError::from)?;
-    let here = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    let here = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
     store.shard_log().shutdown();
     Ok((members, here))
 }

@@ -20,7 +20,7 @@ mod security;
 
 pub(crate) use catalog::{attach, follow, knows_origins, publish_initial_catalog, publish_origins};
 #[expect(deprecated, reason = "released programs use this name")]
-pub use log_repair::is_damaged;
+pub use log_repair::is_corrupt;
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
 pub use member::{CLUSTER_DIRECTORY, is_member};

@@ -51,7 +51,7 @@ struct Airplane {
     /// Existing rotations that the input does not list, and that may therefore be replaced.
     older: Vec<ExistingRotation>,
     /// The rotations from the input that the airplane already has or has been assigned so far.
-    flown: FxHashSet<RotationId>,
+    assigned: FxHashSet<RotationId>,
 }
 
 impl AirplaneRotations {
@@ -130,7 +130,7 @@ impl AirplaneRotations {
         let mut replaced = Vec::new();
         for AssignmentRow { line, registration, rotation } in self.rows {
             let airplane = airplanes.entry(registration).or_default();
-            if !airplane.flown.insert(rotation) {
+            if !airplane.assigned.insert(rotation) {
                 continue;
             }
             let span = converter.snapshot.rotation(rotation)?;
@@ -143,7 +143,7 @@ impl AirplaneRotations {
                 converter.send(line, [Request::new(id, Command::UnassignRotation(Some(old)))])?;
                 replaced.push((registration, rotation, old));
             }
-            let is_only = airplane.older.is_empty() && airplane.flown.len() == 1;
+            let is_only = airplane.older.is_empty() && airplane.assigned.len() == 1;
             let requests = [
                 Request::new(AggregateId::Rotation(rotation), Command::RequireRotation),
                 Request::new(id, add(converter, rotation, is_only)?),
@@ -166,13 +166,13 @@ impl AirplaneRotations {
                 continue;
             }
             let mut airplane = Airplane::default();
-            for flown in converter.snapshot.rotations_of_airplane(*registration)? {
-                let rotation = flown.rotation;
+            for assigned in converter.snapshot.rotations_of_airplane(*registration)? {
+                let rotation = assigned.rotation;
                 if named.contains(&(*registration, rotation)) {
-                    airplane.flown.insert(rotation);
+                    airplane.assigned.insert(rotation);
                     continue;
                 }
-                let span = flown.ends.map(|ends| (ends.first.departure, ends.last.arrival));
+                let span = assigned.ends.map(|ends| (ends.first.departure, ends.last.arrival));
                 airplane.older.push(ExistingRotation { rotation, span });
             }
             airplanes.insert(*registration, airplane);

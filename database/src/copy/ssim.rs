@@ -105,7 +105,7 @@ fn each_batch(
     let index =
         schema.indexes.iter().position(|index| index.columns.first() == Some(&legs::CARRIER));
     let index = index.ok_or_else(|| SqlError::internal("legs have an index by designator"))?;
-    let access = relation::Access::Index {
+    let access = relation::AccessPath::Index {
         index,
         prefix: Vec::new(),
         lower: Bound::Open,

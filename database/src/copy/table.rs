@@ -80,7 +80,7 @@ pub(super) struct TableRows {
     /// Whether the snapshot has legs. If not, the input's ids need no lookup.
     has_stored_legs: bool,
     /// The buffered rows of a COPY into `airplane_rotations`, which are processed together at the end.
-    flown: Option<AirplaneRotations>,
+    assignments: Option<AirplaneRotations>,
 }
 
 /// The maximum number of legs that a COPY keeps track of. No transaction can hold the commands of more
@@ -159,7 +159,7 @@ impl TableRows {
             suspicious_legs: SuspiciousLegs::default(),
             time_zones,
             existing: existing.map(|it| ExistingRows::new(Arc::clone(table), target, it, action)),
-            flown: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
+            assignments: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
             moved: Vec::new(),
             leg_ids: FxHashSet::default(),
             has_stored_legs: target == Target::Legs && converter.snapshot.count(Count::Legs)? > 0,
@@ -191,8 +191,8 @@ impl TableRows {
         if record.is_blank() && self.defaulted(layout, &row).next().is_some() {
             return Ok(false);
         }
-        if let Some(flown) = &mut self.flown {
-            return flown.row(converter, record.line, row);
+        if let Some(assignments) = &mut self.assignments {
+            return assignments.row(converter, record.line, row);
         }
         // Keep the row as the input gave it, because `ON_CONFLICT update` changes only the columns that the input has.
         let said = self.existing.is_some().then(|| {
@@ -310,7 +310,7 @@ impl TableRows {
         {
             converter.output.notice(Severity::Warning, warning);
         }
-        self.flown.map_or(Ok(()), |flown| flown.finish(converter))
+        self.assignments.map_or(Ok(()), |assignments| assignments.finish(converter))
     }
 
     /// Fails if the field for the version column is not a number. The value is ignored on import, so a field that was

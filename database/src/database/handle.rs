@@ -327,14 +327,14 @@ impl Database {
 
     /// Marks the log for repair at the next open. Returns `false`, without marking it, if no other node can supply the
     /// lost entries.
-    pub(crate) fn note_damaged_log(&self, what: &str) -> std::io::Result<bool> {
+    pub(crate) fn note_corrupt_log(&self, what: &str) -> std::io::Result<bool> {
         let config = &self.shared.config;
         let others = self.shared.membership().is_none_or(|it| it.state().members.len() > 1);
-        let is_mended = others && crate::cluster::has_repair_source(config);
-        if is_mended {
+        let is_repaired = others && crate::cluster::has_repair_source(config);
+        if is_repaired {
             crate::cluster::mark_for_repair(&config.path, what)?;
         }
-        Ok(is_mended)
+        Ok(is_repaired)
     }
 
     /// Returns another cluster's claim that this node is one of its members, if that claim is blocking statements.
@@ -414,7 +414,7 @@ impl Database {
         };
         match self.shared.membership().filter(is_upgraded) {
             Some(membership) => {
-                let (state, this_node) = (membership.state(), membership.machine().id);
+                let (state, this_node) = (membership.state(), membership.node_address().id);
                 let mut full_nodes = state.full_nodes().map(|(id, _)| id);
                 // A partitioned node cannot know whether a node with a lower number is running.
                 node.reaches_leaders()

@@ -183,7 +183,7 @@ impl Database {
                 opened => return opened,
             };
             if Corruption::of(&config.path) == known {
-                if repairs > 0 || !is_of_damaged_log(&config, &error) {
+                if repairs > 0 || !is_of_corrupt_log(&config, &error) {
                     return Err(error);
                 }
                 crate::cluster::mark_for_repair(&config.path, &error.message).map_err(|_| error)?;
@@ -403,7 +403,7 @@ impl Database {
             replica.stop();
         }
         if let Some(membership) = &self.shared.membership {
-            membership.hand_over().await;
+            membership.transfer_leadership().await;
         }
         self.shared.stop.send_replace(true);
         let following = self.shared.following.lock().take();
@@ -435,7 +435,7 @@ async fn open_node(
         Some(membership) => (membership.node_config(), membership.transport()),
         None => {
             let node_config = crate::cluster::alone(&store, &config.path)?;
-            let transport = Router::new().attach(node_config.machine.id);
+            let transport = Router::new().attach(node_config.node_address.id);
             (node_config, transport)
         }
     };
@@ -458,7 +458,7 @@ async fn open_node(
 fn is_only_copy(config: &DatabaseConfig, membership: Option<&Cluster>) -> bool {
     match membership {
         Some(cluster) => {
-            cluster.machine().id == BOOTSTRAP_NODE && cluster.state().members.len() == 1
+            cluster.node_address().id == BOOTSTRAP_NODE && cluster.state().members.len() == 1
         }
         None => config.replica.is_none() && !crate::cluster::is_member(&config.path),
     }
@@ -478,7 +478,7 @@ fn warn_of_times_ahead(config: &DatabaseConfig, node: &Node<Schedule>) {
 }
 
 /// Returns whether an open failed because of corruption that other nodes may be able to repair.
-fn is_of_damaged_log(config: &DatabaseConfig, error: &SqlError) -> bool {
+fn is_of_corrupt_log(config: &DatabaseConfig, error: &SqlError) -> bool {
     error.state == SqlState::DATA_CORRUPTED && crate::cluster::has_repair_source(config)
 }
 

@@ -13,7 +13,7 @@ use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, ExecContext};
 use rotabase_queries::planning::needs_airplane;
 use rotabase_queries::projection::{Count, Estimates, Projections, Snapshot};
-use rotabase_queries::relation::{Access, Bound, Index, Relation, RelationSchema, RowScan};
+use rotabase_queries::relation::{AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
 use rotabase_queries::tables::{self, FlightCursor};
 use rotabase_queries::types::Datum;
 use rotabase_ssim::{SsimAttributes, flight_series};
@@ -72,7 +72,7 @@ impl Relation for FlightSeriesRelation {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let mut scan = SeriesScan {
@@ -85,11 +85,11 @@ impl Relation for FlightSeriesRelation {
             backward: false,
         };
         match access {
-            Access::Full => {}
-            Access::Index { index: BY_FLIGHT_NUMBER, prefix, .. } => {
+            AccessPath::Full => {}
+            AccessPath::Index { index: BY_FLIGHT_NUMBER, prefix, .. } => {
                 scan.flight_number = prefix.first().map(int4).transpose()?;
             }
-            Access::Index { prefix, lower, upper, backward, .. } => {
+            AccessPath::Index { prefix, lower, upper, backward, .. } => {
                 let flight = &prefix[..prefix.len().min(FLIGHT_COLUMNS)];
                 scan.flights = FlightCursor::new(flight, lower, upper, *backward)?;
                 scan.backward = *backward;

@@ -109,8 +109,8 @@ impl Leaders {
     /// Returns a shard that has lacked a reachable leader for so long that the node is not ready.
     fn missed(&self) -> Option<ShardId> {
         let (shard, is_cut_off) = self.missing?;
-        let patience = if is_cut_off { PARTITIONED_MAX } else { LEADERLESS_MAX };
-        let is_passing = self.reached.is_some_and(|reached| reached.elapsed() < patience);
+        let timeout = if is_cut_off { PARTITIONED_MAX } else { LEADERLESS_MAX };
+        let is_passing = self.reached.is_some_and(|reached| reached.elapsed() < timeout);
         (!is_passing).then_some(shard)
     }
 }
@@ -127,9 +127,9 @@ pub struct DatabaseHealth {
     /// The server's version, for the node's report.
     version: OnceLock<String>,
     /// Corruption in the log or its index.
-    log_damage: Mutex<Option<String>>,
+    log_corruption: Mutex<Option<String>>,
     /// Corruption in the projections, until their rebuild has finished.
-    projections_damage: Mutex<Option<String>>,
+    projections_corruption: Mutex<Option<String>>,
     failure: watch::Sender<Option<String>>,
 }
 
@@ -145,8 +145,8 @@ impl DatabaseHealth {
             stalls: Mutex::default(),
             commits: Mutex::default(),
             version: OnceLock::new(),
-            log_damage: Mutex::default(),
-            projections_damage: Mutex::default(),
+            log_corruption: Mutex::default(),
+            projections_corruption: Mutex::default(),
             failure,
         });
         let weak = Arc::downgrade(&watched);
@@ -195,7 +195,7 @@ impl DatabaseHealth {
         if !self.database.is_write_node() {
             self.stalls.lock().observe(required, &node.applied(), (&shown, &projections));
         }
-        self.repair_projections(projections.damage);
+        self.repair_projections(projections.corruption);
         self.repair_log();
         let failed_shard = self.database.shards().into_iter().find_map(|shard| shard.error);
         let failure = projections.failure.map(|error| error.to_string()).or(failed_shard);
@@ -212,9 +212,12 @@ impl DatabaseHealth {
     }
 
     /// Starts to rebuild corrupt projections in the background.
-    fn repair_projections(&self, damage: Option<String>) {
-        let before = std::mem::replace(&mut *self.projections_damage.lock(), damage.clone());
-        let Some(what) = damage.filter(|damage| before.as_ref() != Some(damage)) else { return };
+    fn repair_projections(&self, corruption: Option<String>) {
+        let before =
+            std::mem::replace(&mut *self.projections_corruption.lock(), corruption.clone());
+        let Some(what) = corruption.filter(|corruption| before.as_ref() != Some(corruption)) else {
+            return;
+        };
         tracing::error!(what, "projections are corrupt; rebuilding them from the log");
         if let Err(error) = self.database.projections().rebuild() {
             self.fail(format!("could not rebuild the corrupt projections: {error}"));
@@ -229,10 +232,10 @@ impl DatabaseHealth {
         if is_marked_for_repair(data) || Corruption::of(data).affects_index() {
             return self.fail(format!("log or its index is corrupt: {what}"));
         }
-        if self.log_damage.lock().is_some() {
+        if self.log_corruption.lock().is_some() {
             return;
         }
-        match self.database.note_damaged_log(&what) {
+        match self.database.note_corrupt_log(&what) {
             Ok(true) => return self.fail(format!("log is corrupt: {what}")),
             Ok(false) => tracing::error!(
                 what,
@@ -242,7 +245,7 @@ impl DatabaseHealth {
                 tracing::error!(what, %error, "log is corrupt; could not schedule its repair");
             }
         }
-        *self.log_damage.lock() = Some(what);
+        *self.log_corruption.lock() = Some(what);
     }
 
     /// Returns the time since which the projections lack entries that the leaders have committed.
@@ -284,14 +287,14 @@ impl Health for DatabaseHealth {
         if self.is_closing_for_repair() {
             return None;
         }
-        self.failure.borrow().clone().or_else(|| self.log_damage.lock().clone())
+        self.failure.borrow().clone().or_else(|| self.log_corruption.lock().clone())
     }
 
     fn is_ready(&self) -> Result<(), String> {
         if let Some(reason) = self.failure.borrow().clone() {
             return Err(reason);
         }
-        if let Some(what) = self.projections_damage.lock().as_ref() {
+        if let Some(what) = self.projections_corruption.lock().as_ref() {
             return Err(format!("projections are corrupt and are being rebuilt: {what}"));
         }
         match self.database.replica() {

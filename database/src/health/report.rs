@@ -116,7 +116,7 @@ impl Database {
         let Some(membership) = self.shared().membership() else {
             return own.map(|report| (1, report)).into_iter().collect();
         };
-        let this = membership.machine().id;
+        let this = membership.node_address().id;
         let state = membership.state();
         let others = state.members.keys().copied().filter(|id| *id != this);
         let fetch = |id| async move {
@@ -132,7 +132,7 @@ impl Database {
     #[doc(hidden)]
     pub fn connectivity(&self) -> Connectivity {
         let unreachable = self.shared().membership().map(|membership| {
-            let this = membership.machine().id;
+            let this = membership.node_address().id;
             let state = membership.state();
             let lost = state.members.keys().filter(|id| **id != this && !membership.reaches(**id));
             lost.map(|id| i64::from(id.0)).collect()

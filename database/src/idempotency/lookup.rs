@@ -8,7 +8,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::projection::{IdempotencyKey, KeyUse, Projections};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{KeyError, WriteError};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -116,7 +116,7 @@ async fn ask_full_nodes(
     Err(WriteError::Key(KeyError::NoFullNode))
 }
 
-fn connected_full_nodes(database: &Database) -> Vec<MachineId> {
+fn connected_full_nodes(database: &Database) -> Vec<NodeId> {
     let Some(membership) = database.shared().membership() else { return Vec::new() };
     let state = membership.state();
     state.full_nodes().map(|(node, _)| node).filter(|node| membership.reaches(*node)).collect()

@@ -79,8 +79,8 @@ fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Resu
         airplanes.extend(rows.iter().map(|airplane| airplane.registration));
     }
     for airplane in airplanes {
-        let flown = snapshot.rotations_of_airplane(airplane)?;
-        read.extend(flown.into_iter().map(|it| AggregateId::Rotation(it.rotation)));
+        let assigned = snapshot.rotations_of_airplane(airplane)?;
+        read.extend(assigned.into_iter().map(|it| AggregateId::Rotation(it.rotation)));
     }
     for id in read {
         reads.note([(id, snapshot.version(&id)?, Part::Whole)]);

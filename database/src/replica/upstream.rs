@@ -232,10 +232,10 @@ impl Upstream {
 pub(crate) struct Entries(Pin<Box<ReadyChunks<BinaryCopyOutStream>>>);
 
 impl Entries {
-    /// Returns the next batch of messages. Fails if none arrives within the timeout `patience`.
-    pub(crate) async fn next(&mut self, patience: Duration) -> Result<Vec<Message>, UpstreamError> {
+    /// Returns the next batch of messages. Fails if none arrives within `timeout`.
+    pub(crate) async fn next(&mut self, timeout: Duration) -> Result<Vec<Message>, UpstreamError> {
         debug_assert!(self.0.size_hint().1.is_none(), "the subscription stream ended unexpectedly");
-        let rows = tokio::time::timeout(patience, self.0.next()).await;
+        let rows = tokio::time::timeout(timeout, self.0.next()).await;
         let rows = rows.map_err(|_| UpstreamError::Late)?.ok_or(UpstreamError::Ended)?;
         rows.into_iter().map(|row| message(&row?)).collect()
     }

@@ -495,12 +495,12 @@ pub trait SessionApi: Send + 'static {
     ) -> impl Future<Output = Result<Execution>> + Send;
 
     /// Returns whether pipelined executions of this statement, each in its own transaction, may be passed to
-    /// [`SessionApi::execute_series`] in the session's current state.
-    fn takes_series(&self, prepared: &Arc<Prepared<Self::Statement>>) -> bool;
+    /// [`SessionApi::execute_pipelined`] in the session's current state.
+    fn can_pipeline(&self, prepared: &Arc<Prepared<Self::Statement>>) -> bool;
 
     /// Removes one or more parameter sets from the front of `runs`, executes the statement for each, and returns the
     /// results in order. Each execution is its own transaction, and the outcome equals that of sequential execution.
-    fn execute_series(
+    fn execute_pipelined(
         &mut self,
         prepared: &Arc<Prepared<Self::Statement>>,
         runs: &mut VecDeque<Vec<Datum>>,

@@ -44,8 +44,8 @@ use crate::read::{declare_cursor, query, query_locking, run_locking_queries};
 use crate::transaction::{Status, check_writable, set_mode};
 use crate::utility::create_view;
 use crate::write::{
-    StatementParts, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
-    run_all_parts, takes_series, truncate, update_or_delete,
+    StatementParts, can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write,
+    recompute_if_stale, run_all_parts, truncate, update_or_delete,
 };
 use crate::write_node::inserts::needs_assignment_check;
 use crate::write_node::{refusal, time_zones};
@@ -351,7 +351,7 @@ impl Session {
         let bound = current_form(access, &prepared.statement)?.into_owned();
         let allowed = check_writable(access, bound.bound.tag()).is_ok()
             && access.names.check_statement(&bound.privileges).is_ok();
-        (allowed && takes_series(&bound)).then_some(bound)
+        (allowed && can_pipeline(&bound)).then_some(bound)
     }
 
     async fn execute_runs(
@@ -463,7 +463,7 @@ impl Session {
     }
 
     #[inline(never)]
-    fn executing_series<'s>(
+    fn executing_pipelined<'s>(
         &'s mut self,
         prepared: &'s Prepared<SessionStatement>,
         runs: &'s mut VecDeque<Vec<Datum>>,
@@ -575,16 +575,16 @@ impl SessionApi for Session {
         self.executing(prepared, parameters, options).await
     }
 
-    fn takes_series(&self, prepared: &Arc<Prepared<SessionStatement>>) -> bool {
+    fn can_pipeline(&self, prepared: &Arc<Prepared<SessionStatement>>) -> bool {
         self.series(prepared).is_some()
     }
 
-    async fn execute_series(
+    async fn execute_pipelined(
         &mut self,
         prepared: &Arc<Prepared<SessionStatement>>,
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> Vec<Result<Execution>> {
-        self.executing_series(prepared, runs).await
+        self.executing_pipelined(prepared, runs).await
     }
 
     fn copy_data(&mut self, data: &[u8]) -> Result<bool> {

@@ -68,7 +68,8 @@ impl Session {
 
     /// Fails with 25P02 if the transaction has failed, unless the statement ends it.
     pub(crate) fn check_not_failed(&self, statement: &Statement) -> Result<()> {
-        if self.access.transaction.status() != Status::Failed || statement.ends_failed_block() {
+        if self.access.transaction.status() != Status::Failed || statement.ends_failed_transaction()
+        {
             return Ok(());
         }
         Err(SqlError::new(

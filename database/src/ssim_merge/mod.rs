@@ -423,8 +423,8 @@ impl Import<'_> {
             rivals: 0,
         };
         let legs: Vec<LegRow> = legs.iter().map(row).collect();
-        let flown: Vec<_> = airplanes.iter().map(|it| (it.registration, rotation)).collect();
-        let found = recompute(&airports, airplanes, &flown, &legs);
+        let assigned: Vec<_> = airplanes.iter().map(|it| (it.registration, rotation)).collect();
+        let found = recompute(&airports, airplanes, &assigned, &legs);
         let continuity = found.continuity.iter().map(|it| (true, it.leg, it.next_leg));
         let ground_time = found.ground_time.iter().map(|it| (false, it.leg, it.next_leg));
         Ok(continuity.chain(ground_time).collect())

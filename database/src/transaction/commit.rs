@@ -172,12 +172,12 @@ async fn store_at_known_versions(
         && !finished.has_unique_keys(access);
     if alone {
         // The transaction fits in one log entry of one shard, which decides and stores it in one step.
-        let patience = running::write_timeouts(statement.timeout());
+        let timeouts = running::write_timeouts(statement.timeout());
         let metadata = finished.metadata(access);
         let stored = if has_locked {
-            node.execute(requests, metadata, patience).await
+            node.execute(requests, metadata, timeouts).await
         } else {
-            node.execute_computed(requests, metadata, patience).await
+            node.execute_computed(requests, metadata, timeouts).await
         };
         return stored.map_err(|error| unstored(error, moves, statement));
     }

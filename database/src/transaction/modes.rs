@@ -153,8 +153,8 @@ pub(crate) fn set_mode(access: &mut Access, name: &str, value: &str) -> Option<R
         return Some(Err(error));
     }
     // Outside a transaction, ignore the mode, because it would end with this statement.
-    let has_block = access.transaction.open().is_some();
-    Some(if has_block { set_modes(access, modes) } else { Ok(()) })
+    let has_transaction = access.transaction.open().is_some();
+    Some(if has_transaction { set_modes(access, modes) } else { Ok(()) })
 }
 
 /// Fails with 25006 in a read-only transaction, on a read replica, or while `rotabase.as_of` is set.

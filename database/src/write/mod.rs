@@ -23,7 +23,7 @@ pub(crate) use airplane_rotations::{SEVERAL_ROTATIONS_FEATURE, keep_existing_ass
 pub(crate) use cascade::missing_cascade;
 pub(crate) use insert::insert;
 pub(crate) use parts::StatementParts;
-pub(crate) use pipeline::{insert_pipelined, takes_series};
+pub(crate) use pipeline::{can_pipeline, insert_pipelined};
 pub(crate) use recompute::{in_one_write, recompute_if_stale};
 pub(crate) use submit::send;
 pub(crate) use target::target_of;

@@ -27,7 +27,7 @@ use crate::session::running;
 use crate::session::submit_error::SubmitError;
 
 /// Returns whether a statement's executions may be pipelined. The session must not be in a transaction.
-pub(crate) fn takes_series(bound: &BoundStatement) -> bool {
+pub(crate) fn can_pipeline(bound: &BoundStatement) -> bool {
     let Bound::Insert(insert) = &bound.bound else { return false };
     let Ok(planned) = bound.rows() else { return false };
     let plain = planned.literal
@@ -74,7 +74,7 @@ pub(crate) async fn insert_pipelined(
         if only_aggregate(&changes).is_none() {
             if series.is_empty() {
                 runs.pop_front();
-                return vec![insert_alone(access, target, changes, statement).await];
+                return vec![insert_unpipelined(access, target, changes, statement).await];
             }
             break;
         }
@@ -132,7 +132,7 @@ async fn changes_of_run(
 }
 
 /// Executes one parameter set that does not write to exactly one aggregate, without pipelining.
-async fn insert_alone(
+async fn insert_unpipelined(
     access: &mut Access,
     target: Target,
     mut changes: StatementCommands,

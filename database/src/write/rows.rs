@@ -330,7 +330,7 @@ pub(super) fn find_row(
 ) -> Result<Option<Vec<Datum>>> {
     let table = access.database.shared().relation(target.table())?;
     let columns: Vec<usize> = (0..target.columns().len()).collect();
-    let by_key = relation::Access::Index {
+    let by_key = relation::AccessPath::Index {
         index: 0,
         prefix: vec![key.clone()],
         lower: relation::Bound::Open,

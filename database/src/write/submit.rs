@@ -112,12 +112,12 @@ async fn send_from(
     Origin { computed, leg_ids, source }: Origin<'_>,
 ) -> Result<Decided, SubmitError> {
     access.check_time_zone_changes(&requests)?;
-    let patience = running::write_timeouts(timeout);
+    let timeouts = running::write_timeouts(timeout);
     if access.parts.are_open() {
         let (metadata, node) = (access.metadata(), access.database.node());
         access.parts.note_leg_ids(leg_ids);
         let assigning = access.database.is_write_node().then(|| requests.clone());
-        let deciding = access.parts.decide(requests, node, metadata, patience.started);
+        let deciding = access.parts.decide(requests, node, metadata, timeouts.started);
         let decided = Box::pin(deciding).await?;
         check_assignments(assigning.as_deref().unwrap_or_default(), &decided)?;
         return Ok(decided);
@@ -127,11 +127,11 @@ async fn send_from(
         let node = access.database.node();
         let outcome = if leg_ids.needs_check() || metadata.idempotency_key.is_some() {
             let (store, requests) = ((node, &access.database), (requests, leg_ids));
-            Box::pin(unique_keys::execute(store, requests, metadata, patience, computed)).await?
+            Box::pin(unique_keys::execute(store, requests, metadata, timeouts, computed)).await?
         } else if computed {
-            node.execute_computed(requests, metadata, patience).await?
+            node.execute_computed(requests, metadata, timeouts).await?
         } else {
-            node.execute(requests, metadata, patience).await?
+            node.execute(requests, metadata, timeouts).await?
         };
         access.note_stored(&outcome);
         access.visibility.note_commands(commands);

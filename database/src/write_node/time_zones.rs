@@ -18,7 +18,7 @@ use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::schedule::{AggregateId, AirportCode, TimeZoneName};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::TimeZones;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -119,7 +119,7 @@ pub(crate) async fn send_change(access: &Access, statement: &running::Statement)
 async fn keep_sending(database: &Database) {
     let mut has_caught_up = false;
     let mut sent: Option<TimeZones> = None;
-    let mut confirmed_at: BTreeMap<MachineId, Instant> = BTreeMap::new();
+    let mut confirmed_at: BTreeMap<NodeId, Instant> = BTreeMap::new();
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let mut nodes = connected_write_nodes(database);
@@ -150,14 +150,14 @@ async fn catch_up(database: &Database) -> bool {
     crate::leg_ids::wait_for_projections(node, projections, &positions).await.is_ok()
 }
 
-fn connected_write_nodes(database: &Database) -> Vec<MachineId> {
+fn connected_write_nodes(database: &Database) -> Vec<NodeId> {
     let Some(membership) = database.shared().membership() else { return Vec::new() };
     let state = membership.state();
     state.write_nodes.iter().copied().filter(|node| membership.reaches(*node)).collect()
 }
 
 /// Sends the current time zones to `nodes`, and returns the nodes that confirmed them.
-async fn deliver(database: &Database, nodes: &[MachineId]) -> Vec<MachineId> {
+async fn deliver(database: &Database, nodes: &[NodeId]) -> Vec<NodeId> {
     let message = match encode(database.shared()) {
         Ok(message) => message,
         Err(error) => {

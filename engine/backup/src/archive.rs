@@ -73,7 +73,7 @@ impl Archive {
             .thread_name("archive")
             .enable_all()
             .build()
-            .map_err(|error| BackupError::Damaged(format!("could not start a thread: {error}")))?;
+            .map_err(|error| BackupError::Corrupt(format!("could not start a thread: {error}")))?;
         let state = Arc::default();
         let archive = Arc::new(Self { location, databases, runtime: Some(runtime), state });
         match archive.refresh() {
@@ -109,7 +109,7 @@ impl Archive {
             // Ignore the error if the caller has gone.
             let _ = done.send(work.await);
         });
-        let gone = |_| BackupError::Damaged("the archive thread has stopped".to_owned());
+        let gone = |_| BackupError::Corrupt("the archive thread has stopped".to_owned());
         let result = waiting.recv().map_err(gone)?;
         if let Err(BackupError::Storage { reason, .. }) = &result
             && self.state.lock().outage.replace(reason.clone()).is_none()

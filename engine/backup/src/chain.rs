@@ -89,22 +89,22 @@ impl Manifest {
 
     fn encode(&self) -> Result<Vec<u8>, BackupError> {
         let text =
-            serde_json::to_string(self).map_err(|error| BackupError::Damaged(error.to_string()))?;
+            serde_json::to_string(self).map_err(|error| BackupError::Corrupt(error.to_string()))?;
         let hash = hash_of(text.as_bytes());
         Ok(format!("{text}\n{hash}\n").into_bytes())
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
-        let damaged =
-            |what: &str| BackupError::Damaged(format!("could not read {MANIFEST_FILE}: {what}"));
-        let text = std::str::from_utf8(bytes).map_err(|error| damaged(&error.to_string()))?;
+        let corrupt =
+            |what: &str| BackupError::Corrupt(format!("could not read {MANIFEST_FILE}: {what}"));
+        let text = std::str::from_utf8(bytes).map_err(|error| corrupt(&error.to_string()))?;
         let (text, hash) =
-            text.trim_end().rsplit_once('\n').ok_or_else(|| damaged("file is too short"))?;
+            text.trim_end().rsplit_once('\n').ok_or_else(|| corrupt("file is too short"))?;
         if hash_of(text.as_bytes()) != hash {
-            return Err(damaged("hash mismatch"));
+            return Err(corrupt("hash mismatch"));
         }
         let newest: Self =
-            serde_json::from_str(text).map_err(|error| damaged(&error.to_string()))?;
+            serde_json::from_str(text).map_err(|error| corrupt(&error.to_string()))?;
         if newest.format != MANIFEST_FORMAT {
             return Err(BackupError::Newer(newest.format));
         }
@@ -206,7 +206,7 @@ impl Location {
         let bytes = self.download(&path(database, &file.name), file.bytes).await?;
         if hash_of(&bytes) != file.hash {
             let name = &file.name;
-            return Err(BackupError::Damaged(format!("file \"{name}\" is corrupt: hash mismatch")));
+            return Err(BackupError::Corrupt(format!("file \"{name}\" is corrupt: hash mismatch")));
         }
         let contents = TableOfContents::read(&bytes).map_err(|error| error.in_file(&file.name))?;
         Ok((contents, bytes))
@@ -280,7 +280,7 @@ impl Location {
         while let Some(file) = next.take() {
             let contents = self.read_contents(&newest.database, &file).await?;
             if contents.database != newest.database {
-                return Err(BackupError::Damaged(format!(
+                return Err(BackupError::Corrupt(format!(
                     "file \"{}\" belongs to another backup",
                     file.name
                 )));

@@ -18,7 +18,7 @@ pub enum BackupError {
     Missing(String),
     /// A file is corrupt.
     #[error("{0}")]
-    Damaged(String),
+    Corrupt(String),
     /// A later version of Rotabase wrote the backup, in this format version.
     #[error("the backup has format {0}, which requires a later version of Rotabase")]
     Newer(u32),
@@ -62,7 +62,7 @@ impl BackupError {
     /// Adds the file name to a corruption error.
     pub(crate) fn in_file(self, name: &str) -> Self {
         match self {
-            Self::Damaged(what) => Self::Damaged(format!("file \"{name}\" is corrupt: {what}")),
+            Self::Corrupt(what) => Self::Corrupt(format!("file \"{name}\" is corrupt: {what}")),
             error => error,
         }
     }

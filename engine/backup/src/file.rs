@@ -97,15 +97,15 @@ impl Frame {
 
     /// Verifies and decodes the frame's entries from its bytes.
     pub(crate) fn read(&self, bytes: &[u8]) -> Result<Vec<LogRow>, BackupError> {
-        let damaged =
-            |what: String| BackupError::Damaged(format!("frame of shard {}: {what}", self.shard));
+        let corrupt =
+            |what: String| BackupError::Corrupt(format!("frame of shard {}: {what}", self.shard));
         if crc32c::crc32c(bytes) != self.checksum {
-            return Err(damaged("checksum mismatch".to_owned()));
+            return Err(corrupt("checksum mismatch".to_owned()));
         }
-        let raw = Bytes::from(zstd::decode_all(bytes).map_err(|error| damaged(error.to_string()))?);
-        let rows = read_rows(&raw, self.first).map_err(|error| damaged(error.to_string()))?;
+        let raw = Bytes::from(zstd::decode_all(bytes).map_err(|error| corrupt(error.to_string()))?);
+        let rows = read_rows(&raw, self.first).map_err(|error| corrupt(error.to_string()))?;
         if u64::try_from(rows.len()).ok() != Some(self.rows) {
-            return Err(damaged(format!(
+            return Err(corrupt(format!(
                 "found {} log entries, expected {}",
                 rows.len(),
                 self.rows
@@ -234,7 +234,7 @@ impl FileBuilder {
         };
         self.waiting_bytes -= raw.len();
         let packed = zstd::encode_all(raw.as_slice(), COMPRESSION_LEVEL)
-            .map_err(|error| BackupError::Damaged(error.to_string()))?;
+            .map_err(|error| BackupError::Corrupt(error.to_string()))?;
         let checksum = crc32c::crc32c(&packed);
         self.place(Frame { shard, first, rows, offset: 0, bytes: 0, checksum }, &packed);
         Ok(())
@@ -266,7 +266,7 @@ impl FileBuilder {
         let contents =
             TableOfContents { format: FORMAT, database, shards, previous, frames, catalogs };
         let text = serde_json::to_vec(&contents)
-            .map_err(|error| BackupError::Damaged(error.to_string()))?;
+            .map_err(|error| BackupError::Corrupt(error.to_string()))?;
         let length = u32::try_from(text.len()).expect("the table of contents has a bounded length");
         bytes.extend_from_slice(&text);
         bytes.extend_from_slice(&length.to_be_bytes());
@@ -280,37 +280,37 @@ impl FileBuilder {
 pub(crate) fn slice(file: &[u8], place: std::ops::Range<u64>) -> Result<&[u8], BackupError> {
     let at = |offset: u64| usize::try_from(offset).unwrap_or(usize::MAX);
     file.get(at(place.start)..at(place.end))
-        .ok_or_else(|| BackupError::Damaged("a frame extends past the end of the file".to_owned()))
+        .ok_or_else(|| BackupError::Corrupt("a frame extends past the end of the file".to_owned()))
 }
 
 impl TableOfContents {
     /// Returns the length of the table of contents, given the last [`END_BYTES`] of a file.
     pub(crate) fn length(end: &[u8]) -> Result<usize, BackupError> {
-        let damaged = || BackupError::Damaged("invalid backup file trailer".to_owned());
-        let end: &[u8; END_BYTES] = end.try_into().map_err(|_| damaged())?;
+        let corrupt = || BackupError::Corrupt("invalid backup file trailer".to_owned());
+        let end: &[u8; END_BYTES] = end.try_into().map_err(|_| corrupt())?;
         let [a, b, c, d, _, _, _, _, magic @ ..] = end;
         if magic != &MAGIC {
-            return Err(damaged());
+            return Err(corrupt());
         }
         Ok(usize::try_from(u32::from_be_bytes([*a, *b, *c, *d])).expect("the value fits a usize"))
     }
 
     /// Parses the table of contents from the end of a file. `tail` must contain all of it and the footer.
     pub(crate) fn read(tail: &[u8]) -> Result<Self, BackupError> {
-        let damaged = |what: &str| {
-            BackupError::Damaged(format!("could not read the table of contents: {what}"))
+        let corrupt = |what: &str| {
+            BackupError::Corrupt(format!("could not read the table of contents: {what}"))
         };
         let start =
-            tail.len().checked_sub(END_BYTES).ok_or_else(|| damaged("file is too short"))?;
+            tail.len().checked_sub(END_BYTES).ok_or_else(|| corrupt("file is too short"))?;
         let (before, end) = tail.split_at(start);
         let length = Self::length(end)?;
         let text = before.len().checked_sub(length).map(|start| &before[start..]);
-        let text = text.ok_or_else(|| damaged("its length exceeds the file size"))?;
+        let text = text.ok_or_else(|| corrupt("its length exceeds the file size"))?;
         if crc32c::crc32c(text).to_be_bytes() != end[4..8] {
-            return Err(damaged("checksum mismatch"));
+            return Err(corrupt("checksum mismatch"));
         }
         let contents: Self =
-            serde_json::from_slice(text).map_err(|error| damaged(&error.to_string()))?;
+            serde_json::from_slice(text).map_err(|error| corrupt(&error.to_string()))?;
         if contents.format != FORMAT {
             return Err(BackupError::Newer(contents.format));
         }

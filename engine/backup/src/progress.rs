@@ -52,7 +52,7 @@ impl ShardProgress {
             return Ok(EntryClass::Nothing);
         }
         let entry = EntryReader::new(row.payload.clone())
-            .map_err(|error| BackupError::Damaged(format!("log entry {}: {error}", row.index.0)))?;
+            .map_err(|error| BackupError::Corrupt(format!("log entry {}: {error}", row.index.0)))?;
         if entry.sequence() != self.entries {
             return Ok(EntryClass::Nothing);
         }

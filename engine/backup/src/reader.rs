@@ -162,10 +162,10 @@ impl Backup {
         self.each(|shard, rows| {
             let shard = found.get_mut(usize::from(shard.0));
             let shard =
-                shard.ok_or_else(|| BackupError::Damaged("unexpected extra shard".to_owned()))?;
+                shard.ok_or_else(|| BackupError::Corrupt("unexpected extra shard".to_owned()))?;
             for row in rows {
                 if row.index.0 != shard.next {
-                    return Err(BackupError::Damaged(format!(
+                    return Err(BackupError::Corrupt(format!(
                         "log entry {} is missing",
                         shard.next
                     )));
@@ -176,7 +176,7 @@ impl Backup {
         })
         .await?;
         if found != self.newest.progress {
-            return Err(BackupError::Damaged(
+            return Err(BackupError::Corrupt(
                 "the backup files do not match the manifest".to_owned(),
             ));
         }

@@ -212,15 +212,15 @@ impl Rewritten {
             self.has_diverged |= step.takes_effect();
             return Ok(empty(row));
         }
-        let damaged = |error: &dyn std::fmt::Display| {
-            BackupError::Damaged(format!("log entry {} of shard {shard}: {error}", row.index.0))
+        let corrupt = |error: &dyn std::fmt::Display| {
+            BackupError::Corrupt(format!("log entry {} of shard {shard}: {error}", row.index.0))
         };
         let mut payload = row.payload.clone();
         let timeline = Timeline::of_term(row.leader.term);
         if let (Some(events), CommitStep::Events) =
             (selection.covered_events(shard, row.index.0, timeline), &step)
         {
-            payload = beginning(payload, events).map_err(|error| damaged(&error))?;
+            payload = beginning(payload, events).map_err(|error| corrupt(&error))?;
             self.has_diverged |= payload.len() < row.payload.len();
         }
         let sequence = self.after.entries();
@@ -228,7 +228,7 @@ impl Rewritten {
         if time != timestamp || sequence != self.before.entries() - 1 {
             let attempt = |attempt: Attempt| attempt.at(selection.time_of(attempt.timestamp()));
             payload =
-                restamp(&payload, time, sequence, attempt).map_err(|error| damaged(&error))?;
+                restamp(&payload, time, sequence, attempt).map_err(|error| corrupt(&error))?;
         }
         Ok(LogRow { payload, ..row })
     }

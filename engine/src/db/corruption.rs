@@ -30,7 +30,7 @@ pub struct CorruptFile {
 impl Db {
     /// Describes the first corruption found, including a corrupt file that an earlier run recorded.
     pub fn corruption(&self) -> Option<&str> {
-        self.damage.get().map(String::as_str)
+        self.corruption.get().map(String::as_str)
     }
 
     /// The corrupt files that are recorded in a database's directory and still exist unchanged.
@@ -81,8 +81,8 @@ impl Db {
                 // to record the file again.
                 let _ = self.record_corrupt_file(raw, message);
             }
-            // Set `damage` last, so that a thread that sees it also finds the file in the `CORRUPT` record.
-            let _ = self.damage.set(message.clone());
+            // Set `corruption` last, so that a thread that sees it also finds the file in the `CORRUPT` record.
+            let _ = self.corruption.set(message.clone());
         }
         error
     }

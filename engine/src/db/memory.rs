@@ -176,11 +176,11 @@ impl MemoryDisk {
             let count = table.current.len();
             let at = pick.checked_rem(count)?;
             let (key, value) = table.current.iter().nth(at).expect("the value is below the count");
-            let (key, mut damaged) = (key.to_vec(), value.to_vec());
-            let bits = damaged.len() * 8;
+            let (key, mut corrupt) = (key.to_vec(), value.to_vec());
+            let bits = corrupt.len() * 8;
             let bit = (pick / count).checked_rem(bits)?;
-            damaged[bit / 8] ^= 1 << (bit % 8);
-            database.replace(family, &key, &Bytes::from(damaged));
+            corrupt[bit / 8] ^= 1 << (bit % 8);
+            database.replace(family, &key, &Bytes::from(corrupt));
             return Some(key);
         }
         None

@@ -199,7 +199,7 @@ pub struct Db {
     /// Whether compaction is paused for lack of disk space.
     rests: AtomicBool,
     /// The first corruption found.
-    damage: OnceLock<String>,
+    corruption: OnceLock<String>,
     /// Serialises updates of the record of corrupt files.
     recording: Mutex<()>,
     /// The files that were recorded as corrupt at the open. Their column families are not compacted.
@@ -277,7 +277,7 @@ impl Db {
         let scan_guard = ScanGuard::new(&raw, families);
         let mut opened = Self::new(families, tuned, Backend::Directory(raw));
         if let Some(file) = corrupt.iter().find(|file| !stored.contains(&file.family)) {
-            opened.damage = format!("corrupt file {}", path.join(&file.name).display()).into();
+            opened.corruption = format!("corrupt file {}", path.join(&file.name).display()).into();
         }
         let reserve = options.reserve.clone();
         let opened = Arc::new(Self {
@@ -303,7 +303,7 @@ impl Db {
             noted: Mutex::default(),
             has_keys: AtomicBool::new(false),
             torn_tail: None,
-            damage: OnceLock::new(),
+            corruption: OnceLock::new(),
             recording: Mutex::default(),
             corrupt: Vec::new(),
             scan_guard: ScanGuard::default(),

@@ -55,8 +55,8 @@ pub struct Attempt(pub Uuid);
 
 impl Attempt {
     /// Creates an attempt id from a node id and a timestamp that is unique on that node.
-    pub fn new(timestamp: Timestamp, machine: u64) -> Self {
-        Self(Uuid::from_u64_pair(timestamp.0, machine))
+    pub fn new(timestamp: Timestamp, node_id: u64) -> Self {
+        Self(Uuid::from_u64_pair(timestamp.0, node_id))
     }
 
     /// Returns the attempt id with the same node and another timestamp.

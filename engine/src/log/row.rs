@@ -94,15 +94,15 @@ impl LogRow {
 
     /// Decodes a stored entry and verifies its checksum and shard.
     pub(crate) fn decode(shard: ShardId, key: &[u8], value: &[u8]) -> Result<Self, StoreError> {
-        let damaged = |why: &str| {
+        let corrupt = |why: &str| {
             let index = decode_key(key)
                 .map_or_else(|| format!("{key:02x?}"), |(_, index)| index.0.to_string());
             StoreError::Corrupted(format!("entry {index} in the log of shard {shard}: {why}"))
         };
-        let content = record::unseal(key, value).ok_or_else(|| damaged("wrong checksum"))?;
-        let (stored_shard, index) = decode_key(key).ok_or_else(|| damaged("malformed key"))?;
+        let content = record::unseal(key, value).ok_or_else(|| corrupt("wrong checksum"))?;
+        let (stored_shard, index) = decode_key(key).ok_or_else(|| corrupt("malformed key"))?;
         if stored_shard != shard {
-            return Err(damaged("belongs to another shard"));
+            return Err(corrupt("belongs to another shard"));
         }
         let mut reader = Reader::new("a log row", content);
         let (format, kind) = (reader.byte()?, reader.byte()?);
@@ -117,7 +117,7 @@ impl LogRow {
             0 => RowKind::Blank,
             1 => RowKind::Events,
             2 => RowKind::Membership,
-            _ => return Err(damaged("unknown kind")),
+            _ => return Err(corrupt("unknown kind")),
         };
         Ok(Self {
             index,

@@ -130,8 +130,8 @@ impl Airplane {
         id: AggregateId,
         only: Option<RotationId>,
     ) -> Result<Decision, Refusal> {
-        let flown = self.existing(id)?.rotations.iter();
-        Ok(unassigned(flown.filter(|rotation| only.is_none_or(|only| only == **rotation))))
+        let assigned = self.existing(id)?.rotations.iter();
+        Ok(unassigned(assigned.filter(|rotation| only.is_none_or(|only| only == **rotation))))
     }
 }
 

@@ -72,15 +72,15 @@ pub(super) fn chains(
         one.designator.day_of_origin == next.designator.day_of_origin
     };
     for day in legs.chunk_by(same_day) {
-        let mut flown = Day::default();
+        let mut of_day = Day::default();
         for (leg, attributes) in day {
             match shape(leg, attributes.as_ref()) {
-                Ok(shape) if flown.place_as_it_is(leg, &shape) => {}
-                Ok(shape) => flown.loose.push((*leg, shape)),
+                Ok(shape) if of_day.place_as_it_is(leg, &shape) => {}
+                Ok(shape) => of_day.loose.push((*leg, shape)),
                 Err(reason) => left_out.add(SsimExportError::new(leg, reason)),
             }
         }
-        for chain in flown.finish(left_out) {
+        for chain in of_day.finish(left_out) {
             chains.entry(chain).or_default().push(day[0].0.designator.day_of_origin.0);
         }
     }

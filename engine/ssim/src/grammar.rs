@@ -78,7 +78,7 @@ impl Grammar {
     }
 
     /// Accounts for an unreadable record whose first byte is `first`, so that it causes no follow-on errors.
-    pub(super) fn damaged(&mut self, first: Option<u8>) {
+    pub(super) fn corrupt(&mut self, first: Option<u8>) {
         self.serial = None;
         self.trailer = None;
         self.started |= !matches!(first, None | Some(b' ' | b'0'));

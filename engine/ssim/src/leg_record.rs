@@ -97,8 +97,8 @@ pub(super) struct Meaning {
 /// Whether a leg record must be deferred until its flight's first leg has been read. The first leg's local date is the
 /// day of origin, and its period determines blank date variations.
 pub(super) fn needs_first_leg(record: Record<'_>, block: &Block) -> bool {
-    let says_days = block.mode == Some(TimeMode::Local) && !record.is_blank(193, 194);
-    if record.bytes(12, 13) == b"01" || says_days {
+    let specifies_days = block.mode == Some(TimeMode::Local) && !record.is_blank(193, 194);
+    if record.bytes(12, 13) == b"01" || specifies_days {
         return false;
     }
     // Errors are discarded here. They are reported when the record is read.

@@ -230,7 +230,7 @@ impl SsimReader {
             Ok(Some(record)) => self.grammar.record(record, &mut self.findings, sink),
             Ok(None) => Ok(()),
             Err(fault) => {
-                self.grammar.damaged(line.first().copied());
+                self.grammar.corrupt(line.first().copied());
                 Err(fault)
             }
         };

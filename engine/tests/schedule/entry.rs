@@ -88,12 +88,12 @@ proptest! {
     fn any_flipped_bit_is_detected(entry in entry()) {
         let bytes = entry.encode().unwrap();
         for at in 0..bytes.len() {
-            let mut damaged = bytes.to_vec();
-            damaged[at] ^= 1 << (at % 8);
-            let damaged = Bytes::from(damaged);
-            prop_assert!(Entry::decode(damaged.clone()).is_err(), "byte {}", at);
+            let mut corrupt = bytes.to_vec();
+            corrupt[at] ^= 1 << (at % 8);
+            let corrupt = Bytes::from(corrupt);
+            prop_assert!(Entry::decode(corrupt.clone()).is_err(), "byte {}", at);
             // Reading a single event must return the original or an error.
-            let Ok(reader) = EntryReader::new(damaged) else { continue };
+            let Ok(reader) = EntryReader::new(corrupt) else { continue };
             for (ordinal, event) in entry.events.iter().enumerate() {
                 if let Ok(read) = reader.event(ordinal) {
                     prop_assert_eq!(read, event);

@@ -64,18 +64,18 @@ fn repair_restores_a_log_with_a_corrupt_table_file() {
     let length = usize::try_from(log.metadata().unwrap().len()).unwrap();
     let mut fetched = Vec::new();
     for at in (0..length).step_by(length / 13) {
-        let (damaged, mended) =
+        let (corrupt, repaired) =
             (directory.path().join(format!("{at}")), directory.path().join(format!("{at}m")));
-        std::fs::create_dir(&damaged).unwrap();
+        std::fs::create_dir(&corrupt).unwrap();
         for entry in std::fs::read_dir(&sound).unwrap() {
             let entry = entry.unwrap();
-            std::fs::copy(entry.path(), damaged.join(entry.file_name())).unwrap();
+            std::fs::copy(entry.path(), corrupt.join(entry.file_name())).unwrap();
         }
-        let file = damaged.join(log.file_name().unwrap());
+        let file = corrupt.join(log.file_name().unwrap());
         let mut bytes = std::fs::read(&file).unwrap();
         bytes[at] ^= 0x10;
         std::fs::write(&file, bytes).unwrap();
-        let report = match repair_log(&damaged, &mended, &options().db, &mut PeerLog(ROWS)) {
+        let report = match repair_log(&corrupt, &repaired, &options().db, &mut PeerLog(ROWS)) {
             Ok(report) => report,
             // RocksDB cannot open a table file with a corrupt footer.
             Err(StoreError::Corrupted(_)) if at + 100 > length => continue,
@@ -83,7 +83,7 @@ fn repair_restores_a_log_with_a_corrupt_table_file() {
         };
         assert_eq!(report.copied + report.fetched, 3 * ROWS);
         for shard in SHARDS {
-            assert!(all(&mended, shard) == rows(shard), "shard {shard}, damaged at {at}");
+            assert!(all(&repaired, shard) == rows(shard), "shard {shard}, damaged at {at}");
         }
         fetched.push(report.fetched);
     }
@@ -91,9 +91,9 @@ fn repair_restores_a_log_with_a_corrupt_table_file() {
     assert!(fetched.iter().any(|rows| (1..ROWS).contains(rows)), "a part is enough: {fetched:?}");
     // If the source has no entries, the repaired log ends at the corruption. A follower receives the rest through
     // replication.
-    let damaged = directory.path().join("0");
+    let corrupt = directory.path().join("0");
     let ended = directory.path().join("ended");
-    let report = repair_log(&damaged, &ended, &options().db, &mut PeerLog(0)).unwrap();
+    let report = repair_log(&corrupt, &ended, &options().db, &mut PeerLog(0)).unwrap();
     assert!(report.fetched == 0 && report.copied < 3 * ROWS, "{report:?}");
 }
 
@@ -106,9 +106,9 @@ fn repair_rejects_entries_of_a_diverged_log() {
         }
     }
     let directory = tempfile::tempdir().unwrap();
-    let (damaged, mended) = (directory.path().join("damaged"), directory.path().join("mended"));
-    written(&damaged);
-    let raw = crate::support::open_raw(&damaged);
+    let (corrupt, repaired) = (directory.path().join("damaged"), directory.path().join("mended"));
+    written(&corrupt);
+    let raw = crate::support::open_raw(&corrupt);
     let key = [[0, 1].as_slice(), &7_u64.to_be_bytes()].concat();
     let mut value = raw.get(raw.family("log"), &key).unwrap().unwrap().to_vec();
     value[30] ^= 1;
@@ -116,9 +116,9 @@ fn repair_rejects_entries_of_a_diverged_log() {
     batch.put(raw.family("log"), &key, &value);
     raw.write(batch, rotabase_engine::db::Durability::Wal).unwrap();
     drop(raw);
-    let refused = repair_log(&damaged, &mended, &options().db, &mut DivergedLog);
+    let refused = repair_log(&corrupt, &repaired, &options().db, &mut DivergedLog);
     assert!(matches!(refused, Err(StoreError::Incompatible(_))), "{refused:?}");
-    std::fs::remove_dir_all(&mended).unwrap();
-    let report = repair_log(&damaged, &mended, &options().db, &mut PeerLog(ROWS)).unwrap();
+    std::fs::remove_dir_all(&repaired).unwrap();
+    let report = repair_log(&corrupt, &repaired, &options().db, &mut PeerLog(ROWS)).unwrap();
     assert_eq!((report.copied, report.fetched), (3 * ROWS - 1, 1));
 }

@@ -9,7 +9,7 @@ use super::table::{Table, TableBuilder};
 use super::{information_schema, pg, rotabase, static_rows};
 use crate::error::Result;
 use crate::exec::ExecContext;
-use crate::relation::{Access, Relation, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Relation, RelationSchema, RowScan};
 use crate::types::context::EvalContext;
 use crate::types::{Datum, PgType};
 
@@ -101,7 +101,7 @@ impl Relation for SystemRelation {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         self.table(&context.eval).scan(access, columns)

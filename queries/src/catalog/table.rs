@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use super::cell;
 use crate::error::{Result, SqlError};
-use crate::relation::{Access, Bound, Index, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Bound, Index, RelationSchema, RowScan};
 use crate::types::context::Settings;
 use crate::types::text::{self, ReadContext};
 use crate::types::{Datum, compare};
@@ -167,12 +167,12 @@ impl Table {
     /// Starts a full or index scan that returns the given columns.
     pub(crate) fn scan(
         self: Arc<Self>,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let rows = match access {
-            Access::Full => None,
-            Access::Index { index, prefix, lower, upper, backward } => {
+            AccessPath::Full => None,
+            AccessPath::Index { index, prefix, lower, upper, backward } => {
                 if *index >= self.orders.len() {
                     return Err(SqlError::internal("no such index"));
                 }

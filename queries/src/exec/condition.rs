@@ -11,7 +11,7 @@ use super::context::ExecContext;
 use super::tracked::Tracked;
 use crate::plan::{Expr, references, walk};
 use crate::projection::Snapshot;
-use crate::relation::{Access, Relation};
+use crate::relation::{AccessPath, Relation};
 use crate::types::context::{Cancel, EvalContext};
 
 /// The maximum number of index ranges in one condition. Beyond it, the condition covers the whole relation.
@@ -31,7 +31,7 @@ pub struct Condition {
     /// aggregate.
     pub(super) looks_at_version: bool,
     /// The index ranges that were scanned. `None` represents the whole relation.
-    pub(super) accesses: Mutex<Option<Vec<Access>>>,
+    pub(super) accesses: Mutex<Option<Vec<AccessPath>>>,
     /// The statement's context with an empty snapshot, because keeping the real snapshot would pin old rows.
     pub(super) context: ExecContext,
 }
@@ -79,10 +79,10 @@ impl Condition {
 
     /// Adds an index range to the condition. A full scan, or a range beyond [`ACCESSES_MAX`], widens the condition to
     /// the whole relation.
-    pub(crate) fn add(&self, access: &Access) {
+    pub(crate) fn add(&self, access: &AccessPath) {
         let mut accesses = self.accesses.lock();
         let full = accesses.as_ref().is_some_and(|all| all.len() >= ACCESSES_MAX);
-        if full || matches!(access, Access::Full) {
+        if full || matches!(access, AccessPath::Full) {
             *accesses = None;
         }
         if let Some(all) = &mut *accesses {

@@ -21,7 +21,7 @@ use super::key::{compare, equal};
 use super::tracked::{Tracked, flight_key, key_of};
 use crate::error::Result;
 use crate::projection::{Changes, Snapshot};
-use crate::relation::{Access, Bound, Relation};
+use crate::relation::{AccessPath, Bound, Relation};
 use crate::types::Datum;
 use crate::types::context::Cancel;
 
@@ -54,8 +54,8 @@ impl ConflictCheck<'_> {
     fn rotations_of(&self, registration: Registration) -> Result<BTreeSet<RotationId>> {
         let mut rotations = BTreeSet::new();
         for snapshot in [self.before, self.after] {
-            let flown = snapshot.rotations_of_airplane(registration)?;
-            rotations.extend(flown.into_iter().map(|it| it.rotation));
+            let assigned = snapshot.rotations_of_airplane(registration)?;
+            rotations.extend(assigned.into_iter().map(|it| it.rotation));
         }
         Ok(rotations)
     }
@@ -123,8 +123,8 @@ impl Condition {
         }
     }
 
-    fn is_within(&self, access: &Access, row: &[Datum]) -> bool {
-        let Access::Index { index, prefix, lower, upper, .. } = access else { return true };
+    fn is_within(&self, access: &AccessPath, row: &[Datum]) -> bool {
+        let AccessPath::Index { index, prefix, lower, upper, .. } = access else { return true };
         let Some(index) = self.relation.schema().indexes.get(*index) else { return true };
         let same = |(column, value): (&usize, &Datum)| equal(&row[*column], value);
         if !index.columns.iter().zip(prefix).all(same) {
@@ -150,12 +150,12 @@ impl Condition {
     /// the condition covers the whole relation.
     fn rotations(&self) -> Option<BTreeSet<RotationId>> {
         let accesses = self.accesses.lock();
-        let rotation = |access: &Access| match access {
-            Access::Index { prefix, .. } => match prefix.first() {
+        let rotation = |access: &AccessPath| match access {
+            AccessPath::Index { prefix, .. } => match prefix.first() {
                 Some(Datum::Uuid(id)) => Some(RotationId(*id)),
                 _ => None,
             },
-            Access::Full => None,
+            AccessPath::Full => None,
         };
         accesses.as_ref()?.iter().map(rotation).collect()
     }
@@ -261,7 +261,7 @@ fn conflict_in_changes(
     let mut rows: Vec<ChangedRow> = Vec::with_capacity(changes.transactions.len());
     for (transaction, aggregate) in &changes.transactions {
         cancel.check()?;
-        let by_id = Access::Index {
+        let by_id = AccessPath::Index {
             index: 0,
             prefix: vec![Datum::Uuid(*transaction)],
             lower: Bound::Open,
@@ -412,7 +412,7 @@ fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Resu
         }
     };
     let context = ExecContext { snapshot: snapshot.clone(), ..condition.context.clone() };
-    let access = Access::Index {
+    let access = AccessPath::Index {
         index: LEGS_BY_FLIGHT,
         prefix: flight_key(flight),
         lower: Bound::Open,

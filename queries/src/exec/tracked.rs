@@ -7,7 +7,7 @@ use rotabase_engine::schedule::{AggregateId, FlightId, FlightNumber, LegId, Rota
 use super::reads::{Part, Reads};
 use crate::error::Result;
 use crate::projection::Snapshot;
-use crate::relation::{Access, RelationSchema};
+use crate::relation::{AccessPath, RelationSchema};
 use crate::types::Datum;
 
 /// A relation whose reads a transaction tracks, because its rows derive from aggregates.
@@ -116,12 +116,12 @@ impl Tracked {
     /// transaction. Returns whether there is such an aggregate. `columns` lists the columns that are read.
     pub(crate) fn note_version(
         self,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
         snapshot: &Snapshot,
         reads: &Reads,
     ) -> Result<bool> {
-        let Access::Index { index, prefix, .. } = access else { return Ok(false) };
+        let AccessPath::Index { index, prefix, .. } = access else { return Ok(false) };
         let Some(first) = prefix.first() else { return Ok(false) };
         let id = match (self, *index) {
             (Self::Airports, 0) => airport(first),
@@ -139,11 +139,12 @@ impl Tracked {
     /// without legs.
     pub(crate) fn note_access(
         self,
-        access: &Access,
+        access: &AccessPath,
         snapshot: &Snapshot,
         reads: &Reads,
     ) -> Result<()> {
-        if let (Self::AirplaneRotations, Access::Index { index: 0, prefix, .. }) = (self, access)
+        if let (Self::AirplaneRotations, AccessPath::Index { index: 0, prefix, .. }) =
+            (self, access)
             && let [registration, Datum::Uuid(rotation)] = prefix.as_slice()
             && let Some(id) = airplane(registration)
         {
@@ -151,8 +152,8 @@ impl Tracked {
             return Ok(());
         }
         let key = match access {
-            Access::Index { index, prefix, .. } => prefix.first().map(|first| (*index, first)),
-            Access::Full => None,
+            AccessPath::Index { index, prefix, .. } => prefix.first().map(|first| (*index, first)),
+            AccessPath::Full => None,
         };
         let id = match (self, key) {
             (Self::Airports, Some((0, key))) => airport(key),

@@ -401,7 +401,7 @@ pub enum Inlining {
 pub enum ScanAccess {
     /// All rows.
     Full,
-    /// An index range, as in [`crate::relation::Access::Index`]. A null key value matches no row.
+    /// An index range, as in [`crate::relation::AccessPath::Index`]. A null key value matches no row.
     Index {
         /// The position in the relation's list of indexes.
         index: usize,

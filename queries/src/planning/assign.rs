@@ -80,12 +80,12 @@ impl Assigned {
 /// Tries to choose an airplane for each rotation that has legs but no airplane.
 pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
     let minimums = GroundMinimums::read(snapshot)?;
-    let mut flown: FxHashMap<Registration, Vec<Span>> = FxHashMap::default();
+    let mut assigned: FxHashMap<Registration, Vec<Span>> = FxHashMap::default();
     let mut taken: FxHashSet<RotationId> = FxHashSet::default();
     for it in all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)? {
         taken.insert(it.rotation);
         let span = it.ends.map(|ends| Span::new(&ends, &minimums));
-        flown.entry(it.registration).or_default().extend(span);
+        assigned.entry(it.registration).or_default().extend(span);
     }
     let mut rotations = all_rows(snapshot, table::ROTATIONS, RotationRow::decode)?;
     rotations.retain(|row| row.legs > 0 && !taken.contains(&row.id));
@@ -94,7 +94,7 @@ pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
     let mut fleet = Fleet::default();
     for row in &airplanes {
         let Some(ty) = row.aircraft_type else { continue };
-        let flies = flown.remove(&row.registration).unwrap_or_default();
+        let flies = assigned.remove(&row.registration).unwrap_or_default();
         let minimum = row.minimum_ground_time.microseconds();
         fleet.entry(ty).or_default().push(Airplane::new(row.registration, minimum, flies));
     }

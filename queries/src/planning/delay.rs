@@ -172,8 +172,8 @@ impl Propagation<'_> {
         after: UtcTime,
     ) -> Result<Option<RotationLeg>> {
         if let Entry::Vacant(unknown) = self.first_legs.entry(airplane) {
-            let flown = self.snapshot.rotations_of_airplane(airplane)?.into_iter();
-            let legs = unknown.insert(flown.filter_map(|it| Some(it.ends?.first)).collect());
+            let assigned = self.snapshot.rotations_of_airplane(airplane)?.into_iter();
+            let legs = unknown.insert(assigned.filter_map(|it| Some(it.ends?.first)).collect());
             legs.sort_unstable_by_key(|leg| (leg.departure, leg.rotation));
         }
         let legs = &self.first_legs[&airplane];

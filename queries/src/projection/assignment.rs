@@ -96,26 +96,26 @@ pub(crate) fn assignments_of(
     rows: &impl ReadRows,
     registration: Registration,
 ) -> Result<Vec<AssignedRotation>> {
-    let mut flown = Vec::new();
+    let mut assigned = Vec::new();
     let all = Range::prefix(Key::assignments_of(registration));
     rows.visit(&all, Direction::Forward, &mut |key, value| {
-        flown.push(AssignedRotation::decode(key, value)?);
+        assigned.push(AssignedRotation::decode(key, value)?);
         Ok(std::ops::ControlFlow::Continue(()))
     })?;
-    Ok(flown)
+    Ok(assigned)
 }
 
 /// Returns an airplane's current rotation at a point in time. In order of preference, that is the one in progress, the
 /// next one, the last finished one, or one without legs.
-pub(crate) fn at_instant(flown: &[AssignedRotation], instant: UtcTime) -> Option<RotationId> {
-    if let [only] = flown {
+pub(crate) fn at_instant(assigned: &[AssignedRotation], instant: UtcTime) -> Option<RotationId> {
+    if let [only] = assigned {
         return Some(only.rotation);
     }
     let is_over = |it: &&AssignedRotation| it.ends.is_some_and(|ends| ends.last.arrival < instant);
-    let current = flown.iter().filter(|it| it.ends.is_some() && !is_over(it));
+    let current = assigned.iter().filter(|it| it.ends.is_some() && !is_over(it));
     let current = current.min_by_key(|it| it.order());
-    let last = || flown.iter().filter(is_over).max_by_key(|it| it.order());
-    let empty = || flown.iter().min_by_key(|it| it.order());
+    let last = || assigned.iter().filter(is_over).max_by_key(|it| it.order());
+    let empty = || assigned.iter().min_by_key(|it| it.order());
     current.or_else(last).or_else(empty).map(|it| it.rotation)
 }
 
@@ -126,14 +126,14 @@ pub(crate) type ViolationRows = Vec<(Key, Key)>;
 pub(crate) fn check_rotations(
     registration: Registration,
     minimum: MinimumGroundTime,
-    mut flown: Vec<AssignedRotation>,
+    mut assigned: Vec<AssignedRotation>,
     airport: &mut dyn FnMut(AirportCode) -> Result<Option<MinimumGroundTime>>,
 ) -> Result<ViolationRows> {
     let (mut rows, mut overlaps_max) = (ViolationRows::new(), OVERLAPS_REPORTED_MAX);
-    flown.sort_by_key(AssignedRotation::order);
+    assigned.sort_by_key(AssignedRotation::order);
     let mut check = StepCheck { registration, minimum, airport };
-    for (at, rotation) in flown.iter().enumerate() {
-        check.rotation(rotation, flown[at + 1..].iter(), &mut overlaps_max, &mut rows)?;
+    for (at, rotation) in assigned.iter().enumerate() {
+        check.rotation(rotation, assigned[at + 1..].iter(), &mut overlaps_max, &mut rows)?;
     }
     rows.sort_unstable();
     Ok(rows)
@@ -205,17 +205,17 @@ impl Snapshot {
         for (registration, minimum) in airplanes {
             let before = assignments_of(self, registration)?;
             let mut after = before.clone();
-            for flown in &mut after {
-                let Some(ends) = others.get(&flown.rotation) else { continue };
-                flown.ends = ends.as_ref().map(|(first, last)| Ends {
-                    first: RotationLeg::of(flown.rotation, first),
-                    last: RotationLeg::of(flown.rotation, last),
+            for assigned in &mut after {
+                let Some(ends) = others.get(&assigned.rotation) else { continue };
+                assigned.ends = ends.as_ref().map(|(first, last)| Ends {
+                    first: RotationLeg::of(assigned.rotation, first),
+                    last: RotationLeg::of(assigned.rotation, last),
                 });
             }
-            let subjects = |flown| -> Result<BTreeSet<Subject>> {
+            let subjects = |assigned| -> Result<BTreeSet<Subject>> {
                 let mut airport =
                     |code| Ok(self.airport(code)?.map(|airport| airport.minimum_ground_time));
-                let rows = check_rotations(registration, minimum, flown, &mut airport)?;
+                let rows = check_rotations(registration, minimum, assigned, &mut airport)?;
                 rows.iter().map(|(key, value)| Ok(Finding::decode(key, value)?.subject())).collect()
             };
             let (before, after) = (subjects(before)?, subjects(after)?);

@@ -109,7 +109,7 @@ pub struct ProjectionStatus {
     /// The error that stopped the projections, if any.
     pub failure: Option<StoreError>,
     /// A description of the on-disk corruption that a read has detected, if any.
-    pub damage: Option<String>,
+    pub corruption: Option<String>,
 }
 
 impl ProjectionStatus {
@@ -380,7 +380,7 @@ impl Projections {
             columns_bytes: current.store.as_ref().map_or(0, Store::columns_bytes),
             rebuilding: self.shared.rebuilding.load(Ordering::Acquire),
             failure: self.shared.failure.read().clone(),
-            damage: current.store.as_ref().and_then(Store::corruption),
+            corruption: current.store.as_ref().and_then(Store::corruption),
         }
     }
 

@@ -46,19 +46,19 @@ struct Minimums {
     airplanes: BTreeMap<Registration, MinimumGroundTime>,
 }
 
-/// Computes all violations from the airports, airplanes, rotation assignments (`flown`) and legs.
+/// Computes all violations from the airports, airplanes, rotation assignments (`assigned`) and legs.
 pub fn recompute(
     airports: &[AirportRow],
     airplanes: &[AirplaneRow],
-    flown: &[(Registration, RotationId)],
+    assigned: &[(Registration, RotationId)],
     legs: &[LegRow],
 ) -> Violations {
     let airports = airports.iter().map(|airport| (airport.code, airport.minimum_ground_time));
     let airplanes = airplanes.iter().map(|it| (it.registration, it.minimum_ground_time));
     let minimums = Minimums { airports: airports.collect(), airplanes: airplanes.collect() };
-    let mut flown_by: BTreeMap<RotationId, BTreeSet<Registration>> = BTreeMap::new();
-    for (registration, rotation) in flown {
-        flown_by.entry(*rotation).or_default().insert(*registration);
+    let mut assigned_to: BTreeMap<RotationId, BTreeSet<Registration>> = BTreeMap::new();
+    for (registration, rotation) in assigned {
+        assigned_to.entry(*rotation).or_default().insert(*registration);
     }
     let mut rotations: BTreeMap<RotationId, Vec<RotationLeg>> = BTreeMap::new();
     let mut designators: BTreeMap<FlightDesignator, Vec<LegId>> = BTreeMap::new();
@@ -75,7 +75,7 @@ pub fn recompute(
     for (rotation, legs) in &rotations {
         for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
             found.check_continuity(leg, next, None);
-            match flown_by.get(rotation) {
+            match assigned_to.get(rotation) {
                 None => found.check_ground(leg, next, None, &minimums),
                 Some(airplanes) => {
                     for it in airplanes {
@@ -87,7 +87,7 @@ pub fn recompute(
     }
     for registration in minimums.airplanes.keys() {
         let own = |(rotation, legs): (&RotationId, &Vec<RotationLeg>)| {
-            let airplanes = flown_by.get(rotation).filter(|it| it.contains(registration))?;
+            let airplanes = assigned_to.get(rotation).filter(|it| it.contains(registration))?;
             let is_taken = airplanes.first() != Some(registration);
             Some((*legs.first()?, *legs.last()?, is_taken))
         };
@@ -175,10 +175,10 @@ fn check_airplane(
 pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
     let airports = all(rows, table::AIRPORTS, AirportRow::decode)?;
     let airplanes = all(rows, table::AIRPLANES, AirplaneRow::decode)?;
-    let flown = all(rows, table::ASSIGNMENTS, AssignedRotation::decode)?;
-    let flown: Vec<_> = flown.into_iter().map(|it| (it.registration, it.rotation)).collect();
+    let assigned = all(rows, table::ASSIGNMENTS, AssignedRotation::decode)?;
+    let assigned: Vec<_> = assigned.into_iter().map(|it| (it.registration, it.rotation)).collect();
     let legs = all(rows, table::LEGS, LegRow::decode)?;
-    Ok(recompute(&airports, &airplanes, &flown, &legs))
+    Ok(recompute(&airports, &airplanes, &assigned, &legs))
 }
 
 /// Reads all stored, incrementally maintained violations.

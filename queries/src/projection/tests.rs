@@ -100,10 +100,10 @@ proptest! {
             feed.append(&happened[span[0]..span[1]]);
             catch_up(&mut kept);
         }
-        let mut anew = follower(&directory.path().join("anew"), &feed);
-        catch_up(&mut anew);
-        prop_assert_eq!(contents(kept.store()), contents(anew.store()));
-        prop_assert_eq!(kept.positions(), anew.positions());
+        let mut rebuilt = follower(&directory.path().join("anew"), &feed);
+        catch_up(&mut rebuilt);
+        prop_assert_eq!(contents(kept.store()), contents(rebuilt.store()));
+        prop_assert_eq!(kept.positions(), rebuilt.positions());
         let report = verify(&kept.snapshot()).unwrap();
         prop_assert!(report.is_clean(), "{:?}", report.findings);
     }

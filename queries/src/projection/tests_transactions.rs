@@ -12,7 +12,7 @@ use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::schedule::AggregateId;
 use uuid::Uuid;
 
-use crate::relation::Access;
+use crate::relation::AccessPath;
 
 use super::follower::Follower;
 use super::history::Retention;
@@ -230,11 +230,11 @@ proptest! {
         assert_all_or_nothing(&all);
         prop_assert_eq!(kept.waiting().0, 0, "no transaction is pending after all entries have arrived");
         prop_assert_eq!(shown, contents(&kept.snapshot()), "the last published state is final");
-        let mut anew = open(&directory.path().join("anew"), &feed, usize::MAX, held_bytes)
+        let mut rebuilt = open(&directory.path().join("anew"), &feed, usize::MAX, held_bytes)
             .with_bulk_threshold(usize::MAX);
-        while anew.step().unwrap() {}
-        prop_assert!(anew.is_caught_up());
-        prop_assert_eq!(contents(kept.store()), contents(anew.store()), "a rebuild gives the same rows");
+        while rebuilt.step().unwrap() {}
+        prop_assert!(rebuilt.is_caught_up());
+        prop_assert_eq!(contents(kept.store()), contents(rebuilt.store()), "a rebuild gives the same rows");
     }
 }
 
@@ -272,7 +272,7 @@ fn rotations(follower: &mut Follower) -> u64 {
 /// Returns the number of rows in the `events` relation.
 fn events(follower: &Follower) -> usize {
     let relation = EventsRelation::of(&Arc::default());
-    let mut scan = relation.scan(&follower.snapshot(), &Access::Full, &[0]).unwrap();
+    let mut scan = relation.scan(&follower.snapshot(), &AccessPath::Full, &[0]).unwrap();
     let mut rows = Vec::new();
     while scan.next(10, &mut rows).unwrap() {}
     rows.len()

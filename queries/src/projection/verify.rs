@@ -165,13 +165,13 @@ fn expect_assignments(source: &impl ReadRows, expected: &mut MemoryRows) -> Resu
         airplanes.map(|row| (row.registration, row.minimum_ground_time)).collect();
     let mut taken = BTreeSet::new();
     // Rows are ordered by registration, so a rotation's lowest registration comes first.
-    for flown in all(source, table::ASSIGNMENTS, AssignedRotation::decode)? {
-        let AssignedRotation { registration, rotation, .. } = flown;
+    for assigned in all(source, table::ASSIGNMENTS, AssignedRotation::decode)? {
+        let AssignedRotation { registration, rotation, .. } = assigned;
         let legs = rotation_legs(source, rotation)?;
         let ends = legs.first().zip(legs.last());
         let ends = ends.map(|(first, last)| Ends { first: *first, last: *last });
         let is_taken = !taken.insert(rotation);
-        let row = AssignedRotation { ends, is_taken, ..flown };
+        let row = AssignedRotation { ends, is_taken, ..assigned };
         expected.insert(row.key(), row.encode().to_vec());
         if let Some(minimum) = minimums.get(&registration) {
             let key = Key::rotation_airplane(rotation, registration);

@@ -230,7 +230,7 @@ impl Statement {
     }
 
     /// Whether the statement is `COMMIT`, `ROLLBACK` or `ROLLBACK TO`, which may run in a failed transaction.
-    pub fn ends_failed_block(&self) -> bool {
+    pub fn ends_failed_transaction(&self) -> bool {
         matches!(
             self.node,
             Node::Utility(

@@ -16,7 +16,7 @@ use crate::projection::history::between;
 use crate::projection::rows::{self, Direction, Range};
 use crate::projection::snapshot::Snapshot;
 use crate::projection::{HistoryChange, Touched};
-use crate::relation::{self, Access, Bound, Index, Relation, RelationSchema, RowScan};
+use crate::relation::{self, AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
 use crate::types::PgType::{self, Int8, Text, TimestampTz, Uuid, UuidArray};
 use crate::types::{ArrayValue, Datum};
 
@@ -166,19 +166,19 @@ impl Relation for ChangesRelation {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let (snapshot, columns) = (context.snapshot.clone(), columns.to_vec());
         let (mut found, mut left, mut direction) = (Vec::new(), None, Direction::Forward);
         match access {
-            Access::Full => left = Some(between(Timestamp::default(), None)),
-            Access::Index { index: ID, prefix, .. } => {
+            AccessPath::Full => left = Some(between(Timestamp::default(), None)),
+            AccessPath::Index { index: ID, prefix, .. } => {
                 if let [Datum::Uuid(id)] = &**prefix {
                     found.extend(change(&snapshot, *id)?);
                 }
             }
-            Access::Index { prefix, lower, upper, backward, .. } => {
+            AccessPath::Index { prefix, lower, upper, backward, .. } => {
                 left = Some(within(prefix, lower, upper)?);
                 direction = if *backward { Direction::Backward } else { Direction::Forward };
             }

@@ -14,7 +14,7 @@ use rotabase_engine::schedule::{AggregateId, Schedule, event_name, payload_json}
 use rotabase_engine::timeline::Timeline;
 
 use crate::error::{Result, SqlError};
-use crate::relation::{self, Access, Bound, Index, RelationSchema, RowScan};
+use crate::relation::{self, AccessPath, Bound, Index, RelationSchema, RowScan};
 use crate::types::PgType::{self, Int4, Int8, Jsonb as JsonbType, Text, TimestampTz};
 use crate::types::{Datum, Jsonb, json};
 
@@ -166,7 +166,7 @@ impl Projected for EventsRelation {
     fn scan(
         &self,
         snapshot: &Snapshot,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let Some(feed) = snapshot.feed() else { return Ok(Box::new(Nothing)) };
@@ -176,8 +176,8 @@ impl Projected for EventsRelation {
         let seen =
             seen.into_iter().map(|(shard, last)| Span { shard, first: Position::START, last });
         let (mut spans, direction) = match access {
-            Access::Full => (seen.collect(), Direction::Forward),
-            Access::Index { index: _, prefix, lower, upper, backward } => {
+            AccessPath::Full => (seen.collect(), Direction::Forward),
+            AccessPath::Index { index: _, prefix, lower, upper, backward } => {
                 let direction = if *backward { Direction::Backward } else { Direction::Forward };
                 (narrowed(seen, prefix, lower, upper)?, direction)
             }

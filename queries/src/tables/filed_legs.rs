@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{FiledLegs, FlightId, Leg};
 
 use crate::error::Result;
-use crate::relation::{Access, Index, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Index, RelationSchema, RowScan};
 use crate::types::Datum;
 
 use super::column::Column;
@@ -63,13 +63,13 @@ impl Projected for FiledLegsRelation {
     fn scan(
         &self,
         snapshot: &Snapshot,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let start = Key::table(table::FILINGS);
         let (left, backward) = match access {
-            Access::Full => (Some(Range::prefix(start)), false),
-            Access::Index { index: _, prefix, lower, upper, backward } => {
+            AccessPath::Full => (Some(Range::prefix(start)), false),
+            AccessPath::Index { index: _, prefix, lower, upper, backward } => {
                 let parts = [KeyPart::Code(3), KeyPart::Int4, KeyPart::Code(1)];
                 (range(start, &parts, prefix, lower, upper)?, *backward)
             }

@@ -25,7 +25,7 @@ use crate::projection::row::corrupted;
 use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::projection::snapshot::Snapshot;
 use crate::projection::verdict::{Causes, Effect, Effects, Limits};
-use crate::relation::{Access, Column, Index, Relation, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Column, Index, Relation, RelationSchema, RowScan};
 use crate::types::Datum;
 use crate::types::PgType::{self, Jsonb, Text, TimestampTz, Uuid};
 use crate::types::functions::define::{RowIterator, rows};
@@ -135,7 +135,7 @@ impl Relation for FunctionRelation {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let reserve = || Reservation::new(&context.resources.new_budget());
@@ -145,13 +145,13 @@ impl Relation for FunctionRelation {
     fn scan_within(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
         reserve: &dyn Fn() -> Reservation,
     ) -> Result<Box<dyn RowScan>> {
         let argument = match access {
-            Access::Full => None,
-            Access::Index { prefix, .. } => prefix.first(),
+            AccessPath::Full => None,
+            AccessPath::Index { prefix, .. } => prefix.first(),
         };
         let rows = (self.read)(context, argument, Limits::new(&context.eval.cancel, reserve()))?;
         Ok(Box::new(Scan { rows, columns: columns.to_vec() }))

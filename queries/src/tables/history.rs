@@ -12,7 +12,7 @@ use rotabase_engine::schedule::{Event, Leg, LegId, RotationId, event_name, paylo
 
 use crate::error::Result;
 use crate::exec::ExecContext;
-use crate::relation::{Access, Column, Index, Relation, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Column, Index, Relation, RelationSchema, RowScan};
 use crate::types::PgType::{Int8, Jsonb as JsonbType, Text, TimestampTz, Uuid};
 use crate::types::{Datum, Jsonb, json};
 
@@ -145,7 +145,7 @@ impl Relation for HistoryRelation {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         self.open(&context.snapshot, access, columns)
@@ -169,13 +169,13 @@ impl HistoryRelation {
     pub(super) fn open(
         &self,
         snapshot: &Snapshot,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let (table, part) = self.table();
         let (subjects, direction) = match access {
-            Access::Full => (Some(Range::prefix(Key::table(table))), Direction::Forward),
-            Access::Index { prefix, lower, upper, backward, .. } => {
+            AccessPath::Full => (Some(Range::prefix(Key::table(table))), Direction::Forward),
+            AccessPath::Index { prefix, lower, upper, backward, .. } => {
                 let direction = if *backward { Direction::Backward } else { Direction::Forward };
                 (range(Key::table(table), &[part], prefix, lower, upper)?, direction)
             }

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use rotabase_engine::db::DbOptions;
 use rotabase_engine::schedule::LegId;
 
-use crate::relation::{Access, Bound};
+use crate::relation::{AccessPath, Bound};
 use crate::types::Datum;
 
 use super::history::{HistoryRelation, Kind};
@@ -23,7 +23,7 @@ const EVENT_TYPE: usize = 7;
 const BEFORE: usize = 8;
 const AFTER: usize = 9;
 
-fn rows(kind: Kind, snapshot: &Snapshot, access: &Access, at_once: usize) -> Vec<[Datum; 4]> {
+fn rows(kind: Kind, snapshot: &Snapshot, access: &AccessPath, at_once: usize) -> Vec<[Datum; 4]> {
     let relation = HistoryRelation::of(kind, &Arc::new(Estimates::default()));
     let mut scan = relation.open(snapshot, access, &[ID, EVENT_TYPE, BEFORE, AFTER]).unwrap();
     let mut values = Vec::new();
@@ -35,9 +35,9 @@ fn text(value: &Datum) -> String {
     format!("{value:?}")
 }
 
-fn one_subject(id: Datum, backward: bool) -> Access {
+fn one_subject(id: Datum, backward: bool) -> AccessPath {
     let prefix = vec![id];
-    Access::Index { index: 0, prefix, lower: Bound::Open, upper: Bound::Open, backward }
+    AccessPath::Index { index: 0, prefix, lower: Bound::Open, upper: Bound::Open, backward }
 }
 
 proptest! {
@@ -56,7 +56,7 @@ proptest! {
         while follower.step().unwrap() {}
         let snapshot = follower.snapshot();
         for kind in [Kind::Leg, Kind::Airplane, Kind::Airport] {
-            let all = rows(kind, &snapshot, &Access::Full, at_once);
+            let all = rows(kind, &snapshot, &AccessPath::Full, at_once);
             let mut last: BTreeMap<String, &Datum> = BTreeMap::new();
             for [id, _, before, after] in &all {
                 let was = last.insert(text(id), after).unwrap_or(&Datum::Null);
@@ -64,7 +64,7 @@ proptest! {
                 prop_assert!(!(before.is_null() && after.is_null()), "both before and after are null");
             }
             let mut again = Vec::new();
-            let everything = |backward| Access::Index {
+            let everything = |backward| AccessPath::Index {
                 index: 0,
                 prefix: Vec::new(),
                 lower: Bound::Open,

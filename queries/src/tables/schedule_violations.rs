@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{LegId, RotationId};
 
 use crate::error::Result;
-use crate::relation::{Access, Bound, Column, Index, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Bound, Column, Index, RelationSchema, RowScan};
 use crate::types::Datum;
 use crate::types::PgType::{Text, Uuid};
 
@@ -82,18 +82,18 @@ impl Projected for ScheduleViolationsRelation {
     fn scan(
         &self,
         snapshot: &Snapshot,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let snapshot = snapshot.clone();
         let columns = columns.to_vec();
         let whole = |(_, table): (&str, u8)| Range::prefix(Key::table(table));
         Ok(match access {
-            Access::Full => {
+            AccessPath::Full => {
                 let left = KINDS.into_iter().map(whole).collect();
                 Box::new(FullScan { snapshot, columns, left })
             }
-            Access::Index { index, prefix, lower, upper, backward }
+            AccessPath::Index { index, prefix, lower, upper, backward }
                 if self.schema.indexes[*index].oid == KIND_INDEX =>
             {
                 let mut kinds = KINDS.to_vec();
@@ -105,7 +105,7 @@ impl Projected for ScheduleViolationsRelation {
                 let left = kinds.into_iter().map(whole).collect();
                 Box::new(FullScan { snapshot, columns, left })
             }
-            Access::Index { index: _, prefix, lower, upper, backward } => {
+            AccessPath::Index { index: _, prefix, lower, upper, backward } => {
                 let left = range(
                     Key::table(table::ROTATION_LEGS),
                     &[KeyPart::Uuid],

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use rotabase_engine::db::DbOptions;
 use rotabase_engine::position::{LogIndex, Position, ShardId};
 
-use crate::relation::{Access, Bound};
+use crate::relation::{AccessPath, Bound};
 use crate::types::Datum;
 
 use super::events::EventsRelation;
@@ -53,7 +53,7 @@ fn all_relations() -> Vec<Box<dyn Projected>> {
 fn rows(
     relation: &dyn Projected,
     snapshot: &Snapshot,
-    access: &Access,
+    access: &AccessPath,
     columns: &[usize],
     at_once: usize,
 ) -> Vec<Vec<Datum>> {
@@ -132,7 +132,7 @@ proptest! {
         for relation in all_relations() {
             let schema = relation.schema();
             let columns: Vec<usize> = (0..schema.columns.len()).collect();
-            let all = rows(relation.as_ref(), &snapshot, &Access::Full, &columns, at_once);
+            let all = rows(relation.as_ref(), &snapshot, &AccessPath::Full, &columns, at_once);
             prop_assert_eq!(u64::try_from(all.len()).unwrap(), relation.count(&snapshot).unwrap());
             let mut nulls = all.iter().flat_map(|row| row.iter().zip(&schema.columns));
             prop_assert!(nulls.all(|(value, column)| !value.is_null() || !column.not_null), "{}", schema.name);
@@ -155,7 +155,7 @@ proptest! {
                             && fixed.iter().zip(&prefix).all(|(column, value)| sortable(&row[*column]) == sortable(value))
                             && next.first().is_none_or(|column| above(&row[*column], &lower) && below(&row[*column], &upper))
                     });
-                    let access = Access::Index { index: at, prefix, lower, upper, backward: *backward };
+                    let access = AccessPath::Index { index: at, prefix, lower, upper, backward: *backward };
                     let mut found = rows(relation.as_ref(), &snapshot, &access, &columns, at_once);
                     prop_assert_eq!(sorted(&found), sorted(&expected), "{} {:?}", index.name, access);
                     if index.shared > 0 {
@@ -173,7 +173,7 @@ proptest! {
             }
             // Reading a reordered subset of the columns returns the same values as reading all.
             let some = [columns.len() - 1, 0];
-            let pruned = rows(relation.as_ref(), &snapshot, &Access::Full, &some, at_once);
+            let pruned = rows(relation.as_ref(), &snapshot, &AccessPath::Full, &some, at_once);
             let expected: Vec<_> = all.iter().map(|row| some.map(|column| row[column].clone()).to_vec()).collect();
             prop_assert_eq!(written(&pruned), written(&expected));
         }
@@ -200,7 +200,9 @@ fn names_and_oids_are_unique() {
 #[test]
 fn an_empty_database_has_no_rows() {
     for relation in all_relations() {
-        assert!(rows(relation.as_ref(), &Snapshot::empty(), &Access::Full, &[0], 10).is_empty());
+        assert!(
+            rows(relation.as_ref(), &Snapshot::empty(), &AccessPath::Full, &[0], 10).is_empty()
+        );
         assert_eq!(relation.count(&Snapshot::empty()).unwrap(), 0);
     }
 }
@@ -229,20 +231,20 @@ fn violations_have_readable_details() {
     let (_directory, _feed, snapshot) = snapshot(&planned(), 10);
     let estimates = Arc::new(Estimates::default());
     let relation = ScheduleViolationsRelation::of(&estimates);
-    let of_rotation = Access::Index {
+    let of_rotation = AccessPath::Index {
         index: 0,
         prefix: vec![Datum::Uuid(rotation(0).0)],
         lower: Bound::Open,
         upper: Bound::Open,
         backward: false,
     };
-    let details = |access: &Access| -> Vec<String> {
+    let details = |access: &AccessPath| -> Vec<String> {
         let rows = rows(&relation, &snapshot, access, &[0, 4], 1);
         rows.iter()
             .map(|row| format!("{:?}", row.iter().map(sortable).collect::<Vec<_>>()))
             .collect()
     };
-    let told = details(&Access::Full).join("\n");
+    let told = details(&AccessPath::Full).join("\n");
     assert_eq!(
         told,
         r#"[Text("continuity"), Text("leg LH400/01JAN00 JFK-FRA arrives at FRA, but the next leg, LH401/01JAN00 MUC-FRA, departs from MUC")]
@@ -251,7 +253,7 @@ fn violations_have_readable_details() {
 [Text("designator"), Text("2 legs share the flight designator LH400/01JAN00 FRA")]"#
     );
     assert_eq!(details(&of_rotation).len(), 3, "the open leg's violation has no rotation");
-    let legs = rows(&relation, &snapshot, &Access::Full, &[1, 2, 3], 10);
+    let legs = rows(&relation, &snapshot, &AccessPath::Full, &[1, 2, 3], 10);
     let ids: Vec<_> = written(&legs);
     let (in_rotation, open) = (Sortable::Uuid(leg_id(0).0), Sortable::Uuid(leg_id(3).0));
     assert_eq!(ids[2], [Sortable::Uuid(rotation(0).0), in_rotation.clone(), open.clone()]);
@@ -280,7 +282,7 @@ fn events_relation_ends_at_the_snapshot() {
     let later = Model::of(&[Action::RegisterAirport(0, 1)]).happened;
     feed.append(&later);
     let columns: Vec<usize> = (0..10).collect();
-    let all = rows(&relation, &snapshot, &Access::Full, &columns, 3);
+    let all = rows(&relation, &snapshot, &AccessPath::Full, &columns, 3);
     assert_eq!(u64::try_from(all.len()).unwrap(), count);
     assert_eq!(relation.count(&snapshot).unwrap(), count);
     let created = all
@@ -298,7 +300,7 @@ fn events_relation_ends_at_the_snapshot() {
 
     // Look up one event by its key, and then the events after a position, newest first.
     let (shard, position) = (created[0].clone(), created[1].clone());
-    let access = |prefix: Vec<Datum>, lower, backward| Access::Index {
+    let access = |prefix: Vec<Datum>, lower, backward| AccessPath::Index {
         index: 0,
         prefix,
         lower,

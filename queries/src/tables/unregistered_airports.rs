@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 use crate::column::{ColumnSource, Values, code, code_text};
 use crate::error::Result;
 use crate::exec::{BATCH_ROWS, Cancel, ExecContext};
-use crate::relation::{Access, Column, Relation, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Column, Relation, RelationSchema, RowScan};
 use crate::types::Datum;
 use crate::types::PgType::{Int8, Text};
 
@@ -59,12 +59,12 @@ impl Relation for UnregisteredAirportsRelation {
     fn scan(
         &self,
         context: &ExecContext,
-        _: &Access,
+        _: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let legs = match Relation::columns(&self.legs, context, &AIRPORTS)? {
             Some(columns) => LegAirports::Columns(columns),
-            None => LegAirports::Rows(self.legs.scan(context, &Access::Full, &AIRPORTS)?),
+            None => LegAirports::Rows(self.legs.scan(context, &AccessPath::Full, &AIRPORTS)?),
         };
         Ok(Box::new(Scan {
             snapshot: context.snapshot.clone(),

@@ -124,11 +124,11 @@ impl Plan {
         };
         self.then.extend(command.map(|command| request(id, command)));
         let none = BTreeSet::new();
-        let flown = now.map_or(&none, |now| &now.rotations);
-        for rotation in flown.difference(rotations) {
+        let assigned = now.map_or(&none, |now| &now.rotations);
+        for rotation in assigned.difference(rotations) {
             self.then.push(request(id, Command::UnassignRotation(Some(*rotation))));
         }
-        for rotation in rotations.difference(flown) {
+        for rotation in rotations.difference(assigned) {
             self.then.push(request(AggregateId::Rotation(*rotation), Command::RequireRotation));
             self.then.push(request(id, Command::AddRotation(*rotation)));
         }

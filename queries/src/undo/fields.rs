@@ -166,12 +166,12 @@ pub(super) fn revert<T: Fields>(
     };
     let mut back = now.clone();
     for field in T::FIELDS {
-        let is_taken_back = match found {
+        let is_undone = match found {
             Some(found) if (field.is_same)(found, left) => true,
             Some(found) => (field.revert)(&RowVersions { found, left, now }, &mut back),
             None => (field.is_same)(left, now),
         };
-        if !is_taken_back {
+        if !is_undone {
             return Err(Conflict::Field(field.name));
         }
     }

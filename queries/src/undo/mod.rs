@@ -104,13 +104,13 @@ pub fn undo(
             let Some(work) = works.get_mut(&subject) else { continue };
             match back(&done, &work.back) {
                 Ok(back) => work.back = back,
-                Err(clash) => {
+                Err(conflict) => {
                     let since = |record: &Record| {
                         let is_own =
                             |it: &HistoryChange| Some(it.id) == record.metadata.transaction;
                         record.timestamp >= change.timestamp && !changes.iter().any(is_own)
                     };
-                    let changed = changed(snapshot, subject, &done, clash, &since)?;
+                    let changed = changed(snapshot, subject, &done, conflict, &since)?;
                     return Ok(Err(Obstacle::Changed(changed)));
                 }
             }
@@ -147,11 +147,11 @@ fn changed(
     snapshot: &Snapshot,
     subject: Subject,
     done: &SubjectChange,
-    clash: Conflict,
+    conflict: Conflict,
     since: &dyn Fn(&Record) -> bool,
 ) -> Result<Changed> {
     let name = obstacle::name(subject, &[&done.left, &done.found]);
-    let (what, field) = match clash {
+    let (what, field) = match conflict {
         Conflict::Field(field) => (format!("The {field} of {name} was changed later"), field),
         Conflict::Deleted => (format!("The {name} was deleted later"), ""),
         Conflict::Recreated => (format!("The {name} was created again later"), ""),

@@ -102,8 +102,8 @@ pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subj
             Subject::Airport(code) => State::Airport(snapshot.airport(code)?.map(airport)),
             Subject::Airplane(it) => {
                 let row = snapshot.airplane(it)?;
-                let flown = snapshot.rotations_of_airplane(it)?;
-                let rotations = flown.iter().map(|it| it.rotation);
+                let assigned = snapshot.rotations_of_airplane(it)?;
+                let rotations = assigned.iter().map(|it| it.rotation);
                 State::Airplane(row.map(|row| airplane(row, rotations)))
             }
             Subject::Rotation(id) => {

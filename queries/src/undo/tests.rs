@@ -88,9 +88,9 @@ impl World {
     /// Returns whether an airplane is assigned to a missing rotation. The model allows that, but SQL statements do not.
     fn has_dangling_assignment(&self) -> bool {
         let snapshot = self.follower.snapshot();
-        let flown = |it| snapshot.rotations_of_airplane(registration(it)).unwrap();
-        let mut flown = (0..3).flat_map(flown).map(|flown| flown.rotation);
-        flown.any(|rotation| snapshot.rotation(rotation).unwrap().is_none())
+        let assigned = |it| snapshot.rotations_of_airplane(registration(it)).unwrap();
+        let mut assigned = (0..3).flat_map(assigned).map(|assigned| assigned.rotation);
+        assigned.any(|rotation| snapshot.rotation(rotation).unwrap().is_none())
     }
 }
 

@@ -19,7 +19,7 @@ use rotabase_queries::optimize::optimize;
 use rotabase_queries::plan::Plan;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation::{
-    Access, Bound, Column, Index, Relation, RelationKind, RelationSchema, RowScan,
+    AccessPath, Bound, Column, Index, Relation, RelationKind, RelationSchema, RowScan,
 };
 use rotabase_queries::sql::{self, Bound as Statement};
 use rotabase_queries::types::{Datum, PgType, compare, text};
@@ -138,11 +138,11 @@ impl Relation for MemoryRelation {
     fn scan(
         &self,
         _context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let mut rows: Vec<&Vec<Datum>> = self.rows.iter().collect();
-        if let Access::Index { index, prefix, lower, upper, backward } = access {
+        if let AccessPath::Index { index, prefix, lower, upper, backward } = access {
             let index = &self.schema.indexes[*index];
             // As in a projection, an index omits rows that have a null in an indexed column.
             rows.retain(|row| index.columns.iter().all(|column| !row[*column].is_null()));

@@ -60,7 +60,7 @@ async fn open(path: &Path) -> Fallible<Node<Library>> {
         Box::new(|error| println!("the log failed: {error}")),
     )?;
     let config = NodeConfig::default();
-    let transport = Router::new().attach(config.machine.id);
+    let transport = Router::new().attach(config.node_address.id);
     let environment = Environment {
         store,
         transport,

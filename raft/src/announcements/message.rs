@@ -7,13 +7,13 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::varint::Reader;
 
 use crate::remote::codec::Codec;
-use crate::replica::type_config::{LeaderId, Machine, MachineId, ReplicaId, StoredMembership};
+use crate::replica::type_config::{LeaderId, NodeAddress, NodeId, ReplicaId, StoredMembership};
 use crate::shard::{CAUGHT_UP_ENTRIES, Shard};
 
 /// The state of all shards that one node leads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Announcement {
-    pub(crate) from: Machine,
+    pub(crate) from: NodeAddress,
     /// The sender's hybrid clock.
     pub(crate) clock: Timestamp,
     pub(crate) shards: Vec<ShardAnnouncement>,
@@ -27,7 +27,7 @@ pub(crate) struct ShardAnnouncement {
     /// The newest applied membership, if the leader has applied one.
     pub(crate) membership: Option<CommittedMembership>,
     /// The nodes whose learners are still copying the log.
-    pub(crate) catching_up: Vec<MachineId>,
+    pub(crate) catching_up: Vec<NodeId>,
     /// The index of the last applied entry.
     pub(crate) commit: LogIndex,
 }
@@ -43,7 +43,7 @@ pub(crate) struct CommittedMembership {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AnnouncedReplica {
     pub(crate) id: ReplicaId,
-    pub(crate) machine: MachineId,
+    pub(crate) node_id: NodeId,
     pub(crate) is_voter: bool,
 }
 
@@ -87,9 +87,9 @@ impl ShardAnnouncement {
 impl CommittedMembership {
     fn of(applied: &StoredMembership) -> Option<Self> {
         let membership = applied.membership();
-        let replica = |(id, machine): (&ReplicaId, &Machine)| AnnouncedReplica {
+        let replica = |(id, node_address): (&ReplicaId, &NodeAddress)| AnnouncedReplica {
             id: *id,
-            machine: machine.id,
+            node_id: node_address.id,
             is_voter: membership.get_joint_config().iter().any(|voters| voters.contains(id)),
         };
         let index = LogIndex(applied.log_id().as_ref()?.index);
@@ -97,11 +97,11 @@ impl CommittedMembership {
     }
 
     /// Returns the nodes of the voters, or those of the learners.
-    pub(super) fn machines(&self, voters: bool) -> Vec<MachineId> {
+    pub(super) fn node_ids(&self, voters: bool) -> Vec<NodeId> {
         let replicas = self.replicas.iter().filter(|replica| replica.is_voter == voters);
-        let mut machines: Vec<MachineId> = replicas.map(|replica| replica.machine).collect();
-        machines.sort_unstable();
-        machines
+        let mut node_ids: Vec<NodeId> = replicas.map(|replica| replica.node_id).collect();
+        node_ids.sort_unstable();
+        node_ids
     }
 }
 
@@ -151,12 +151,12 @@ impl Codec for CommittedMembership {
 impl Codec for AnnouncedReplica {
     fn put(&self, out: &mut Vec<u8>) {
         self.id.0.put(out);
-        self.machine.put(out);
+        self.node_id.put(out);
         self.is_voter.put(out);
     }
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let id = ReplicaId(Codec::get(from)?);
-        Ok(Self { id, machine: Codec::get(from)?, is_voter: Codec::get(from)? })
+        Ok(Self { id, node_id: Codec::get(from)?, is_voter: Codec::get(from)? })
     }
 }

@@ -24,7 +24,7 @@ use tokio::sync::watch;
 pub(crate) use self::message::AnnouncedReplica;
 pub(crate) use self::message::{Announcement, CommittedMembership, ShardAnnouncement};
 use crate::node::NodeInner;
-use crate::replica::type_config::{LeaderId, Machine, MachineId};
+use crate::replica::type_config::{LeaderId, NodeAddress, NodeId};
 use crate::shard::{Shard, ShardStatus};
 
 /// The announcements that a node has received, and the members to which it sends its own.
@@ -34,7 +34,7 @@ pub(crate) struct Announcements {
     /// Whether the cluster has write nodes. While it is unset, the request path skips all locks.
     is_active: AtomicBool,
     /// The other members, or none if the cluster has no write node.
-    recipients: watch::Sender<Vec<MachineId>>,
+    recipients: watch::Sender<Vec<NodeId>>,
     /// Fires when a newer membership arrives, and when the node closes.
     memberships: watch::Sender<()>,
 }
@@ -44,9 +44,9 @@ pub(crate) struct Announcements {
 struct Announced {
     leader_id: Option<LeaderId>,
     /// The node of `leader_id`. `None` once that node has stopped announcing the shard.
-    leader: Option<Machine>,
+    leader: Option<NodeAddress>,
     membership: Option<CommittedMembership>,
-    catching_up: Vec<MachineId>,
+    catching_up: Vec<NodeId>,
     commit: LogIndex,
 }
 
@@ -66,7 +66,7 @@ impl Announcements {
     }
 
     /// Sets the members that receive this node's announcements.
-    pub(crate) fn set_recipients(&self, recipients: Vec<MachineId>) {
+    pub(crate) fn set_recipients(&self, recipients: Vec<NodeId>) {
         self.is_active.store(!recipients.is_empty(), Ordering::Release);
         if *self.recipients.borrow() != recipients {
             self.recipients.send_replace(recipients);
@@ -111,7 +111,11 @@ impl Announcements {
     }
 
     /// Returns a shard's announced leader and its term, unless the local replica knows of a later term.
-    fn leader<D: Domain>(&self, shard: ShardId, here: Option<&Shard<D>>) -> Option<(Machine, u64)> {
+    fn leader<D: Domain>(
+        &self,
+        shard: ShardId,
+        here: Option<&Shard<D>>,
+    ) -> Option<(NodeAddress, u64)> {
         let replica = here.and_then(|here| here.group.raft());
         let local = replica.map(|replica| replica.server_metrics().borrow_watched().vote.leader_id);
         let known = self.shards[usize::from(shard.0)].read();
@@ -122,7 +126,7 @@ impl Announcements {
 
 impl Announced {
     /// Merges a leader's announcement. Returns whether it has a newer membership.
-    fn update(&mut self, from: &Machine, led: &ShardAnnouncement) -> bool {
+    fn update(&mut self, from: &NodeAddress, led: &ShardAnnouncement) -> bool {
         if Some(led.leader) >= self.leader_id {
             self.leader_id = Some(led.leader);
             self.leader = Some(from.clone());
@@ -141,11 +145,7 @@ impl Announced {
 
 impl<D: Domain> NodeInner<D> {
     /// Returns the node that leads a shard, if it is known and is another node. `here` is the local replica.
-    pub(crate) fn remote_leader(
-        &self,
-        shard: ShardId,
-        here: Option<&Shard<D>>,
-    ) -> Option<MachineId> {
+    pub(crate) fn remote_leader(&self, shard: ShardId, here: Option<&Shard<D>>) -> Option<NodeId> {
         let announced =
             self.announcements.is_active().then(|| self.announcements.leader(shard, here));
         let announced = announced.flatten().map(|(leader, _)| leader);
@@ -168,13 +168,13 @@ impl<D: Domain> NodeInner<D> {
         if let Some(newer) =
             self.announcements.membership(shard).filter(|it| Some(it.index) > local)
         {
-            (status.voters, status.learners) = (newer.machines(true), newer.machines(false));
+            (status.voters, status.learners) = (newer.node_ids(true), newer.node_ids(false));
         }
         status
     }
 
     /// Returns the nodes that are still copying the log of some shard.
-    pub(crate) fn nodes_catching_up(&self) -> BTreeSet<MachineId> {
+    pub(crate) fn nodes_catching_up(&self) -> BTreeSet<NodeId> {
         let mut nodes = BTreeSet::new();
         for (shard, known) in (0..).map(ShardId).zip(&self.announcements.shards) {
             if let Some(led) = self.shard(shard).and_then(|here| ShardAnnouncement::of(&here)) {
@@ -208,7 +208,7 @@ mod tests {
             catching_up: Vec::new(),
             commit: LogIndex(index),
         };
-        let from = Machine { id: MachineId(node), address: String::new() };
+        let from = NodeAddress { id: NodeId(node), address: String::new() };
         Announcement { from, clock: Timestamp(0), shards: led.map(shard).into_iter().collect() }
     }
 

@@ -18,7 +18,7 @@ use super::{Announcement, ShardAnnouncement};
 use crate::node::NodeInner;
 use crate::remote::codec::pack;
 use crate::remote::peer::PeerRequest;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::transport::CallFailure;
 
 /// The interval at which the task checks the local shards for changes.
@@ -83,14 +83,14 @@ pub(crate) async fn announce<D: Domain>(node: Weak<NodeInner<D>>) {
 /// Sends the state of the locally led shards to the members for which it is new or due, and returns that state.
 fn send_due<D: Domain>(
     node: &NodeInner<D>,
-    recipients: &mut BTreeMap<MachineId, Recipient>,
+    recipients: &mut BTreeMap<NodeId, Recipient>,
     previous: &[ShardAnnouncement],
 ) -> Vec<ShardAnnouncement> {
     let shards: Vec<_> = node.shards.iter().filter_map(|it| ShardAnnouncement::of(&it)).collect();
     let is_unchanged = shards.len() == previous.len()
         && shards.iter().zip(previous).all(|(now, before)| now.repeats(before));
     let encode = || {
-        let (from, clock) = (node.config.machine.clone(), node.clock.latest());
+        let (from, clock) = (node.config.node_address.clone(), node.clock.latest());
         pack(&PeerRequest::Announce(Announcement { from, clock, shards: shards.clone() }))
     };
     let (now, mut message) = (tokio::time::Instant::now(), None);

@@ -20,7 +20,7 @@ use crate::net::feature::Feature;
 use crate::net::{AdminHandler, Security, ask_as_guest};
 use crate::node_type::NodeType;
 use crate::remote::codec::{Codec, pack, unpack};
-use crate::replica::type_config::{Machine, MachineId};
+use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::shard::ShardStatus;
 
 /// The network time allowed for a response, in addition to the request's execution timeout.
@@ -58,23 +58,23 @@ pub enum AdminRequest {
     /// Return the cluster status.
     Status,
     /// Remove a member.
-    Remove(MachineId),
+    Remove(NodeId),
     /// Transfer a shard's leadership to a node.
-    Transfer(ShardId, MachineId),
+    Transfer(ShardId, NodeId),
     /// Set the number of voters per shard.
     Voters(u8),
     /// Move all votes away from a member.
-    Drain(MachineId),
+    Drain(NodeId),
     /// Allow a drained member to vote again.
-    Restore(MachineId),
+    Restore(NodeId),
     /// Replace one voter of a shard with another member.
     Move {
         /// The shard to change.
         shard: ShardId,
         /// The voter to replace.
-        from: MachineId,
+        from: NodeId,
         /// The new voter.
-        to: MachineId,
+        to: NodeId,
     },
     /// Return the node's clock reading and whether its disk is full. Older nodes reject this request.
     Condition,
@@ -114,9 +114,9 @@ pub struct Admission {
     /// The number of data shards.
     pub shards: u16,
     /// The id assigned to the new member.
-    pub machine: MachineId,
+    pub node_id: NodeId,
     /// The ids and addresses of all members, including the new one.
-    pub members: Vec<(MachineId, String)>,
+    pub members: Vec<(NodeId, String)>,
     /// The cluster's protocol level, or 0 if it is below [`Feature::StoredLevel`].
     pub level: u16,
 }
@@ -125,7 +125,7 @@ pub struct Admission {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
     /// The member's id.
-    pub machine: MachineId,
+    pub node_id: NodeId,
     /// The member's advertised address.
     pub address: String,
     /// Whether the reporting node is connected to the member.
@@ -140,7 +140,7 @@ pub struct MemberStatus {
 #[derive(Clone, Debug)]
 pub struct ClusterStatus {
     /// The reporting node.
-    pub machine: MachineId,
+    pub node_id: NodeId,
     /// The cluster ID.
     pub cluster: Uuid,
     /// The configured number of voters per shard.
@@ -174,10 +174,10 @@ impl ClusterStatus {
 pub async fn ask(
     address: &str,
     security: &dyn Security,
-    question: &AdminRequest,
+    request: &AdminRequest,
 ) -> io::Result<Result<AdminResponse, String>> {
-    let answer = ask_as_guest(address, security, &pack(question), DEADLINE + GRACE).await?;
-    unpack(&answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
+    let response = ask_as_guest(address, security, &pack(request), DEADLINE + GRACE).await?;
+    unpack(&response).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
 /// Asks the member at `seed` to admit this node to its cluster as a full node.
@@ -237,30 +237,30 @@ pub(super) struct AdminService {
 }
 
 impl AdminHandler for AdminService {
-    fn answer(&self, question: Bytes, version: u16) -> BoxFuture<'static, Bytes> {
+    fn respond(&self, request: Bytes, version: u16) -> BoxFuture<'static, Bytes> {
         let cluster = self.cluster.upgrade();
         Box::pin(async move {
-            let answer = match (cluster, unpack::<AdminRequest>(&question)) {
+            let response = match (cluster, unpack::<AdminRequest>(&request)) {
                 (None, _) => Err("the node is shutting down".to_owned()),
                 (_, Err(error)) => Err(error.to_string()),
-                (Some(cluster), Ok(question)) => cluster.answer(question, version).await,
+                (Some(cluster), Ok(request)) => cluster.respond(request, version).await,
             };
-            pack(&answer)
+            pack(&response)
         })
     }
 }
 
 impl Inner {
-    async fn answer(&self, question: AdminRequest, version: u16) -> Result<AdminResponse, String> {
-        if let Some(claim) = self.claimed.get().filter(|_| question != AdminRequest::Status) {
+    async fn respond(&self, request: AdminRequest, version: u16) -> Result<AdminResponse, String> {
+        if let Some(claim) = self.claimed.get().filter(|_| request != AdminRequest::Status) {
             return Err(format!("{claim}, but this node has lost its data: use another node"));
         }
         // The log of a rolled-back node must not serve as the source of a repair.
-        if let Some(rollback) = self.network.rollback().filter(|_| question != AdminRequest::Status)
+        if let Some(rollback) = self.network.rollback().filter(|_| request != AdminRequest::Status)
         {
             return Err(format!("{rollback}: use another node"));
         }
-        match question {
+        match request {
             AdminRequest::Join { address, token } => {
                 self.admit(Member { address, token }, NodeType::Full, version).await
             }
@@ -270,8 +270,8 @@ impl Inner {
             AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
             AdminRequest::Condition => Ok(AdminResponse::Condition(self.condition())),
             AdminRequest::Report => self.report().map(AdminResponse::Report),
-            AdminRequest::Remove(machine) => {
-                self.remove(machine).await.map(|()| AdminResponse::Done)
+            AdminRequest::Remove(node_id) => {
+                self.remove(node_id).await.map(|()| AdminResponse::Done)
             }
             AdminRequest::Transfer(_, to) if !self.view.state().members.contains_key(&to) => {
                 Err(format!("node {to} is not a member of the cluster"))
@@ -282,8 +282,8 @@ impl Inner {
                 data.transfer(shard, to).await.map(|()| AdminResponse::Done)
             }
             AdminRequest::Voters(voters) => self.run(Command::WantVoters(voters)).await,
-            AdminRequest::Drain(machine) => self.run(Command::Drain(machine)).await,
-            AdminRequest::Restore(machine) => self.run(Command::Restore(machine)).await,
+            AdminRequest::Drain(node_id) => self.run(Command::Drain(node_id)).await,
+            AdminRequest::Restore(node_id) => self.run(Command::Restore(node_id)).await,
             AdminRequest::Move { shard, from, to } => {
                 self.run(Command::MoveShard { shard, from, to }).await
             }
@@ -344,7 +344,7 @@ impl Inner {
         self.run(command).await?;
         let state = self.view.state();
         let admitted = state.members.iter().find(|(_, member)| member.token == token);
-        let (machine, _) =
+        let (node_id, _) =
             admitted.ok_or_else(|| "the node was admitted but is no longer a member".to_owned())?;
         let members =
             state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect();
@@ -352,7 +352,7 @@ impl Inner {
         Ok(AdminResponse::Admitted(Admission {
             cluster,
             shards,
-            machine: *machine,
+            node_id: *node_id,
             members,
             level,
         }))
@@ -360,16 +360,16 @@ impl Inner {
 
     pub(super) fn status(&self) -> ClusterStatus {
         let state = self.view.state();
-        let member = |(id, member): (&MachineId, &Member)| MemberStatus {
-            machine: *id,
+        let member = |(id, member): (&NodeId, &Member)| MemberStatus {
+            node_id: *id,
             address: member.address.clone(),
-            connected: *id == self.machine.id || self.network.reaches(*id),
+            connected: *id == self.node_address.id || self.network.reaches(*id),
             draining: state.draining.contains(id),
             node_type: state.node_type(*id),
         };
         let data = self.data.lock().clone();
         ClusterStatus {
-            machine: self.machine.id,
+            node_id: self.node_address.id,
             cluster: self.network.identity().0,
             voters: state.voters,
             members: state.members.iter().map(member).collect(),
@@ -396,9 +396,9 @@ impl Codec for AdminRequest {
                 node_type.put(out);
             }
             Self::Status => out.push(2),
-            Self::Remove(machine) => {
+            Self::Remove(node_id) => {
                 out.push(3);
-                machine.put(out);
+                node_id.put(out);
             }
             Self::Transfer(shard, to) => {
                 out.push(4);
@@ -406,13 +406,13 @@ impl Codec for AdminRequest {
                 to.put(out);
             }
             Self::Voters(voters) => out.extend_from_slice(&[5, *voters]),
-            Self::Drain(machine) => {
+            Self::Drain(node_id) => {
                 out.push(6);
-                machine.put(out);
+                node_id.put(out);
             }
-            Self::Restore(machine) => {
+            Self::Restore(node_id) => {
                 out.push(7);
-                machine.put(out);
+                node_id.put(out);
             }
             Self::Move { shard, from, to } => {
                 out.push(8);
@@ -512,7 +512,7 @@ impl Codec for Admission {
     fn put(&self, out: &mut Vec<u8>) {
         self.cluster.put(out);
         self.shards.put(out);
-        self.machine.put(out);
+        self.node_id.put(out);
         self.members.put(out);
         // A lower level admits releases that do not expect this field.
         if self.level >= Feature::StoredLevel.version() {
@@ -524,7 +524,7 @@ impl Codec for Admission {
         Ok(Self {
             cluster: Codec::get(from)?,
             shards: Codec::get(from)?,
-            machine: Codec::get(from)?,
+            node_id: Codec::get(from)?,
             members: Codec::get(from)?,
             level: if from.remaining() > 0 { Codec::get(from)? } else { 0 },
         })
@@ -533,7 +533,7 @@ impl Codec for Admission {
 
 impl Codec for MemberStatus {
     fn put(&self, out: &mut Vec<u8>) {
-        self.machine.put(out);
+        self.node_id.put(out);
         self.address.put(out);
         self.connected.put(out);
         self.draining.put(out);
@@ -541,7 +541,7 @@ impl Codec for MemberStatus {
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
-            machine: Codec::get(from)?,
+            node_id: Codec::get(from)?,
             address: Codec::get(from)?,
             connected: Codec::get(from)?,
             draining: Codec::get(from)?,
@@ -552,7 +552,7 @@ impl Codec for MemberStatus {
 
 impl Codec for ClusterStatus {
     fn put(&self, out: &mut Vec<u8>) {
-        self.machine.put(out);
+        self.node_id.put(out);
         self.cluster.put(out);
         out.push(self.voters);
         self.members.put(out);
@@ -562,7 +562,7 @@ impl Codec for ClusterStatus {
         self.removed.put(out);
         // The node types and absent shards follow only if there are any, so that older releases can read the rest.
         let write_nodes = self.members.iter().filter(|it| it.node_type == NodeType::Write);
-        let write_nodes: Vec<MachineId> = write_nodes.map(|member| member.machine).collect();
+        let write_nodes: Vec<NodeId> = write_nodes.map(|member| member.node_id).collect();
         let absent = self.shards.iter().filter(|status| !status.stored);
         let absent: Vec<ShardId> = absent.map(|status| status.shard).collect();
         if !write_nodes.is_empty() || !absent.is_empty() {
@@ -572,7 +572,7 @@ impl Codec for ClusterStatus {
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mut status = Self {
-            machine: Codec::get(from)?,
+            node_id: Codec::get(from)?,
             cluster: Codec::get(from)?,
             voters: from.byte()?,
             members: Codec::get(from)?,
@@ -582,8 +582,8 @@ impl Codec for ClusterStatus {
             removed: Codec::get(from)?,
         };
         if from.remaining() > 0 {
-            let (write_nodes, absent): (Vec<MachineId>, Vec<ShardId>) = Codec::get(from)?;
-            for member in status.members.iter_mut().filter(|it| write_nodes.contains(&it.machine)) {
+            let (write_nodes, absent): (Vec<NodeId>, Vec<ShardId>) = Codec::get(from)?;
+            for member in status.members.iter_mut().filter(|it| write_nodes.contains(&it.node_id)) {
                 member.node_type = NodeType::Write;
             }
             for shard in &mut status.shards {
@@ -611,7 +611,7 @@ impl Codec for ShardStatus {
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             shard: Codec::get(from)?,
-            leader: Option::<Machine>::get(from)?,
+            leader: Option::<NodeAddress>::get(from)?,
             leading: Codec::get(from)?,
             term: Codec::get(from)?,
             last_index: LogIndex::get(from)?,

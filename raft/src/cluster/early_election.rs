@@ -16,7 +16,7 @@ use openraft::raft::TransferLeaderRequest;
 use rotabase_engine::domain::Domain;
 
 use crate::node::NodeInner;
-use crate::replica::type_config::{MachineId, ReplicaId, Vote};
+use crate::replica::type_config::{NodeId, ReplicaId, Vote};
 use crate::shard::Shard;
 
 /// The maximum number of pre-vote attempts.
@@ -32,36 +32,36 @@ struct ExitedLeader {
     vote: Vote,
 }
 
-/// Starts an election in each shard led by `machine`, whose process has exited. Returns when each has a new leader or
+/// Starts an election in each shard led by `node_id`, whose process has exited. Returns when each has a new leader or
 /// term, or has run out of attempts.
-pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, machine: MachineId) {
-    let led = node.shards.iter().filter_map(|shard| Some((led_by(&shard, machine)?, shard)));
+pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, node_id: NodeId) {
+    let led = node.shards.iter().filter_map(|shard| Some((led_by(&shard, node_id)?, shard)));
     // An attempt must not restart the pre-vote before the responses to the previous one can arrive.
     let pause = PAUSE + node.config.timing.extra_round_trip();
-    let fitness = led.map(|(lost, shard)| stand(shard, machine, lost, pause));
+    let fitness = led.map(|(lost, shard)| stand(shard, node_id, lost, pause));
     let fitness: Vec<_> = fitness.collect();
     drop(node);
     join_all(fitness).await;
 }
 
-/// Returns the shard's leader if it is on `machine` and the local replica is a voter.
-fn led_by<D: Domain>(shard: &Shard<D>, machine: MachineId) -> Option<ExitedLeader> {
+/// Returns the shard's leader if it is on `node_id` and the local replica is a voter.
+fn led_by<D: Domain>(shard: &Shard<D>, node_id: NodeId) -> Option<ExitedLeader> {
     let metrics = shard.group.raft()?.server_metrics();
     let metrics = metrics.borrow_watched();
     let membership = metrics.membership_config.membership();
     let leader = metrics.current_leader?;
-    let is_there = membership.get_node(&leader)?.id == machine;
+    let is_there = membership.get_node(&leader)?.id == node_id;
     let votes = membership.voter_ids().any(|voter| voter == shard.replica_id);
     (is_there && votes).then(|| ExitedLeader { leader, vote: metrics.vote })
 }
 
 async fn stand<D: Domain>(
     shard: Arc<Shard<D>>,
-    machine: MachineId,
+    node_id: NodeId,
     lost: ExitedLeader,
     pause: Duration,
 ) {
-    tracing::info!(shard = shard.id.0, %machine, "starting an election: the leader's process has ended");
+    tracing::info!(shard = shard.id.0, %node_id, "starting an election: the leader's process has ended");
     let Some(replica) = shard.group.raft() else { return };
     // Simulate a transfer from the leader to itself. This ends its lease on this replica if its vote is still current.
     let handed = TransferLeaderRequest::new(lost.vote, lost.leader, None);
@@ -74,7 +74,7 @@ async fn stand<D: Domain>(
             return;
         }
         tokio::time::sleep(pause).await;
-        if led_by(&shard, machine).as_ref() != Some(&lost) {
+        if led_by(&shard, node_id).as_ref() != Some(&lost) {
             return;
         }
     }
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
     use crate::cluster::control::Control;
     use crate::node::{Environment, Node, NodeConfig};
-    use crate::replica::type_config::Machine;
+    use crate::replica::type_config::NodeAddress;
     use crate::shard::ShardStatus;
     use crate::storage::memory::{MemoryLog, MemoryStore};
     use crate::transport::router::Router;
@@ -125,16 +125,16 @@ mod tests {
         /// Starts three voters, and disables election timeouts once they have a leader.
         async fn start() -> Self {
             let (router, mut nodes) = (Router::new(), Vec::new());
-            let machine = |id: u32| Machine { id: MachineId(id), address: String::new() };
+            let node_address = |id: u32| NodeAddress { id: NodeId(id), address: String::new() };
             for id in 1..=3 {
                 let config = NodeConfig {
-                    machine: machine(id),
-                    voters: (1..=3).map(machine).collect(),
+                    node_address: node_address(id),
+                    voters: (1..=3).map(node_address).collect(),
                     ..NodeConfig::default()
                 };
                 let environment = Environment {
                     store: MemoryStore::new(MemoryLog::new(1)),
-                    transport: router.attach(MachineId(id)),
+                    transport: router.attach(NodeId(id)),
                     clock: Arc::new(Counting::default()),
                     random: Arc::new(Numbers(AtomicU64::new(u64::from(id)))),
                 };
@@ -150,16 +150,16 @@ mod tests {
             voters
         }
 
-        fn status(&self, machine: MachineId) -> ShardStatus {
-            let node = self.nodes.iter().find(|node| node.inner.config.machine.id == machine);
+        fn status(&self, node_id: NodeId) -> ShardStatus {
+            let node = self.nodes.iter().find(|node| node.inner.config.node_address.id == node_id);
             node.expect("a voter").status().remove(0)
         }
 
         /// Waits until all voters except `gone` agree on a leader. Returns the leader and its term.
-        async fn agreed(&self, gone: Option<MachineId>) -> (MachineId, u64) {
+        async fn agreed(&self, gone: Option<NodeId>) -> (NodeId, u64) {
             let until = tokio::time::Instant::now() + DEADLINE;
             loop {
-                let ids = self.nodes.iter().map(|node| node.inner.config.machine.id);
+                let ids = self.nodes.iter().map(|node| node.inner.config.node_address.id);
                 let known: Vec<_> = ids
                     .filter(|id| Some(*id) != gone)
                     .map(|id| self.status(id))
@@ -177,9 +177,9 @@ mod tests {
             }
         }
 
-        fn others(&self, machine: MachineId) -> Vec<Arc<NodeInner<Control>>> {
+        fn others(&self, node_id: NodeId) -> Vec<Arc<NodeInner<Control>>> {
             let inner = self.nodes.iter().map(|node| Arc::clone(&node.inner));
-            inner.filter(|node| node.config.machine.id != machine).collect()
+            inner.filter(|node| node.config.node_address.id != node_id).collect()
         }
 
         async fn shutdown(self) {
@@ -209,7 +209,7 @@ mod tests {
         elect_early(Arc::clone(&mistaken), known.0).await;
         assert_eq!(voters.agreed(None).await, known);
         // Wrongly reporting a follower's exit has no effect either.
-        elect_early(voters.others(known.0).remove(1), mistaken.config.machine.id).await;
+        elect_early(voters.others(known.0).remove(1), mistaken.config.node_address.id).await;
         assert_eq!(voters.agreed(None).await, known);
         drop(mistaken);
         voters.shutdown().await;

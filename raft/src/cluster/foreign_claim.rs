@@ -33,7 +33,7 @@ impl Cluster {
 impl Inner {
     /// Returns whether any node has joined since the cluster was bootstrapped.
     fn has_had_others(&self) -> bool {
-        self.view.state().last > BOOTSTRAP_NODE || self.machine.id != BOOTSTRAP_NODE
+        self.view.state().last > BOOTSTRAP_NODE || self.node_address.id != BOOTSTRAP_NODE
     }
 
     async fn watch_foreign_claims(self: Arc<Self>) {

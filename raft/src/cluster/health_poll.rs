@@ -11,7 +11,7 @@ use super::Inner;
 use super::admin::{AdminRequest, AdminResponse};
 use super::fitness::HealthReport;
 use crate::remote::codec::{pack, unpack};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The polling interval.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -26,7 +26,7 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_AT_START: Duration = Duration::from_millis(20);
 
 /// For each peer, how many microseconds its clock is ahead of the local one, and whether its disk is full.
-pub(super) type Conditions = BTreeMap<MachineId, (i64, bool)>;
+pub(super) type Conditions = BTreeMap<NodeId, (i64, bool)>;
 
 impl Inner {
     /// Returns this node's clock reading and disk state.
@@ -61,16 +61,16 @@ impl Inner {
     /// Polls all connected peers once. Returns `false` if there are peers and none responded.
     async fn poll_once(&self) -> bool {
         let state = self.view.state();
-        let others = state.members.keys().filter(|it| **it != self.machine.id);
-        let others: Vec<MachineId> = others.copied().collect();
+        let others = state.members.keys().filter(|it| **it != self.node_address.id);
+        let others: Vec<NodeId> = others.copied().collect();
         let reached = others.iter().copied().filter(|it| self.network.reaches(*it));
-        let answers = join_all(reached.map(|machine| self.ask(machine))).await;
-        let answers: Vec<_> = answers.into_iter().flatten().collect();
-        if answers.is_empty() && !others.is_empty() {
+        let responses = join_all(reached.map(|node_id| self.ask(node_id))).await;
+        let responses: Vec<_> = responses.into_iter().flatten().collect();
+        if responses.is_empty() && !others.is_empty() {
             return false;
         }
         let conditions: Conditions =
-            answers.into_iter().filter_map(|(machine, told)| Some((machine, told?))).collect();
+            responses.into_iter().filter_map(|(node_id, told)| Some((node_id, told?))).collect();
         let told: Vec<_> = conditions.values().copied().collect();
         *self.conditions.lock() = conditions;
         let seconds = || self.fitness.offset_microseconds() / 1_000_000;
@@ -89,22 +89,22 @@ impl Inner {
 
     /// Polls one peer for its clock offset and disk state. Returns `None` if the peer does not respond. The inner value
     /// is `None` if it rejects the request, as older releases do.
-    async fn ask(&self, machine: MachineId) -> Option<(MachineId, Option<(i64, bool)>)> {
+    async fn ask(&self, node_id: NodeId) -> Option<(NodeId, Option<(i64, bool)>)> {
         let before = self.fitness.clock().wall();
-        let asked = self.network.ask(machine, pack(&AdminRequest::Condition));
-        let answer = tokio::time::timeout(POLL_TIMEOUT, asked).await.ok()??;
+        let asked = self.network.ask(node_id, pack(&AdminRequest::Condition));
+        let response = tokio::time::timeout(POLL_TIMEOUT, asked).await.ok()??;
         let here = before.midpoint(self.fitness.clock().wall());
-        match unpack::<Result<AdminResponse, String>>(&answer) {
+        match unpack::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Condition(condition))) => {
                 let ahead = condition.now_microseconds.saturating_sub(here);
-                Some((machine, Some((ahead, condition.is_full))))
+                Some((node_id, Some((ahead, condition.is_full))))
             }
-            _ => Some((machine, None)),
+            _ => Some((node_id, None)),
         }
     }
 
     /// Returns the peers that should not lead, because their clock appears wrong or their disk is full.
-    pub(super) fn unfit(&self) -> Vec<MachineId> {
+    pub(super) fn unfit(&self) -> Vec<NodeId> {
         let right = self.fitness.offset_microseconds().saturating_neg();
         let is_unfit = |(ahead, is_full): &(i64, bool)| {
             *is_full
@@ -114,7 +114,7 @@ impl Inner {
                     .differ(*ahead, if self.fitness.yields() { right } else { 0 })
         };
         let conditions = self.conditions.lock();
-        conditions.iter().filter(|(_, it)| is_unfit(it)).map(|(machine, _)| *machine).collect()
+        conditions.iter().filter(|(_, it)| is_unfit(it)).map(|(node_id, _)| *node_id).collect()
     }
 
     /// Transfers this node's leaderships if its clock is untrusted, or if its disk is full and a peer has free space.
@@ -129,7 +129,7 @@ impl Inner {
         }
         let unfit = self.unfit();
         for (node, _) in self.nodes(&self.view.state()) {
-            node.hand_over(&unfit, &*self.network).await;
+            node.transfer_leadership(&unfit, &*self.network).await;
         }
     }
 }

@@ -26,7 +26,7 @@ use crate::node_type::{NODE_TYPE, NodeType};
 use crate::remote::codec::Codec;
 use crate::replica::placed::PLACED;
 use crate::replica::records;
-use crate::replica::type_config::{LogId, MachineId, RaftEntry};
+use crate::replica::type_config::{LogId, NodeId, RaftEntry};
 use crate::storage::aggregate_source::Store;
 use crate::storage::directory::DirectoryStore;
 
@@ -102,7 +102,7 @@ pub struct RepairSource {
     /// The type of this node. A write node has no term for the shards that it does not store.
     node_type: NodeType,
     /// The member with the newest log of each shard, and the last entry that it had then.
-    newest: BTreeMap<ShardId, (MachineId, Option<LogId>)>,
+    newest: BTreeMap<ShardId, (NodeId, Option<LogId>)>,
     /// The caller cancels the repair by dropping the last strong reference.
     wanted: Weak<()>,
 }
@@ -112,7 +112,7 @@ impl RepairSource {
     /// has no strong references.
     pub fn new(
         mut members: Members,
-        here: MachineId,
+        here: NodeId,
         security: Arc<dyn Security>,
         wanted: Weak<()>,
     ) -> Self {
@@ -128,7 +128,7 @@ impl RepairSource {
     }
 
     /// Returns the members that may store a shard. A write node is omitted if no reachable member lists it as a replica.
-    fn possible_replicas(&self, shard: ShardId) -> Vec<MachineId> {
+    fn possible_replicas(&self, shard: ShardId) -> Vec<NodeId> {
         let status = |address: &String| match self.runtime.block_on(ask(
             address,
             &*self.security,
@@ -138,47 +138,47 @@ impl RepairSource {
             _ => None,
         };
         let statuses: Vec<ClusterStatus> = self.members.values().filter_map(status).collect();
-        let may_store = |machine: &MachineId| {
-            statuses.is_empty() || statuses.iter().any(|status| may_store(status, *machine, shard))
+        let may_store = |node_id: &NodeId| {
+            statuses.is_empty() || statuses.iter().any(|status| may_store(status, *node_id, shard))
         };
         self.members.keys().copied().filter(may_store).collect()
     }
 
     /// Reads from the member with the newest log of a shard, and chooses that member on the first call.
     fn read_newest(&mut self, shard: ShardId, from: LogIndex) -> Result<LoggedRows, StoreError> {
-        if let Some((machine, last)) = self.newest.get(&shard) {
-            let rows = self.ask(*machine, shard, from)?;
+        if let Some((node_id, last)) = self.newest.get(&shard) {
+            let rows = self.ask(*node_id, shard, from)?;
             // A write node may have deleted the shard since it was chosen.
             if rows.last >= *last {
                 return Ok(rows);
             }
         }
-        let machines = self.possible_replicas(shard);
-        let answers = machines.into_iter().map(|it| Ok((it, self.ask(it, shard, from)?)));
-        let answers = answers.collect::<Result<Vec<_>, StoreError>>()?;
-        let newest = answers.into_iter().max_by_key(|(_, rows)| rows.last);
-        let Some((machine, rows)) = newest else { return Ok(LoggedRows::default()) };
-        self.newest.insert(shard, (machine, rows.last));
+        let node_ids = self.possible_replicas(shard);
+        let responses = node_ids.into_iter().map(|it| Ok((it, self.ask(it, shard, from)?)));
+        let responses = responses.collect::<Result<Vec<_>, StoreError>>()?;
+        let newest = responses.into_iter().max_by_key(|(_, rows)| rows.last);
+        let Some((node_id, rows)) = newest else { return Ok(LoggedRows::default()) };
+        self.newest.insert(shard, (node_id, rows.last));
         Ok(rows)
     }
 
     fn ask(
         &self,
-        machine: MachineId,
+        node_id: NodeId,
         shard: ShardId,
         from: LogIndex,
     ) -> Result<LoggedRows, StoreError> {
-        let address = &self.members[&machine];
-        let question = AdminRequest::Rows { shard, from };
+        let address = &self.members[&node_id];
+        let request = AdminRequest::Rows { shard, from };
         loop {
-            let asked = ask(address, &*self.security, &question);
+            let asked = ask(address, &*self.security, &request);
             let why = match self.runtime.block_on(asked) {
                 Ok(Ok(AdminResponse::Rows(rows))) => return Ok(rows),
                 Ok(Ok(_)) => "unexpected response from the other node".to_owned(),
                 Ok(Err(refusal)) => refusal,
                 Err(error) => error.to_string(),
             };
-            tracing::warn!(%machine, address, shard = shard.0, why, "waiting for log entries from other nodes");
+            tracing::warn!(%node_id, address, shard = shard.0, why, "waiting for log entries from other nodes");
             if self.wanted.strong_count() == 0 {
                 return Err(StoreError::Io("the node was stopped".to_owned()));
             }
@@ -188,13 +188,13 @@ impl RepairSource {
 }
 
 /// Returns whether a node may have a replica of a shard, judging by one member's status.
-fn may_store(status: &ClusterStatus, machine: MachineId, shard: ShardId) -> bool {
+fn may_store(status: &ClusterStatus, node_id: NodeId, shard: ShardId) -> bool {
     let mut members = status.members.iter();
-    let is_write_node = members.any(|it| it.machine == machine && it.node_type == NodeType::Write);
+    let is_write_node = members.any(|it| it.node_id == node_id && it.node_type == NodeType::Write);
     let known = status.shards.get(usize::from(shard.0)).filter(|it| it.leader.is_some());
     let is_listed =
-        known.is_none_or(|it| it.voters.contains(&machine) || it.learners.contains(&machine));
-    let is_target = status.placement.of(shard).is_none_or(|voters| voters.contains(&machine));
+        known.is_none_or(|it| it.voters.contains(&node_id) || it.learners.contains(&node_id));
+    let is_target = status.placement.of(shard).is_none_or(|voters| voters.contains(&node_id));
     !is_write_node || is_listed || is_target
 }
 

@@ -13,7 +13,7 @@ use super::control::ClusterState;
 use super::voter_placement::Voters;
 use super::{ClusterNetwork, DEADLINE, LoggedRows, log_repair, manager};
 use crate::node::Node;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::shard::ShardStatus;
 
 /// How long a node may take to catch up. It outlasts an election.
@@ -35,21 +35,21 @@ pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
     fn balance<'a>(
         &'a self,
         voters: &'a [Voters],
-        unfit: &'a [MachineId],
+        unfit: &'a [NodeId],
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool>;
 
-    /// Transfers the leaderships of `machine` to other reachable voters, where possible.
+    /// Transfers the leaderships of `node_id` to other reachable voters, where possible.
     fn transfer_from<'a>(
         &'a self,
-        machine: MachineId,
+        node_id: NodeId,
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, ()>;
 
     /// Transfers this node's leaderships to reachable voters not in `unfit`.
-    fn hand_over<'a>(
+    fn transfer_leadership<'a>(
         &'a self,
-        unfit: &'a [MachineId],
+        unfit: &'a [NodeId],
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, ()>;
 
@@ -63,10 +63,10 @@ pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
     fn retire(&self);
 
     /// Sets the members to which the node announces the shards that it leads.
-    fn announce_to(&self, members: Vec<MachineId>);
+    fn announce_to(&self, members: Vec<NodeId>);
 
     /// Transfers a shard's leadership to node `to`.
-    fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>>;
+    fn transfer(&self, shard: ShardId, to: NodeId) -> BoxFuture<'_, Result<(), String>>;
 
     /// Returns the status of each shard.
     fn status(&self) -> Vec<ShardStatus>;
@@ -83,31 +83,31 @@ impl<D: Domain> ManagedNode for Node<D> {
         write_nodes: &'a Voters,
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool> {
-        manager::reconcile(self, state, voters, write_nodes, |machine| network.reaches(machine))
+        manager::reconcile(self, state, voters, write_nodes, |node_id| network.reaches(node_id))
             .boxed()
     }
 
     fn balance<'a>(
         &'a self,
         voters: &'a [Voters],
-        unfit: &'a [MachineId],
+        unfit: &'a [NodeId],
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool> {
-        let can_lead = |machine| network.reaches(machine) && !unfit.contains(&machine);
+        let can_lead = |node_id| network.reaches(node_id) && !unfit.contains(&node_id);
         manager::balance(self, voters, can_lead).boxed()
     }
 
-    fn hand_over<'a>(
+    fn transfer_leadership<'a>(
         &'a self,
-        unfit: &'a [MachineId],
+        unfit: &'a [NodeId],
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, ()> {
         async move {
-            let here = self.inner.config.machine.id;
+            let here = self.inner.config.node_address.id;
             for status in Self::status(self) {
                 let leads = status.leader.is_some_and(|leader| leader.id == here);
                 let can_lead =
-                    |it: &MachineId| *it != here && network.reaches(*it) && !unfit.contains(it);
+                    |it: &NodeId| *it != here && network.reaches(*it) && !unfit.contains(it);
                 let other = status.voters.into_iter().find(can_lead);
                 if let Some(other) = other.filter(|_| leads)
                     && let Err(error) = self.transfer_local(status.shard, other).await
@@ -139,7 +139,7 @@ impl<D: Domain> ManagedNode for Node<D> {
         self.inner.log.is_full()
     }
 
-    fn announce_to(&self, members: Vec<MachineId>) {
+    fn announce_to(&self, members: Vec<NodeId>) {
         self.inner.announcements.set_recipients(members);
     }
 
@@ -149,15 +149,15 @@ impl<D: Domain> ManagedNode for Node<D> {
 
     fn transfer_from<'a>(
         &'a self,
-        machine: MachineId,
+        node_id: NodeId,
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, ()> {
         async move {
             for status in Self::status(self) {
-                let led = status.leader.is_some_and(|leader| leader.id == machine);
-                let here = self.inner.config.machine.id;
-                let there = |it: &MachineId| *it == here || network.reaches(*it);
-                let mut others = status.voters.into_iter().filter(|voter| *voter != machine);
+                let led = status.leader.is_some_and(|leader| leader.id == node_id);
+                let here = self.inner.config.node_address.id;
+                let there = |it: &NodeId| *it == here || network.reaches(*it);
+                let mut others = status.voters.into_iter().filter(|voter| *voter != node_id);
                 let other = others.find(there);
                 if let Some(other) = other.filter(|_| led)
                     && let Err(error) = self.transfer_leader(status.shard, other).await
@@ -169,7 +169,7 @@ impl<D: Domain> ManagedNode for Node<D> {
         .boxed()
     }
 
-    fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>> {
+    fn transfer(&self, shard: ShardId, to: NodeId) -> BoxFuture<'_, Result<(), String>> {
         async move {
             if shard.0 >= self.shards() {
                 return Err(format!("shard {shard} does not exist"));

@@ -29,7 +29,7 @@ use super::control::ClusterState;
 use super::voter_placement::Voters;
 use crate::node::Node;
 use crate::placement::{first_replica_id, placed_replica_id};
-use crate::replica::type_config::{Machine, MachineId, ReplicaId};
+use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId};
 use crate::shard::{CAUGHT_UP_ENTRIES, Shard};
 
 /// The timeout of one membership change, after which the shard is reassessed.
@@ -41,7 +41,7 @@ const UNEVEN: usize = 2;
 /// The difference that triggers a transfer while a voter is unreachable.
 const UNEVEN_WHILE_LOST: usize = 4;
 
-type MembershipChange = ChangeMembers<ReplicaId, Machine>;
+type MembershipChange = ChangeMembers<ReplicaId, NodeAddress>;
 
 /// A shard's replicas as its leader sees them.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ struct Replicas {
     index: LogIndex,
     joint: bool,
     voters: BTreeSet<ReplicaId>,
-    machines: BTreeMap<ReplicaId, MachineId>,
+    node_ids: BTreeMap<ReplicaId, NodeId>,
     /// The replicas that have caught up, including the leader.
     caught_up: BTreeSet<ReplicaId>,
 }
@@ -61,9 +61,9 @@ struct Replicas {
 #[derive(Debug, PartialEq, Eq)]
 enum MembershipStep {
     Vote(BTreeSet<ReplicaId>),
-    Learn(ReplicaId, Machine),
+    Learn(ReplicaId, NodeAddress),
     Drop(BTreeSet<ReplicaId>),
-    Hand(MachineId),
+    Hand(NodeId),
 }
 
 impl MembershipStep {
@@ -115,7 +115,7 @@ impl Replicas {
             index: LogIndex(metrics.membership_config.log_id().as_ref().map_or(0, |it| it.index)),
             joint: membership.get_joint_config().len() > 1,
             voters: membership.get_joint_config().last().cloned().unwrap_or_default(),
-            machines: membership.nodes().map(|(id, machine)| (*id, machine.id)).collect(),
+            node_ids: membership.nodes().map(|(id, node_address)| (*id, node_address.id)).collect(),
             caught_up: caught_up.collect(),
         })
     }
@@ -124,7 +124,7 @@ impl Replicas {
     fn next(
         &self,
         wanted: TargetMembership<'_>,
-        reaches: impl Fn(MachineId) -> bool,
+        reaches: impl Fn(NodeId) -> bool,
     ) -> Option<MembershipStep> {
         if self.joint {
             return Some(MembershipStep::Vote(self.voters.clone()));
@@ -141,33 +141,36 @@ impl Replicas {
     fn next_learners(
         &self,
         wanted: TargetMembership<'_>,
-        reaches: impl Fn(MachineId) -> bool,
+        reaches: impl Fn(NodeId) -> bool,
     ) -> Option<MembershipStep> {
         let TargetMembership { state, voters, write_nodes, catching_up } = wanted;
-        let needs_replica = |machine: &MachineId| {
-            !write_nodes.contains(machine) || voters.is_some_and(|voters| voters.contains(machine))
+        let needs_replica = |node_id: &NodeId| {
+            !write_nodes.contains(node_id) || voters.is_some_and(|voters| voters.contains(node_id))
         };
-        let is_kept = |replica: &ReplicaId, machine: &MachineId| {
+        let is_kept = |replica: &ReplicaId, node_id: &NodeId| {
             // A leader without a vote keeps its replica until it has transferred the leadership.
-            let is_needed = needs_replica(machine) || *replica == self.here;
-            self.voters.contains(replica) || (state.members.contains_key(machine) && is_needed)
+            let is_needed = needs_replica(node_id) || *replica == self.here;
+            self.voters.contains(replica) || (state.members.contains_key(node_id) && is_needed)
         };
-        let gone = self.machines.iter().filter(|(replica, machine)| !is_kept(replica, machine));
+        let gone = self.node_ids.iter().filter(|(replica, node_id)| !is_kept(replica, node_id));
         let gone: BTreeSet<ReplicaId> = gone.map(|(replica, _)| *replica).collect();
         if !gone.is_empty() {
             return Some(MembershipStep::Drop(gone));
         }
-        let (id, member) = state.members.iter().find(|(machine, _)| {
-            let has_replica = self.machines.values().any(|it| it == *machine);
-            let is_busy = write_nodes.contains(machine) && catching_up.contains(machine);
-            !has_replica && needs_replica(machine) && !is_busy && reaches(**machine)
+        let (id, member) = state.members.iter().find(|(node_id, _)| {
+            let has_replica = self.node_ids.values().any(|it| it == *node_id);
+            let is_busy = write_nodes.contains(node_id) && catching_up.contains(node_id);
+            !has_replica && needs_replica(node_id) && !is_busy && reaches(**node_id)
         })?;
         let replica = if write_nodes.contains(id) {
             placed_replica_id(*id, self.index)
         } else {
             first_replica_id(*id, self.shard)
         };
-        Some(MembershipStep::Learn(replica, Machine { id: *id, address: member.address.clone() }))
+        Some(MembershipStep::Learn(
+            replica,
+            NodeAddress { id: *id, address: member.address.clone() },
+        ))
     }
 
     /// Returns the next step toward the target voters, if one is possible now.
@@ -175,24 +178,24 @@ impl Replicas {
         &self,
         state: &ClusterState,
         target: &Voters,
-        reaches: impl Fn(MachineId) -> bool,
+        reaches: impl Fn(NodeId) -> bool,
     ) -> Option<MembershipStep> {
         let is_target =
-            |it: &ReplicaId| self.machines.get(it).is_some_and(|machine| target.contains(machine));
-        let reached = |it: &ReplicaId| self.machines.get(it).copied().is_some_and(&reaches);
+            |it: &ReplicaId| self.node_ids.get(it).is_some_and(|node_id| target.contains(node_id));
+        let reached = |it: &ReplicaId| self.node_ids.get(it).copied().is_some_and(&reaches);
         let ready = |it: &ReplicaId| {
             self.voters.contains(it) || (self.caught_up.contains(it) && reached(it))
         };
         let mut next: BTreeSet<ReplicaId> =
-            self.machines.keys().filter(|it| is_target(it) && ready(it)).copied().collect();
+            self.node_ids.keys().filter(|it| is_target(it) && ready(it)).copied().collect();
         let (complete, leads_on) = (next.len() == target.len(), is_target(&self.here));
         if complete && !leads_on {
             let successor = next
                 .iter()
                 .find(|it| self.voters.contains(it) && self.caught_up.contains(it) && reached(it));
             // The successor will demote this replica.
-            if let Some(machine) = successor.and_then(|it| self.machines.get(it)) {
-                return Some(MembershipStep::Hand(*machine));
+            if let Some(node_id) = successor.and_then(|it| self.node_ids.get(it)) {
+                return Some(MembershipStep::Hand(*node_id));
             }
             // A leader that lost its vote by leaving a joint configuration keeps leading until a successor is ready.
             if next.iter().any(|it| self.voters.contains(it)) {
@@ -222,9 +225,9 @@ impl Replicas {
         is_target: impl Fn(&ReplicaId) -> bool,
     ) -> Vec<ReplicaId> {
         let rank = |replica: &ReplicaId| {
-            let machine = self.machines.get(replica);
-            let is_member = machine.is_some_and(|it| state.members.contains_key(it));
-            let leaves = machine.is_none_or(|it| state.draining.contains(it));
+            let node_id = self.node_ids.get(replica);
+            let is_member = node_id.is_some_and(|it| state.members.contains_key(it));
+            let leaves = node_id.is_none_or(|it| state.draining.contains(it));
             (*replica != self.here, !is_member, leaves, *replica)
         };
         let mut others: Vec<ReplicaId> =
@@ -242,7 +245,7 @@ pub(super) async fn reconcile<D: Domain>(
     state: &ClusterState,
     voters: &[Voters],
     write_nodes: &Voters,
-    reaches: impl Fn(MachineId) -> bool + Copy,
+    reaches: impl Fn(NodeId) -> bool + Copy,
 ) -> bool {
     let mut changed = false;
     let mut catching_up =
@@ -270,8 +273,8 @@ async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep)
     raft.runtime_config().tick(true);
     let change = async {
         let changed = match step {
-            MembershipStep::Learn(replica, machine) => {
-                raft.add_learner(replica, machine, false).await
+            MembershipStep::Learn(replica, node_id) => {
+                raft.add_learner(replica, node_id, false).await
             }
             MembershipStep::Vote(voters) => {
                 raft.change_membership(MembershipChange::ReplaceAllVoters(voters), true).await
@@ -279,8 +282,8 @@ async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep)
             MembershipStep::Drop(replicas) => {
                 raft.change_membership(MembershipChange::RemoveNodes(replicas), false).await
             }
-            MembershipStep::Hand(machine) => {
-                let handed = node.transfer_local(shard.id, machine).await;
+            MembershipStep::Hand(node_id) => {
+                let handed = node.transfer_local(shard.id, node_id).await;
                 return handed.map_err(|error| error.to_string());
             }
         };
@@ -299,17 +302,17 @@ async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep)
 pub(super) async fn balance<D: Domain>(
     node: &Node<D>,
     voters: &[Voters],
-    reaches: impl Fn(MachineId) -> bool,
+    reaches: impl Fn(NodeId) -> bool,
 ) -> bool {
-    let here = node.inner.config.machine.id;
-    let mut led: BTreeMap<MachineId, usize> = BTreeMap::new();
+    let here = node.inner.config.node_address.id;
+    let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
     for status in node.status() {
         // The balance is unknown while a shard has no leader.
         let Some(leader) = status.leader else { return false };
         *led.entry(leader.id).or_default() += 1;
     }
     let own = led.get(&here).copied().unwrap_or(0);
-    let lost = voters.iter().flatten().any(|machine| *machine != here && !reaches(*machine));
+    let lost = voters.iter().flatten().any(|node_id| *node_id != here && !reaches(*node_id));
     let uneven = if lost { UNEVEN_WHILE_LOST } else { UNEVEN };
     let mut candidates: Vec<_> = node.inner.shards.iter().filter(|shard| shard.leads()).collect();
     // Transfer the oldest leadership first, so that an operator's recent transfer is not undone.
@@ -321,9 +324,9 @@ pub(super) async fn balance<D: Domain>(
             .voters
             .iter()
             .filter(|it| **it != replicas.here && replicas.caught_up.contains(it))
-            .filter_map(|it| replicas.machines.get(it).copied())
-            .filter(|machine| stays.is_none_or(|it| it.contains(machine)) && reaches(*machine))
-            .min_by_key(|machine| led.get(machine).copied().unwrap_or(0));
+            .filter_map(|it| replicas.node_ids.get(it).copied())
+            .filter(|node_id| stays.is_none_or(|it| it.contains(node_id)) && reaches(*node_id))
+            .min_by_key(|node_id| led.get(node_id).copied().unwrap_or(0));
         let Some(to) = other else { continue };
         if led.get(&to).copied().unwrap_or(0) + uneven <= own {
             tracing::info!(shard = shard.id.0, %to, "transferring leadership");
@@ -338,23 +341,23 @@ mod tests {
     use super::*;
     use crate::cluster::control::Member;
 
-    fn replica(machine: u32) -> ReplicaId {
-        first_replica_id(MachineId(machine), ShardId(0))
+    fn replica(node_id: u32) -> ReplicaId {
+        first_replica_id(NodeId(node_id), ShardId(0))
     }
 
-    fn ids(machines: &[u32]) -> BTreeSet<ReplicaId> {
-        machines.iter().copied().map(replica).collect()
+    fn ids(node_ids: &[u32]) -> BTreeSet<ReplicaId> {
+        node_ids.iter().copied().map(replica).collect()
     }
 
     fn replicas(voters: &[u32], learners: &[u32]) -> Replicas {
-        let machines = voters.iter().chain(learners).map(|it| (replica(*it), MachineId(*it)));
+        let node_ids = voters.iter().chain(learners).map(|it| (replica(*it), NodeId(*it)));
         Replicas {
             shard: ShardId(0),
             here: replica(voters[0]),
             index: LogIndex(9),
             joint: false,
             voters: ids(voters),
-            machines: machines.collect(),
+            node_ids: node_ids.collect(),
             caught_up: ids(voters),
         }
     }
@@ -362,13 +365,13 @@ mod tests {
     fn state(members: &[u32]) -> ClusterState {
         let member = |id: &u32| {
             let member = Member { address: format!("host{id}:1"), token: u64::from(*id) };
-            (MachineId(*id), member)
+            (NodeId(*id), member)
         };
         ClusterState { members: members.iter().map(member).collect(), ..ClusterState::default() }
     }
 
-    fn places(machines: &[u32]) -> Voters {
-        machines.iter().copied().map(MachineId).collect()
+    fn places(node_ids: &[u32]) -> Voters {
+        node_ids.iter().copied().map(NodeId).collect()
     }
 
     fn target_of<'a>(state: &'a ClusterState, voters: Option<&'a Voters>) -> TargetMembership<'a> {
@@ -382,8 +385,8 @@ mod tests {
         replicas.next(target_of(&state, Some(&target)), |_| true)
     }
 
-    fn caught_up(mut replicas: Replicas, machines: &[u32]) -> Replicas {
-        replicas.caught_up.extend(ids(machines));
+    fn caught_up(mut replicas: Replicas, node_ids: &[u32]) -> Replicas {
+        replicas.caught_up.extend(ids(node_ids));
         replicas
     }
 
@@ -392,7 +395,7 @@ mod tests {
         let mut replicas = caught_up(replicas(&[2, 3, 4], &[1]), &[1, 2, 3, 4]);
         replicas.here = replica(1);
         let next = step(&replicas, &[1, 2, 3, 4], &[2, 3, 4]);
-        assert_eq!(next, Some(MembershipStep::Hand(MachineId(2))));
+        assert_eq!(next, Some(MembershipStep::Hand(NodeId(2))));
     }
 
     #[test]
@@ -405,7 +408,7 @@ mod tests {
         );
         let (cluster, voters) = (state(members), places(target));
         let wanted = target_of(&cluster, Some(&voters));
-        let third = replicas(&[1], &[]).next(wanted, |machine| machine == MachineId(3));
+        let third = replicas(&[1], &[]).next(wanted, |node_id| node_id == NodeId(3));
         assert!(
             matches!(third, Some(MembershipStep::Learn(it, _)) if it == replica(3)),
             "{third:?}"
@@ -428,7 +431,7 @@ mod tests {
         assert_eq!(step(&ready, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 4]))));
         let (cluster, voters) = (state(members), places(target));
         let wanted = target_of(&cluster, Some(&voters));
-        assert_eq!(ready.next(wanted, |it| it != MachineId(4)), None, "it is gone again");
+        assert_eq!(ready.next(wanted, |it| it != NodeId(4)), None, "it is gone again");
         assert_eq!(step(&replicas(&[1, 2, 4], &[3]), members, target), None, "it learns on");
     }
 
@@ -446,12 +449,9 @@ mod tests {
     #[test]
     fn outgoing_leader_transfers_to_a_remaining_voter() {
         let moved = caught_up(replicas(&[1, 2, 3], &[4]), &[4]);
-        assert_eq!(
-            step(&moved, &[1, 2, 3, 4], &[2, 3, 4]),
-            Some(MembershipStep::Hand(MachineId(2)))
-        );
+        assert_eq!(step(&moved, &[1, 2, 3, 4], &[2, 3, 4]), Some(MembershipStep::Hand(NodeId(2))));
         let fewer = replicas(&[1, 2, 3], &[]);
-        assert_eq!(step(&fewer, &[1, 2, 3], &[3]), Some(MembershipStep::Hand(MachineId(3))));
+        assert_eq!(step(&fewer, &[1, 2, 3], &[3]), Some(MembershipStep::Hand(NodeId(3))));
         // All three voters are replaced one by one, as their replacements catch up.
         let all = caught_up(replicas(&[1, 2, 3], &[4, 5, 6]), &[5]);
         let members = &[1, 2, 3, 4, 5, 6];
@@ -466,7 +466,7 @@ mod tests {
         assert_eq!(step(&ready, &[1, 2], &[2]), Some(MembershipStep::Vote(ids(&[1, 2]))));
         assert_eq!(
             step(&replicas(&[1, 2], &[]), &[1, 2], &[2]),
-            Some(MembershipStep::Hand(MachineId(2)))
+            Some(MembershipStep::Hand(NodeId(2)))
         );
         assert_eq!(
             step(&replicas(&[2, 1], &[]), &[1, 2], &[2]),
@@ -489,7 +489,7 @@ mod tests {
         assert_eq!(next(&without, &[1, 2, 3], &[]), None);
         assert_eq!(next(&without, &[1, 2, 4], &[4]), None);
         let added = next(&without, &[1, 2, 4], &[]);
-        let id = placed_replica_id(MachineId(4), without.index);
+        let id = placed_replica_id(NodeId(4), without.index);
         assert!(matches!(added, Some(MembershipStep::Learn(it, _)) if it == id), "{added:?}");
         let demoted = replicas(&[1, 2, 3], &[4]);
         assert_eq!(next(&demoted, &[1, 2, 3], &[]), Some(MembershipStep::Drop(ids(&[4]))));

@@ -63,14 +63,14 @@ use crate::net::feature::Feature;
 use crate::net::{AdminHandler, Claim, Members, Rollback, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
-use crate::replica::type_config::{Machine, MachineId};
+use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::request::Request;
 use crate::runtime;
 use crate::storage::aggregate_source::Store;
 use crate::transport::Transport;
 
 /// The id of the node that bootstraps a cluster. All other nodes join it.
-pub const BOOTSTRAP_NODE: MachineId = MachineId(1);
+pub const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
 /// The network space of the data node. A space is a number that tags messages, so that the data node and the control
 /// node can share connections.
@@ -92,7 +92,7 @@ const DEADLINE: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 pub struct ClusterOptions {
     /// This node's id and advertised address.
-    pub machine: Machine,
+    pub node_address: NodeAddress,
     /// The members reported at join time. They are used until the system shard has replicated to this node.
     pub members: Members,
     /// Raft's heartbeat and election timeouts.
@@ -109,7 +109,7 @@ pub struct Cluster {
 
 #[derive(Debug)]
 struct Inner {
-    machine: Machine,
+    node_address: NodeAddress,
     network: Arc<dyn ClusterNetwork>,
     control: Node<Control>,
     view: Arc<View>,
@@ -137,14 +137,14 @@ impl Cluster {
         clock: Arc<dyn Clock>,
         random: Arc<dyn Random>,
     ) -> Result<Self, NodeError> {
-        let ClusterOptions { machine, mut members, timing, clock_offset_max } = options;
+        let ClusterOptions { node_address, mut members, timing, clock_offset_max } = options;
         let fitness = LeaderFitness::new(Arc::clone(&clock), clock_offset_max);
-        members.insert(machine.id, machine.address.clone());
+        members.insert(node_address.id, node_address.address.clone());
         network.set_members(members);
         let config = NodeConfig {
-            machine: machine.clone(),
+            node_address: node_address.clone(),
             networked: true,
-            joins: machine.id != BOOTSTRAP_NODE,
+            joins: node_address.id != BOOTSTRAP_NODE,
             timing,
             feed_bytes: 1 << 20,
             clock_offset_max,
@@ -156,7 +156,7 @@ impl Cluster {
         let control = Node::open(config, Environment { store, transport, clock, random }).await?;
         let inner = Arc::new(Inner {
             view: View::open(&control).await?,
-            machine,
+            node_address,
             network,
             control,
             fitness,
@@ -170,15 +170,15 @@ impl Cluster {
         });
         let cluster = Self { inner };
         cluster.inner.apply_members();
-        if cluster.state().members.len() > 1 || cluster.inner.machine.id != BOOTSTRAP_NODE {
+        if cluster.state().members.len() > 1 || cluster.inner.node_address.id != BOOTSTRAP_NODE {
             cluster.inner.fitness.wait_for_others();
         }
         let comparing = runtime::spawn(Arc::clone(&cluster.inner).compare());
         cluster.inner.tasks.lock().push(comparing);
         let following = runtime::spawn(Arc::clone(&cluster.inner).follow());
         cluster.inner.tasks.lock().push(following);
-        if cluster.inner.machine.id == BOOTSTRAP_NODE && cluster.state().members.is_empty() {
-            let address = cluster.inner.machine.address.clone();
+        if cluster.inner.node_address.id == BOOTSTRAP_NODE && cluster.state().members.is_empty() {
+            let address = cluster.inner.node_address.address.clone();
             let admit = Command::Admit(Member { address, token });
             cluster.execute(admit).await.map_err(|error| NodeError::Config(error.to_string()))?;
         }
@@ -196,9 +196,9 @@ impl Cluster {
     /// Returns the configuration with which to open the data node.
     pub fn node_config(&self) -> NodeConfig {
         NodeConfig {
-            machine: self.inner.machine.clone(),
+            node_address: self.inner.node_address.clone(),
             networked: true,
-            joins: self.inner.machine.id != BOOTSTRAP_NODE,
+            joins: self.inner.node_address.id != BOOTSTRAP_NODE,
             timing: self.inner.control.inner.config.timing,
             clock_offset_max: self.inner.fitness.clock().offset_max(),
             fitness: Some(Arc::clone(&self.inner.fitness)),
@@ -222,8 +222,8 @@ impl Cluster {
     }
 
     /// Returns this node's id and address.
-    pub fn machine(&self) -> &Machine {
-        &self.inner.machine
+    pub fn node_address(&self) -> &NodeAddress {
+        &self.inner.node_address
     }
 
     /// Returns the cluster state as applied on this node.
@@ -247,8 +247,8 @@ impl Cluster {
     }
 
     /// Returns whether a node is currently connected. The local node always is.
-    pub fn reaches(&self, machine: MachineId) -> bool {
-        machine == self.inner.machine.id || self.inner.network.reaches(machine)
+    pub fn reaches(&self, node_id: NodeId) -> bool {
+        node_id == self.inner.node_address.id || self.inner.network.reaches(node_id)
     }
 
     /// Returns whether this node was removed from the cluster. A removed node rejects writes and strong reads.
@@ -282,8 +282,8 @@ impl Cluster {
     }
 
     /// Transfers this node's leaderships to other nodes before a shutdown. Gives up after two seconds.
-    pub async fn hand_over(&self) {
-        let relieve = self.inner.transfer_from(self.inner.machine.id);
+    pub async fn transfer_leadership(&self) {
+        let relieve = self.inner.transfer_from(self.inner.node_address.id);
         // Shards that are not transferred in time elect a new leader after this node stops.
         let _ = tokio::time::timeout(Duration::from_secs(2), relieve).await;
     }
@@ -313,24 +313,25 @@ impl Inner {
     fn apply_members(&self) {
         let state = self.view.state();
         self.network.raise_level(state.level);
-        if state.last < self.machine.id {
+        if state.last < self.node_address.id {
             // The local system shard has not yet reached this node's admission, so its member list is outdated. Keep
             // the list received at join time.
             return;
         }
         let mut members: Members =
             state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect();
-        members.insert(self.machine.id, self.machine.address.clone());
+        members.insert(self.node_address.id, self.node_address.address.clone());
         self.network.set_members(members);
         self.network.admitted_up_to(state.last);
     }
 
     /// Makes the data node announce its shards to all other members, if the cluster has write nodes.
     fn apply_write_nodes(&self, state: &ClusterState) {
-        let Some(data) = self.data.lock().clone().filter(|_| state.last >= self.machine.id) else {
+        let Some(data) = self.data.lock().clone().filter(|_| state.last >= self.node_address.id)
+        else {
             return;
         };
-        let others = state.members.keys().copied().filter(|it| *it != self.machine.id);
+        let others = state.members.keys().copied().filter(|it| *it != self.node_address.id);
         data.announce_to(if state.write_nodes.is_empty() { Vec::new() } else { others.collect() });
     }
 
@@ -342,17 +343,18 @@ impl Inner {
             self.apply_members();
             let state = self.view.state();
             self.apply_write_nodes(&state);
-            let own = state.members.get(&self.machine.id);
+            let own = state.members.get(&self.node_address.id);
             // A removed node rarely learns of its removal from the log, because leaders stop replicating to it.
-            let gone = own.is_none() && state.last >= self.machine.id;
+            let gone = own.is_none() && state.last >= self.node_address.id;
             if (gone || *removal_notice.borrow_and_update()) && !self.removed.send_replace(true) {
-                let node = self.machine.id.0;
+                let node = self.node_address.id.0;
                 tracing::error!(node, "this node was removed from the cluster: {REMOVED}");
             }
-            let moved = own.is_some_and(|member| member.address != self.machine.address);
+            let moved = own.is_some_and(|member| member.address != self.node_address.address);
             let announce = async {
                 if moved {
-                    let here = Command::Move(self.machine.id, self.machine.address.clone());
+                    let here =
+                        Command::Move(self.node_address.id, self.node_address.address.clone());
                     if let Err(error) = self.execute(here).await {
                         tracing::warn!(%error, "could not announce this node's new address to the cluster");
                     }
@@ -449,10 +451,10 @@ impl Inner {
         }
     }
 
-    /// Transfers the leaderships of `machine` to other voters.
-    async fn transfer_from(&self, machine: MachineId) {
+    /// Transfers the leaderships of `node_id` to other voters.
+    async fn transfer_from(&self, node_id: NodeId) {
         for (node, _) in self.nodes(&self.view.state()) {
-            node.transfer_from(machine, &*self.network).await;
+            node.transfer_from(node_id, &*self.network).await;
         }
     }
 }

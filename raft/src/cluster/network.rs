@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::net::{AdminHandler, Claim, Members, Network, Rollback, Traffic};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::transport::Transport;
 
 /// This node's endpoint of the cluster network. See [`Network`].
@@ -25,7 +25,7 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Records the highest node id assigned so far. A non-member whose id is not above it counts as removed. While the
     /// recorded id is below this node's own, the local member list is incomplete, so all nodes of the cluster may
     /// connect.
-    fn admitted_up_to(&self, machine: MachineId);
+    fn admitted_up_to(&self, node_id: NodeId);
 
     /// Records that the cluster has reached a protocol level. A network whose nodes all run one build ignores it.
     fn raise_level(&self, _level: u16) {}
@@ -45,10 +45,10 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     fn identity(&self) -> (Uuid, u16);
 
     /// Returns whether a node is currently connected.
-    fn reaches(&self, machine: MachineId) -> bool;
+    fn reaches(&self, node_id: NodeId) -> bool;
 
     /// Sends an admin request to a member. Returns `None` if there is no response.
-    fn ask(&self, machine: MachineId, question: Bytes) -> BoxFuture<'static, Option<Bytes>>;
+    fn ask(&self, node_id: NodeId, request: Bytes) -> BoxFuture<'static, Option<Bytes>>;
 
     /// Returns the outgoing traffic counters.
     fn traffic(&self) -> Arc<Traffic>;
@@ -69,8 +69,8 @@ impl ClusterNetwork for Network {
         Self::set_members(self, members);
     }
 
-    fn admitted_up_to(&self, machine: MachineId) {
-        Self::admitted_up_to(self, machine);
+    fn admitted_up_to(&self, node_id: NodeId) {
+        Self::admitted_up_to(self, node_id);
     }
 
     fn raise_level(&self, level: u16) {
@@ -93,13 +93,13 @@ impl ClusterNetwork for Network {
         Self::identity(self)
     }
 
-    fn reaches(&self, machine: MachineId) -> bool {
-        Self::reaches(self, machine)
+    fn reaches(&self, node_id: NodeId) -> bool {
+        Self::reaches(self, node_id)
     }
 
-    fn ask(&self, machine: MachineId, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+    fn ask(&self, node_id: NodeId, request: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         let network = self.clone();
-        Box::pin(async move { Self::ask(&network, machine, &question).await })
+        Box::pin(async move { Self::ask(&network, node_id, &request).await })
     }
 
     fn traffic(&self) -> Arc<Traffic> {

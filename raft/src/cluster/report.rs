@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Cluster;
 use super::admin::{AdminRequest, AdminResponse};
 use crate::remote::codec::{pack, unpack};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// How long a member may take to return its report.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,11 +28,11 @@ impl Cluster {
 
     /// Returns a member's report, or `None` if the member is unreachable, does not respond in time or rejects the
     /// request, as older releases do.
-    pub async fn report_of(&self, machine: MachineId) -> Option<String> {
-        if !self.reaches(machine) {
+    pub async fn report_of(&self, node_id: NodeId) -> Option<String> {
+        if !self.reaches(node_id) {
             return None;
         }
-        let request = self.inner.network.ask(machine, pack(&AdminRequest::Report));
+        let request = self.inner.network.ask(node_id, pack(&AdminRequest::Report));
         let response = tokio::time::timeout(REPORT_TIMEOUT, request).await.ok()??;
         match unpack::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Report(report))) => Some(report),

@@ -9,23 +9,23 @@ use openraft::async_runtime::watch::WatchReceiver;
 use rotabase_engine::domain::Domain;
 
 use crate::node::NodeInner;
-use crate::replica::type_config::{MachineId, ReplicaId};
+use crate::replica::type_config::{NodeId, ReplicaId};
 use crate::transport::Replica;
 
 /// Resets the replication backoff for a node's replicas in all locally led shards.
-pub(crate) async fn resume_replication<D: Domain>(node: Arc<NodeInner<D>>, machine: MachineId) {
+pub(crate) async fn resume_replication<D: Domain>(node: Arc<NodeInner<D>>, node_id: NodeId) {
     for shard in node.shards.iter().filter(|shard| shard.leads()) {
         let Some(raft) = shard.group.raft() else { continue };
-        let Some(replica) = replica_on(raft, machine) else { continue };
+        let Some(replica) = replica_on(raft, node_id) else { continue };
         if let Err(error) = raft.trigger().reset_backoff([replica]).await {
             tracing::debug!(shard = shard.id.0, %error, "the replica is closed");
         }
     }
 }
 
-fn replica_on(raft: &Replica, machine: MachineId) -> Option<ReplicaId> {
+fn replica_on(raft: &Replica, node_id: NodeId) -> Option<ReplicaId> {
     let metrics = raft.server_metrics();
     let metrics = metrics.borrow_watched();
     let mut replicas = metrics.membership_config.membership().nodes();
-    replicas.find(|(_, host)| host.id == machine).map(|(replica, _)| *replica)
+    replicas.find(|(_, host)| host.id == node_id).map(|(replica, _)| *replica)
 }

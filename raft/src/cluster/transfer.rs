@@ -7,16 +7,12 @@ use rotabase_engine::position::ShardId;
 use crate::error::WriteError;
 use crate::node::Node;
 use crate::remote::LeaderHandle;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 impl<D: Domain> Node<D> {
     /// Starts transferring a shard's leadership to another voter, which must have caught up. Statements rejected during
     /// the transfer store nothing.
-    pub async fn transfer_leader(
-        &self,
-        shard: ShardId,
-        to: MachineId,
-    ) -> Result<(), WriteError<D>> {
+    pub async fn transfer_leader(&self, shard: ShardId, to: NodeId) -> Result<(), WriteError<D>> {
         match self.inner.known_leader(shard) {
             Some(LeaderHandle::Remote(leader)) => leader.transfer(to).await,
             Some(LeaderHandle::Local(_)) => self.transfer_local(shard, to).await,
@@ -28,7 +24,7 @@ impl<D: Domain> Node<D> {
     pub(crate) async fn transfer_local(
         &self,
         shard: ShardId,
-        to: MachineId,
+        to: NodeId,
     ) -> Result<(), WriteError<D>> {
         let shard = self.inner.shard(shard).ok_or(WriteError::Unavailable { shard })?;
         let unavailable = || WriteError::Unavailable { shard: shard.id };
@@ -40,7 +36,7 @@ impl<D: Domain> Node<D> {
             let voters: Vec<_> = membership.voter_ids().collect();
             let target = membership
                 .nodes()
-                .find(|(replica, machine)| machine.id == to && voters.contains(replica));
+                .find(|(replica, node_address)| node_address.id == to && voters.contains(replica));
             target.map(|(replica, _)| *replica)
         };
         let target = target.ok_or_else(unavailable)?;

@@ -12,10 +12,10 @@ use rotabase_engine::position::ShardId;
 use rotabase_engine::varint::Reader;
 
 use crate::remote::codec::Codec;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The target voters of a shard.
-pub type Voters = BTreeSet<MachineId>;
+pub type Voters = BTreeSet<NodeId>;
 
 /// The target voters of all shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,9 +64,9 @@ impl Placement {
         next
     }
 
-    /// Returns the number of data shards that have `machine` as a target voter.
-    pub fn votes_of(&self, machine: MachineId) -> usize {
-        self.shards.iter().filter(|voters| voters.contains(&machine)).count()
+    /// Returns the number of data shards that have `node_id` as a target voter.
+    pub fn votes_of(&self, node_id: NodeId) -> usize {
+        self.shards.iter().filter(|voters| voters.contains(&node_id)).count()
     }
 
     /// Returns a data shard's target voters, or `None` if it has no placement.
@@ -75,10 +75,10 @@ impl Placement {
     }
 }
 
-fn loads(shards: &[Voters], eligible: &Voters) -> BTreeMap<MachineId, usize> {
-    let mut loads: BTreeMap<_, _> = eligible.iter().map(|machine| (*machine, 0)).collect();
-    for machine in shards.iter().flatten() {
-        if let Some(load) = loads.get_mut(machine) {
+fn loads(shards: &[Voters], eligible: &Voters) -> BTreeMap<NodeId, usize> {
+    let mut loads: BTreeMap<_, _> = eligible.iter().map(|node_id| (*node_id, 0)).collect();
+    for node_id in shards.iter().flatten() {
+        if let Some(load) = loads.get_mut(node_id) {
             *load += 1;
         }
     }
@@ -88,19 +88,19 @@ fn loads(shards: &[Voters], eligible: &Voters) -> BTreeMap<MachineId, usize> {
 /// Removes ineligible and surplus voters, and fills each shard up to `count`.
 fn fill(shards: &mut [Voters], eligible: &Voters, count: usize) {
     for voters in shards.iter_mut() {
-        voters.retain(|machine| eligible.contains(machine));
+        voters.retain(|node_id| eligible.contains(node_id));
     }
     let mut loads = loads(shards, eligible);
     for voters in shards {
         while voters.len() > count {
-            let most = voters.iter().copied().max_by_key(|machine| loads[machine]);
+            let most = voters.iter().copied().max_by_key(|node_id| loads[node_id]);
             let Some(most) = most else { break };
             voters.remove(&most);
             loads.entry(most).and_modify(|load| *load -= 1);
         }
         while voters.len() < count {
-            let others = eligible.iter().copied().filter(|machine| !voters.contains(machine));
-            let Some(least) = others.min_by_key(|machine| loads[machine]) else { break };
+            let others = eligible.iter().copied().filter(|node_id| !voters.contains(node_id));
+            let Some(least) = others.min_by_key(|node_id| loads[node_id]) else { break };
             voters.insert(least);
             loads.entry(least).and_modify(|load| *load += 1);
         }
@@ -111,8 +111,8 @@ fn fill(shards: &mut [Voters], eligible: &Voters, count: usize) {
 fn balance(shards: &mut [Voters], eligible: &Voters) {
     let mut loads = loads(shards, eligible);
     loop {
-        let most = loads.iter().max_by_key(|(_, load)| **load).map(|(machine, _)| *machine);
-        let least = loads.iter().min_by_key(|(_, load)| **load).map(|(machine, _)| *machine);
+        let most = loads.iter().max_by_key(|(_, load)| **load).map(|(node_id, _)| *node_id);
+        let least = loads.iter().min_by_key(|(_, load)| **load).map(|(node_id, _)| *node_id);
         let (Some(most), Some(least)) = (most, least) else { return };
         if loads[&most] < loads[&least] + 2 {
             return;
@@ -135,8 +135,8 @@ impl Codec for Placement {
     }
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let system = Vec::<MachineId>::get(from)?.into_iter().collect();
-        let shards = Vec::<Vec<MachineId>>::get(from)?;
+        let system = Vec::<NodeId>::get(from)?.into_iter().collect();
+        let shards = Vec::<Vec<NodeId>>::get(from)?;
         Ok(Self { system, shards: shards.into_iter().map(|it| it.into_iter().collect()).collect() })
     }
 }
@@ -147,8 +147,8 @@ mod tests {
 
     const SHARDS: u16 = 16;
 
-    fn machines(numbers: impl IntoIterator<Item = u32>) -> Voters {
-        numbers.into_iter().map(MachineId).collect()
+    fn node_ids(numbers: impl IntoIterator<Item = u32>) -> Voters {
+        numbers.into_iter().map(NodeId).collect()
     }
 
     fn adapted(from: &Placement, eligible: &Voters, voters: u8) -> Placement {
@@ -167,14 +167,14 @@ mod tests {
 
     #[test]
     fn membership_changes_keep_votes_balanced_with_few_moves() {
-        let mut eligible = machines([1]);
+        let mut eligible = node_ids([1]);
         let mut placement = adapted(&Placement::default(), &eligible, 3);
         for step in [2, 3, 4, 5, -1, 6, -4, 7, 8, 9, -9, -2, -3] {
-            let machine = MachineId(u32::try_from(i32::abs(step)).expect("small"));
+            let node_id = NodeId(u32::try_from(i32::abs(step)).expect("small"));
             let before = placement.clone();
-            let held = before.votes_of(machine);
+            let held = before.votes_of(node_id);
             let joined =
-                if step > 0 { eligible.insert(machine) } else { !eligible.remove(&machine) };
+                if step > 0 { eligible.insert(node_id) } else { !eligible.remove(&node_id) };
             placement = adapted(&before, &eligible, 3);
             if voters_of(3, eligible.len()) < 3 {
                 continue;
@@ -183,7 +183,7 @@ mod tests {
             let (most, least) = (votes.iter().max(), votes.iter().min());
             assert!(most.zip(least).is_some_and(|(a, b)| a - b <= 1), "{step}: {votes:?}");
             if eligible.len() > 3 {
-                let most = if joined { placement.votes_of(machine) } else { held };
+                let most = if joined { placement.votes_of(node_id) } else { held };
                 // Few votes move besides those of the member that joined or left.
                 assert!(differences(&before, &placement) <= most + 2, "{step}");
             }
@@ -192,23 +192,23 @@ mod tests {
 
     #[test]
     fn nothing_moves_when_nothing_has_changed() {
-        let eligible = machines(1..=5);
+        let eligible = node_ids(1..=5);
         let placement = adapted(&Placement::default(), &eligible, 3);
         assert_eq!(adapted(&placement, &eligible, 3), placement);
     }
 
     #[test]
     fn two_nodes_split_the_shards_only_if_one_voter_is_configured() {
-        let alone = adapted(&Placement::default(), &machines([1]), 3);
-        let two = adapted(&alone, &machines([1, 2]), 3);
+        let alone = adapted(&Placement::default(), &node_ids([1]), 3);
+        let two = adapted(&alone, &node_ids([1, 2]), 3);
         assert_eq!(two, alone);
-        let spread = adapted(&alone, &machines([1, 2]), 1);
-        assert_eq!((spread.votes_of(MachineId(1)), spread.votes_of(MachineId(2))), (8, 8));
+        let spread = adapted(&alone, &node_ids([1, 2]), 1);
+        assert_eq!((spread.votes_of(NodeId(1)), spread.votes_of(NodeId(2))), (8, 8));
     }
 
     #[test]
     fn placement_is_unchanged_without_eligible_members() {
-        let alone = adapted(&Placement::default(), &machines([1]), 3);
+        let alone = adapted(&Placement::default(), &node_ids([1]), 3);
         let none = Voters::default();
         assert_eq!(
             alone.adapted(&PlacementConstraints { eligible: &none, voters: 3, shards: SHARDS }),
@@ -218,7 +218,7 @@ mod tests {
 
     #[test]
     fn placement_encoding_round_trips() {
-        let placement = adapted(&Placement::default(), &machines(1..=4), 3);
+        let placement = adapted(&Placement::default(), &node_ids(1..=4), 3);
         let bytes = crate::remote::codec::pack(&placement);
         let read: Result<Placement, _> = crate::remote::codec::unpack(&bytes);
         assert_eq!(read.ok(), Some(placement));

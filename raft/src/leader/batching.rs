@@ -30,7 +30,7 @@ pub(crate) struct Batching {
 #[derive(Debug)]
 struct Counts {
     /// The number of statements in flight.
-    under_way: usize,
+    in_flight: usize,
     /// The number of statements waiting to be proposed, across all shards.
     gathered: usize,
     shards: Vec<BatchState>,
@@ -58,7 +58,7 @@ impl Batching {
         let wakes: Vec<Arc<Notify>> = (0..shards).map(|_| Arc::default()).collect();
         let waves = Waves::new(wakes.clone(), wave_statements);
         let shards = vec![BatchState::None; usize::from(shards)];
-        let counts = Mutex::new(Counts { under_way: 0, gathered: 0, shards });
+        let counts = Mutex::new(Counts { in_flight: 0, gathered: 0, shards });
         Self { wakes, counts, waves }
     }
 
@@ -73,7 +73,7 @@ impl Batching {
         if counts.take(shard) == BatchState::Released {
             return true;
         }
-        if counts.under_way > 0 && counts.gathered + statements < counts.under_way {
+        if counts.in_flight > 0 && counts.gathered + statements < counts.in_flight {
             counts.gathered += statements;
             counts.shards[usize::from(shard.0)] = BatchState::Waiting(statements);
             return false;
@@ -84,15 +84,15 @@ impl Batching {
 
     /// Counts statements as in flight.
     pub(crate) fn proposed(&self, statements: usize) {
-        self.counts.lock().under_way += statements;
+        self.counts.lock().in_flight += statements;
     }
 
     /// Counts statements as no longer in flight, after success or failure.
     pub(crate) fn ended(&self, statements: usize) {
         let mut counts = self.counts.lock();
-        assert!(statements <= counts.under_way, "a statement completes only once");
-        counts.under_way -= statements;
-        if counts.under_way == 0 {
+        assert!(statements <= counts.in_flight, "a statement completes only once");
+        counts.in_flight -= statements;
+        if counts.in_flight == 0 {
             self.release(&mut counts);
         }
     }

@@ -106,7 +106,7 @@ impl<D: Domain> LeaderTask<D> {
             parts: BTreeMap::new(),
             attempts: Attempts::default(),
             entry: EntryBuilder::new(),
-            answers: Vec::new(),
+            responses: Vec::new(),
             last_batch: 0,
             wave_deadline: None,
             times: Times::new(Timestamp::default()),
@@ -237,7 +237,7 @@ impl<D: Domain> LeaderTask<D> {
 
     fn begin_leading(&mut self, leader: LeaderId) {
         assert!(
-            self.entry.is_empty() && self.answers.is_empty(),
+            self.entry.is_empty() && self.responses.is_empty(),
             "no transaction is left undecided"
         );
         let sequence = self.shard.applied.lock().entries;
@@ -307,8 +307,8 @@ impl<D: Domain> LeaderTask<D> {
         // The next leader recovers orphaned prepares from the log.
         self.shard.orphans.lock().clear();
         self.newest = None;
-        for answer in std::mem::take(&mut self.answers) {
-            answer.refuse(self.shard.id);
+        for response in std::mem::take(&mut self.responses) {
+            response.refuse(self.shard.id);
         }
         self.requeue_waiting();
         loop {

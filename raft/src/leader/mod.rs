@@ -36,7 +36,7 @@ use tokio::time::Sleep;
 
 use self::leadership::Metrics;
 use self::parts::StatementPart;
-use self::proposal::{Accepted, Answer, Pipeline, ProposalContent, WaitingAnswers};
+use self::proposal::{Accepted, Pipeline, ProposalContent, Response, WaitingResponses};
 use self::reply::{Job, Statement, StatementReply};
 use self::speculation::{DecideError, Draft, Speculation};
 use self::timestamps::{Floors, Times, time_of};
@@ -62,7 +62,7 @@ const WINDOW_ENTRIES: usize = 2;
 
 /// The maximum number of in-flight entries for pipelined statements. Each of these waits only until its predecessor
 /// reaches the log writer.
-const WINDOW_SERIES_ENTRIES: usize = 32;
+const PIPELINED_ENTRIES_MAX: usize = 32;
 
 /// The maximum number of in-flight entries for a large statement, whose entries are already full.
 const WINDOW_LONG_STATEMENT_ENTRIES: usize = 8;
@@ -86,7 +86,7 @@ pub(crate) struct LeaderTask<D: Domain> {
     /// The replica that bypasses openraft, if the shard can never have other replicas.
     sole: Option<SoleVoter<D>>,
     /// The responses that wait for the newest proposal.
-    newest: Option<Arc<WaitingAnswers<D>>>,
+    newest: Option<Arc<WaitingResponses<D>>>,
     /// The jobs taken from the queue but not yet decided.
     backlog: VecDeque<Job<D>>,
     /// The jobs blocked by other statements' reservations or row locks.
@@ -97,9 +97,9 @@ pub(crate) struct LeaderTask<D: Domain> {
     parts: BTreeMap<WriteId, StatementPart<D>>,
     /// The two-phase commits in which this shard takes part.
     attempts: Attempts<D>,
-    /// The entry being built. `answers` holds the responses that wait for it.
+    /// The entry being built. `responses` holds the responses that wait for it.
     entry: EntryBuilder,
-    answers: Vec<Answer<D>>,
+    responses: Vec<Response<D>>,
     /// The number of jobs in the last batch.
     last_batch: usize,
     /// The deadline of the wave that the backlog waits for. The timer is kept, because each new job wakes the task.
@@ -195,7 +195,7 @@ impl<D: Domain> LeaderTask<D> {
         let unfinished = self.pipeline.unfinished();
         if self.sole.is_some() && self.backlog.iter().any(Job::has_successors) {
             self.shard.batching.leave(self.shard.id);
-            return unfinished < WINDOW_SERIES_ENTRIES;
+            return unfinished < PIPELINED_ENTRIES_MAX;
         }
         if unfinished >= WINDOW_ENTRIES {
             return false;
@@ -359,7 +359,7 @@ impl<D: Domain> LeaderTask<D> {
             }
             Err(undecided) => Err(self.explain(undecided)),
         };
-        self.answers.push(Answer::Statement { reply, verdict });
+        self.responses.push(Response::Statement { reply, verdict });
     }
 
     /// Returns the error for requests with commands if the disk is full. The error is retryable if another node has
@@ -416,13 +416,13 @@ impl<D: Domain> LeaderTask<D> {
     /// Proposes the current entry. If it has no events, nothing is logged, and [`Self::confirm`] responds to its
     /// statements.
     async fn propose(&mut self, leader: LeaderId, timestamp: Timestamp) {
-        let answers = std::mem::take(&mut self.answers);
+        let responses = std::mem::take(&mut self.responses);
         if self.entry.is_empty() {
-            return self.confirm(timestamp, answers);
+            return self.confirm(timestamp, responses);
         }
         let entry = std::mem::take(&mut self.entry);
         let events = entry.len();
-        self.propose_step(leader, timestamp, entry, (&CommitStep::Events, events), answers).await;
+        self.propose_step(leader, timestamp, entry, (&CommitStep::Events, events), responses).await;
     }
 
     /// Proposes an entry whose role in the commit protocol is `step`. `events` is the number of events that take effect
@@ -433,11 +433,11 @@ impl<D: Domain> LeaderTask<D> {
         timestamp: Timestamp,
         entry: EntryBuilder,
         (step, events): (&CommitStep, usize),
-        answers: Vec<Answer<D>>,
+        responses: Vec<Response<D>>,
     ) {
         let sequence = self.speculation.proposed();
         self.times.note_entry(timestamp);
-        let content = ProposalContent { sequence: Some(sequence), events, timestamp, answers };
+        let content = ProposalContent { sequence: Some(sequence), events, timestamp, responses };
         let bytes = entry.finish_step(timestamp, sequence, step);
         add(&self.shard.metrics.entries, 1);
         add(&self.shard.metrics.entry_bytes, bytes.len());
@@ -446,7 +446,7 @@ impl<D: Domain> LeaderTask<D> {
         let Some(replica) = self.shard.group.raft() else {
             if let Some(sole) = &mut self.sole {
                 sole.append(bytes, proposal).await;
-                self.newest.iter().for_each(|answers| answers.hand_over());
+                self.newest.iter().for_each(|responses| responses.hand_over());
             }
             return;
         };
@@ -461,21 +461,21 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Responds to statements without events once the state that they read is committed. They wait for the newest
     /// proposal or, if there is none, for a leadership check.
-    fn confirm(&mut self, timestamp: Timestamp, answers: Vec<Answer<D>>) {
-        if answers.is_empty() {
+    fn confirm(&mut self, timestamp: Timestamp, responses: Vec<Response<D>>) {
+        if responses.is_empty() {
             return;
         }
         // These statements store nothing, so later pipelined statements need not wait.
-        answers.iter().for_each(Answer::hand_over);
+        responses.iter().for_each(Response::hand_over);
         let left = match &self.newest {
-            Some(newest) => newest.join(answers),
-            None => Some(answers),
+            Some(newest) => newest.join(responses),
+            None => Some(responses),
         };
-        let Some(answers) = left else { return };
+        let Some(responses) = left else { return };
         if self.pipeline.is_broken() {
-            return answers.into_iter().for_each(|answer| answer.refuse(self.shard.id));
+            return responses.into_iter().for_each(|response| response.refuse(self.shard.id));
         }
-        let content = ProposalContent { sequence: None, events: 0, timestamp, answers };
+        let content = ProposalContent { sequence: None, events: 0, timestamp, responses };
         let (proposal, waiting) = self.pipeline.begin(content, self.alone);
         self.newest = Some(waiting);
         let replica = match &self.shard.group {

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 
 use super::LeaderTask;
 use super::part_progress::PartProgress;
-use super::proposal::Answer;
+use super::proposal::Response;
 use super::reply::Job;
 use super::speculation::{DecideError, Draft, PartitionedEntries};
 use crate::error::WriteError;
@@ -23,7 +23,7 @@ use crate::metrics::add;
 use crate::replica::type_config::LeaderId;
 use crate::request::{Decided, Request};
 use crate::transactions::orders::{
-    DecisionAnswer, Order, PartDecided, PartFailure, PartJob, PartOutcome,
+    DecisionResponse, Order, PartDecided, PartFailure, PartJob, PartOutcome,
 };
 use crate::transactions::reservation::WriteId;
 
@@ -98,7 +98,7 @@ impl<D: Domain> LeaderTask<D> {
             entries,
             crate::runtime::parallelism(),
         );
-        let answer = match decided {
+        let response = match decided {
             Ok(Decided { versions, emitted }) => {
                 self.prepare_early(leader, timestamp, (attempt, deciding), &mut part).await;
                 let early = part.early.as_ref().map_or(0, |early| early.events.len());
@@ -121,7 +121,7 @@ impl<D: Domain> LeaderTask<D> {
         // then need an outcome.
         self.parts.insert(write, part);
         // The requester may have gone.
-        let _ = reply.send(answer);
+        let _ = reply.send(response);
     }
 
     /// Removes and returns the part that a job continues, or starts a new part. Fails if its reservations or earlier
@@ -217,16 +217,16 @@ impl<D: Domain> LeaderTask<D> {
         assert!(early.is_none(), "a prepared part is decided and concluded");
         let timestamp = self.shard.clock.tick_after(after);
         let mut entries = entries.into_entries().into_iter();
-        let answer = Answer::Part(PartProgress::new(1, reply));
+        let response = Response::Part(PartProgress::new(1, reply));
         match entries.next() {
-            None => self.confirm(timestamp, vec![answer]),
+            None => self.confirm(timestamp, vec![response]),
             Some(entry) => {
                 assert!(entries.next().is_none(), "several entries are prepared and decided");
                 let sequence = self.speculation.sequence();
                 self.note_times(timestamp, sequence, draft.ids().into_iter());
                 self.speculation.accept(draft, sequence);
                 let step = (&CommitStep::Events, entry.len());
-                self.propose_step(leader, timestamp, entry, step, vec![answer]).await;
+                self.propose_step(leader, timestamp, entry, step, vec![response]).await;
             }
         }
         self.shard.reservations.release(write);
@@ -296,7 +296,7 @@ impl<D: Domain> LeaderTask<D> {
                 }
                 Order::Decide { reply, .. } => {
                     // The requester may have gone.
-                    let _ = reply.send(DecisionAnswer::Refused(self.shard.leader_elsewhere()));
+                    let _ = reply.send(DecisionResponse::Refused(self.shard.leader_elsewhere()));
                 }
                 Order::Conclude { attempt, write, reply, .. } => {
                     self.refuse_to_conclude(attempt, write, reply);

@@ -29,19 +29,19 @@ use super::waves::Ticket;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::metrics::{NodeMetrics, add};
-use crate::replica::type_config::{LogId, Machine, ProposalResult, ProposalWatcher};
+use crate::replica::type_config::{LogId, NodeAddress, ProposalResult, ProposalWatcher};
 use crate::request::{Decided, Outcome};
-use crate::transactions::orders::{CommitDecision, DecisionAnswer};
+use crate::transactions::orders::{CommitDecision, DecisionResponse};
 
 /// A response that is held back until the entries that it depends on are committed.
 #[derive(Debug)]
-pub(crate) enum Answer<D: Domain> {
+pub(crate) enum Response<D: Domain> {
     /// The response to a single-shard statement.
     Statement { reply: ReplySender<StatementReply<D>>, verdict: Result<Accepted, WriteError<D>> },
     /// The result of one entry of a multi-shard statement.
     Part(Arc<PartProgress>),
     /// The response to a request for a transaction's commit decision.
-    Decision { verdict: CommitDecision, reply: oneshot::Sender<DecisionAnswer> },
+    Decision { verdict: CommitDecision, reply: oneshot::Sender<DecisionResponse> },
 }
 
 /// A statement whose commands were all accepted.
@@ -61,12 +61,12 @@ pub(crate) enum ProposalOutcome {
     /// There was nothing to propose, and the state that was read is confirmed up to `index`.
     Read { index: LogIndex, timestamp: Timestamp },
     /// The entry is not in the log, or is void. Carries the current leader, if known.
-    Refused(Option<Machine>),
+    Refused(Option<NodeAddress>),
     /// The entry may or may not commit.
     Unknown,
 }
 
-impl<D: Domain> Answer<D> {
+impl<D: Domain> Response<D> {
     /// Signals that the statement's entry has reached the log writer.
     pub(crate) fn hand_over(&self) {
         if let Self::Statement { reply, .. } = self {
@@ -108,7 +108,7 @@ impl<D: Domain> Answer<D> {
             // A statement without events stored nothing, so its outcome is never unknown.
             ProposalOutcome::Unknown => {
                 let emitted = verdict.is_ok_and(|accepted| accepted.last_ordinal.is_some());
-                return Err(if emitted && !planted::has(Bug::UnknownSaidRefused) {
+                return Err(if emitted && !planted::has(Bug::UnknownReportedAsRefused) {
                     WriteError::OutcomeUnknown
                 } else {
                     WriteError::Unavailable { shard }
@@ -125,17 +125,17 @@ impl<D: Domain> Answer<D> {
     }
 }
 
-fn decision_answer(verdict: CommitDecision, ending: &ProposalOutcome) -> DecisionAnswer {
+fn decision_answer(verdict: CommitDecision, ending: &ProposalOutcome) -> DecisionResponse {
     match ending {
         ProposalOutcome::Committed { index, events, .. } => {
             let position = Position::new(*index, events.saturating_sub(1));
-            DecisionAnswer::Decided { verdict, position }
+            DecisionResponse::Decided { verdict, position }
         }
         ProposalOutcome::Read { index, .. } => {
-            DecisionAnswer::Decided { verdict, position: Position::end_of(*index) }
+            DecisionResponse::Decided { verdict, position: Position::end_of(*index) }
         }
-        ProposalOutcome::Refused(leader) => DecisionAnswer::Refused(leader.clone()),
-        ProposalOutcome::Unknown => DecisionAnswer::Unknown,
+        ProposalOutcome::Refused(leader) => DecisionResponse::Refused(leader.clone()),
+        ProposalOutcome::Unknown => DecisionResponse::Unknown,
     }
 }
 
@@ -144,7 +144,7 @@ fn decision_answer(verdict: CommitDecision, ending: &ProposalOutcome) -> Decisio
 pub(crate) struct Pipeline {
     shard: ShardId,
     unfinished: AtomicUsize,
-    /// The number of statements in the in-flight proposals, excluding those added later by [`WaitingAnswers::join`].
+    /// The number of statements in the in-flight proposals, excluding those added later by [`WaitingResponses::join`].
     statements: AtomicUsize,
     /// The lowest rejected sequence number, or `u64::MAX`. Entries from this one on are absent from the log or void.
     refused_from: AtomicU64,
@@ -183,7 +183,7 @@ impl Pipeline {
     }
 
     /// Returns the number of statements in the in-flight proposals, excluding those added later by
-    /// [`WaitingAnswers::join`].
+    /// [`WaitingResponses::join`].
     pub(crate) fn statements(&self) -> usize {
         self.statements.load(Ordering::Acquire)
     }
@@ -200,17 +200,17 @@ impl Pipeline {
         self: &Arc<Self>,
         content: ProposalContent<D>,
         alone: bool,
-    ) -> (Proposal<D>, Arc<WaitingAnswers<D>>) {
+    ) -> (Proposal<D>, Arc<WaitingResponses<D>>) {
         self.unfinished.fetch_add(1, Ordering::AcqRel);
-        let whole = |answer: &Answer<D>| matches!(answer, Answer::Statement { .. });
-        let are_whole = content.answers.iter().all(whole);
+        let whole = |response: &Response<D>| matches!(response, Response::Statement { .. });
+        let are_whole = content.responses.iter().all(whole);
         let paced = alone && are_whole;
-        let statements = content.answers.len();
+        let statements = content.responses.len();
         let is_wave = !alone && are_whole && content.sequence.is_some();
         let ticket = is_wave.then(|| self.batching.waves.proposed(statements));
         self.statements.fetch_add(statements, Ordering::AcqRel);
         self.batching.proposed(if paced { statements } else { 0 });
-        let waiting = Arc::new(WaitingAnswers(Mutex::new(Some(content.answers))));
+        let waiting = Arc::new(WaitingResponses(Mutex::new(Some(content.responses))));
         let proposal = Proposal {
             pipeline: Arc::clone(self),
             waiting: Arc::clone(&waiting),
@@ -234,28 +234,28 @@ pub(crate) struct ProposalContent<D: Domain> {
     pub(crate) sequence: Option<u64>,
     pub(crate) events: usize,
     pub(crate) timestamp: Timestamp,
-    pub(crate) answers: Vec<Answer<D>>,
+    pub(crate) responses: Vec<Response<D>>,
 }
 
 /// The responses that wait for a proposal. Holds `None` once the proposal has finished.
 #[derive(Debug)]
-pub(crate) struct WaitingAnswers<D: Domain>(Mutex<Option<Vec<Answer<D>>>>);
+pub(crate) struct WaitingResponses<D: Domain>(Mutex<Option<Vec<Response<D>>>>);
 
-impl<D: Domain> WaitingAnswers<D> {
+impl<D: Domain> WaitingResponses<D> {
     /// Signals to the waiting statements that the proposal has reached the log writer.
     pub(crate) fn hand_over(&self) {
         // If the proposal has finished, all responses were already sent.
-        self.0.lock().iter().flatten().for_each(Answer::hand_over);
+        self.0.lock().iter().flatten().for_each(Response::hand_over);
     }
 
     /// Adds responses to this proposal. Returns them if the proposal has already finished.
-    pub(crate) fn join(&self, answers: Vec<Answer<D>>) -> Option<Vec<Answer<D>>> {
+    pub(crate) fn join(&self, responses: Vec<Response<D>>) -> Option<Vec<Response<D>>> {
         match &mut *self.0.lock() {
             Some(waiting) => {
-                waiting.extend(answers);
+                waiting.extend(responses);
                 None
             }
-            None => Some(answers),
+            None => Some(responses),
         }
     }
 }
@@ -264,7 +264,7 @@ impl<D: Domain> WaitingAnswers<D> {
 #[derive(Debug)]
 pub(crate) struct Proposal<D: Domain> {
     pipeline: Arc<Pipeline>,
-    waiting: Arc<WaitingAnswers<D>>,
+    waiting: Arc<WaitingResponses<D>>,
     /// The number of statements that the proposal started with.
     statements: usize,
     /// Whether the statements of other shards wait for this proposal.
@@ -280,7 +280,7 @@ pub(crate) struct Proposal<D: Domain> {
 
 impl<D: Domain> Proposal<D> {
     /// Finishes a read with its read index, or rejects it with the current leader, if known.
-    pub(crate) fn end_read(mut self, ending: Result<LogIndex, Option<Machine>>) {
+    pub(crate) fn end_read(mut self, ending: Result<LogIndex, Option<NodeAddress>>) {
         let timestamp = self.timestamp;
         self.end(&ending.map_or_else(ProposalOutcome::Refused, |index| ProposalOutcome::Read {
             index,
@@ -319,8 +319,8 @@ impl<D: Domain> Proposal<D> {
             self.pipeline.batching.waves.ended(ticket);
         }
         let waiting = self.waiting.0.lock().take().unwrap_or_default();
-        for answer in waiting {
-            answer.give(self.pipeline.shard, ending);
+        for response in waiting {
+            response.give(self.pipeline.shard, ending);
         }
         let statements = self.pipeline.statements.fetch_sub(self.statements, Ordering::AcqRel);
         let unfinished = self.pipeline.unfinished.fetch_sub(1, Ordering::AcqRel);
@@ -403,13 +403,13 @@ mod tests {
             transaction: Uuid::nil(),
             last_ordinal: Some(0),
         };
-        let answers = vec![Answer::Statement { reply: sender, verdict: Ok(accepted) }];
+        let responses = vec![Response::Statement { reply: sender, verdict: Ok(accepted) }];
         let (sequence, timestamp) = (Some(sequence), Timestamp(1));
-        let content = ProposalContent { sequence, events: 1, timestamp, answers };
+        let content = ProposalContent { sequence, events: 1, timestamp, responses };
         (Box::new(pipeline.begin(content, true).0), reply)
     }
 
-    fn answer(reply: Reply<StatementReply<Schedule>>) -> Result<Outcome, WriteError<Schedule>> {
+    fn response(reply: Reply<StatementReply<Schedule>>) -> Result<Outcome, WriteError<Schedule>> {
         match reply.now_or_never() {
             Some(Some(StatementReply::Done(result))) => result,
             other => panic!("{other:?}"),
@@ -431,11 +431,11 @@ mod tests {
         third.committed(log_id(6));
         assert!(pipeline.is_broken() && pipeline.unfinished() == 0);
         assert_eq!(
-            answer(first_reply).unwrap().positions.get(ShardId(0)),
+            response(first_reply).unwrap().positions.get(ShardId(0)),
             Position::new(LogIndex(5), 0)
         );
-        assert!(matches!(answer(second_reply), Err(WriteError::Unavailable { .. })));
-        assert!(matches!(answer(third_reply), Err(WriteError::Unavailable { .. })));
+        assert!(matches!(response(second_reply), Err(WriteError::Unavailable { .. })));
+        assert!(matches!(response(third_reply), Err(WriteError::Unavailable { .. })));
     }
 
     #[test]
@@ -459,9 +459,9 @@ mod tests {
         let batching = Arc::new(Batching::new(2));
         let pipeline = Pipeline::new(ShardId(0), Arc::clone(&batching), clock, Arc::default());
         let (reply, _outcome) = oneshot::channel();
-        let answers = vec![Answer::<Schedule>::Part(PartProgress::new(1, reply))];
+        let responses = vec![Response::<Schedule>::Part(PartProgress::new(1, reply))];
         let (sequence, timestamp) = (Some(0), Timestamp(1));
-        let content = ProposalContent { sequence, events: 1, timestamp, answers };
+        let content = ProposalContent { sequence, events: 1, timestamp, responses };
         let (_part, _) = pipeline.begin(content, true);
         assert!(batching.may_propose(ShardId(1), 1));
         let (statements, _reply): (Vec<_>, Vec<_>) =
@@ -478,8 +478,8 @@ mod tests {
         let (dropped, dropped_reply) = begin(&pipeline, 1);
         discarded.completed(Err(ClientWriteError::LogEntryDiscarded(ForwardToLeader::empty())));
         drop(dropped);
-        assert!(matches!(answer(discarded_reply), Err(WriteError::OutcomeUnknown)));
-        assert!(matches!(answer(dropped_reply), Err(WriteError::OutcomeUnknown)));
+        assert!(matches!(response(discarded_reply), Err(WriteError::OutcomeUnknown)));
+        assert!(matches!(response(dropped_reply), Err(WriteError::OutcomeUnknown)));
         assert!(pipeline.is_broken() && pipeline.unfinished() == 0);
     }
 }

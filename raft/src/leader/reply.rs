@@ -186,7 +186,7 @@ pub(crate) struct ReplySender<T> {
 #[derive(Debug)]
 struct ReplySlot<T> {
     stage: StatementStage,
-    answer: Option<T>,
+    response: Option<T>,
     /// Whether all of the statement's events have reached the log writer.
     handed_over: bool,
     waker: Option<Waker>,
@@ -205,7 +205,7 @@ enum StatementStage {
 pub(crate) fn reply_channel<T>(has_followers: bool) -> (ReplySender<T>, Reply<T>) {
     let slot = Arc::new(Mutex::new(ReplySlot {
         stage: StatementStage::Queued,
-        answer: None,
+        response: None,
         handed_over: false,
         waker: None,
         closed: false,
@@ -237,7 +237,7 @@ impl<T> Reply<T> {
     {
         std::future::poll_fn(|context| {
             let mut slot = self.0.lock();
-            if slot.handed_over || slot.answer.is_some() || slot.closed {
+            if slot.handed_over || slot.response.is_some() || slot.closed {
                 return Poll::Ready(());
             }
             slot.wait(context);
@@ -248,8 +248,8 @@ impl<T> Reply<T> {
     /// Cancels the statement, unless the leader has started on it.
     pub(crate) fn withdraw(self) -> Withdrawal<T> {
         let mut slot = self.0.lock();
-        if let Some(answer) = slot.answer.take() {
-            return Withdrawal::Answered(answer);
+        if let Some(response) = slot.response.take() {
+            return Withdrawal::Answered(response);
         }
         if slot.stage == StatementStage::TakenUp {
             return Withdrawal::TooLate;
@@ -264,8 +264,8 @@ impl<T> Future for Reply<T> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<T>> {
         let mut slot = self.0.lock();
-        if let Some(answer) = slot.answer.take() {
-            return Poll::Ready(Some(answer));
+        if let Some(response) = slot.response.take() {
+            return Poll::Ready(Some(response));
         }
         if slot.closed {
             return Poll::Ready(None);
@@ -314,8 +314,8 @@ impl<T> ReplySender<T> {
     }
 
     /// Sends the response and wakes the client.
-    pub(crate) fn send(self, answer: T) {
-        self.change(|slot| slot.answer = Some(answer));
+    pub(crate) fn send(self, response: T) {
+        self.change(|slot| slot.response = Some(response));
     }
 
     fn change(&self, change: impl FnOnce(&mut ReplySlot<T>)) {

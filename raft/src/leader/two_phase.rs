@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 
 use super::part_progress::PartProgress;
 use super::parts::{EarlyPrepares, StatementPart};
-use super::proposal::Answer;
+use super::proposal::Response;
 use super::speculation::Draft;
 use super::{LeaderTask, WINDOW_LONG_STATEMENT_ENTRIES};
 use crate::metrics::add;
@@ -26,7 +26,7 @@ use crate::replica::log::ARCHIVE_RETRY;
 use crate::replica::state_machine::OpenAttempt;
 use crate::replica::type_config::LeaderId;
 use crate::storage::shard_log::read_row;
-use crate::transactions::orders::{CommitDecision, DecisionAnswer, IfUndecided, PartOutcome};
+use crate::transactions::orders::{CommitDecision, DecisionResponse, IfUndecided, PartOutcome};
 use crate::transactions::reservation::{RECOVERED_IDS, WriteId};
 
 /// The number of cached decisions at which the applied ones are evicted.
@@ -229,7 +229,7 @@ impl<D: Domain> LeaderTask<D> {
         if entries.is_empty() && early.is_none() {
             // The statement only read this shard. Its coordinator releases the reservations when it ends.
             let timestamp = self.shard.clock.tick();
-            return self.confirm(timestamp, vec![Answer::Part(PartProgress::new(1, reply))]);
+            return self.confirm(timestamp, vec![Response::Part(PartProgress::new(1, reply))]);
         }
         let (progress, mut events) = match early {
             Some(EarlyPrepares { progress, events, .. }) => (progress, events),
@@ -257,12 +257,12 @@ impl<D: Domain> LeaderTask<D> {
         let step = CommitStep::Prepare { attempt, deciding };
         for entry in entries {
             progress.expect();
-            let answer = Answer::Part(Arc::clone(progress));
+            let response = Response::Part(Arc::clone(progress));
             self.wait_for_window().await;
             if self.pipeline.is_broken() {
-                answer.refuse(self.shard.id);
+                response.refuse(self.shard.id);
             } else {
-                self.propose_step(leader, timestamp, entry, (&step, 0), vec![answer]).await;
+                self.propose_step(leader, timestamp, entry, (&step, 0), vec![response]).await;
             }
         }
     }
@@ -303,7 +303,7 @@ impl<D: Domain> LeaderTask<D> {
         leader: LeaderId,
         attempt: Attempt,
         if_undecided: IfUndecided,
-        reply: oneshot::Sender<DecisionAnswer>,
+        reply: oneshot::Sender<DecisionResponse>,
     ) {
         let known = match self.attempts.decisions.get(&attempt) {
             Some((_, verdict)) => Ok(Some(verdict.clone())),
@@ -313,12 +313,12 @@ impl<D: Domain> LeaderTask<D> {
             Ok(None) => self.propose_decision(leader, attempt, if_undecided, reply).await,
             Ok(Some(verdict)) => {
                 let timestamp = self.shard.clock.tick();
-                self.confirm(timestamp, vec![Answer::Decision { verdict, reply }]);
+                self.confirm(timestamp, vec![Response::Decision { verdict, reply }]);
             }
             Err(error) => {
                 tracing::error!(shard = self.shard.id.0, %attempt, %error, "could not read a transaction decision");
                 // The requester may have gone.
-                let _ = reply.send(DecisionAnswer::Unknown);
+                let _ = reply.send(DecisionResponse::Unknown);
             }
         }
     }
@@ -328,7 +328,7 @@ impl<D: Domain> LeaderTask<D> {
         leader: LeaderId,
         attempt: Attempt,
         if_undecided: IfUndecided,
-        reply: oneshot::Sender<DecisionAnswer>,
+        reply: oneshot::Sender<DecisionResponse>,
     ) {
         let mut timestamp = self.shard.clock.tick();
         if let IfUndecided::Commit { write, after, own_part, .. } = &if_undecided {
@@ -345,7 +345,7 @@ impl<D: Domain> LeaderTask<D> {
                 || self.attempts.prepared.contains_key(&attempt);
             let Some(own) = own.filter(|_| prepared) else {
                 // A leader change discarded this shard's part.
-                let refused = DecisionAnswer::Refused(self.shard.leader_elsewhere());
+                let refused = DecisionResponse::Refused(self.shard.leader_elsewhere());
                 let _ = reply.send(refused);
                 return;
             };
@@ -356,8 +356,8 @@ impl<D: Domain> LeaderTask<D> {
             CommitStep::Decision { attempt, commit: verdict.commit, parts: verdict.parts.clone() };
         self.remember_decision(attempt, &verdict);
         let happening = entry.len();
-        let answers = vec![Answer::Decision { verdict, reply }];
-        self.propose_step(leader, timestamp, entry, (&step, happening), answers).await;
+        let responses = vec![Response::Decision { verdict, reply }];
+        self.propose_step(leader, timestamp, entry, (&step, happening), responses).await;
     }
 
     /// Takes a statement's only entry, which may be empty, for proposal with the decision. Accepts its draft and
@@ -415,7 +415,7 @@ impl<D: Domain> LeaderTask<D> {
         let Some(part) = part.filter(|_| !prepares.is_empty()) else {
             // The statement only read this shard, or has already ended.
             let timestamp = self.shard.clock.tick();
-            return self.confirm(timestamp, vec![Answer::Part(progress)]);
+            return self.confirm(timestamp, vec![Response::Part(progress)]);
         };
         let PreparedPart { write, draft, events, .. } = part;
         if verdict.commit {
@@ -429,16 +429,16 @@ impl<D: Domain> LeaderTask<D> {
         // An aborted attempt has no commit timestamp.
         let timestamp = if commit { timestamp } else { self.shard.clock.tick() };
         for (prepared, events) in prepares.into_iter().zip(events) {
-            let answer = Answer::Part(Arc::clone(&progress));
+            let response = Response::Part(Arc::clone(&progress));
             self.wait_for_window().await;
             if self.pipeline.is_broken() {
-                answer.refuse(self.shard.id);
+                response.refuse(self.shard.id);
                 continue;
             }
             let step = CommitStep::Outcome { attempt, commit, prepared, parts: parts.clone() };
             let happening = if commit { events } else { 0 };
             let entry = EntryBuilder::new();
-            self.propose_step(leader, timestamp, entry, (&step, happening), vec![answer]).await;
+            self.propose_step(leader, timestamp, entry, (&step, happening), vec![response]).await;
         }
         self.shard.reservations.release(write);
     }

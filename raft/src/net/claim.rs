@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::NetworkState;
 use super::handshake::Hello;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The time within which running peers connect to a newly started node: one reconnect delay plus one attempt.
 pub const CALLED_WITHIN: Duration = Duration::from_millis(1200);
@@ -21,22 +21,22 @@ pub struct Claim {
     /// The other cluster's ID.
     pub cluster: Uuid,
     /// The member that the other cluster expects at this address.
-    pub machine: MachineId,
+    pub node_id: NodeId,
     /// The member that connected.
-    pub caller: MachineId,
+    pub caller: NodeId,
 }
 
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { cluster, machine, caller } = self;
-        write!(f, "node {caller} of cluster {cluster} expects node {machine} at this address")
+        let Self { cluster, node_id, caller } = self;
+        write!(f, "node {caller} of cluster {cluster} expects node {node_id} at this address")
     }
 }
 
 impl NetworkState {
     /// Records a connection from another cluster, unless one is already recorded.
     pub(super) fn note_claim(&self, hello: &Hello) {
-        let claim = Claim { cluster: hello.cluster, machine: hello.to, caller: hello.from };
+        let claim = Claim { cluster: hello.cluster, node_id: hello.to, caller: hello.from };
         self.claim.send_if_modified(|noted| {
             let is_first = noted.is_none();
             noted.get_or_insert(claim);

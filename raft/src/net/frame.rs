@@ -40,9 +40,9 @@ pub(super) mod kind {
     pub(crate) const STREAM_END: u8 = 6;
     pub(crate) const CALL: u8 = 7;
     pub(crate) const PING: u8 = 8;
-    pub(crate) const ANSWER: u8 = 16;
+    pub(crate) const RESPONSE: u8 = 16;
     pub(crate) const FAILED: u8 = 17;
-    pub(crate) const STREAM_ANSWER: u8 = 18;
+    pub(crate) const STREAM_RESPONSE: u8 = 18;
     pub(crate) const STREAM_ENDED: u8 = 19;
     pub(crate) const PONG: u8 = 20;
 }

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::Connection;
 use super::frame;
 use crate::remote::codec::{Codec, pack, unpack};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The newest supported version of the peer protocol. [`super::feature`] lists the features of each version.
 pub const PROTOCOL_VERSION: u16 = 7;
@@ -63,8 +63,8 @@ pub(super) enum Purpose {
 pub(super) struct Hello {
     pub(super) cluster: Uuid,
     pub(super) shards: u16,
-    pub(super) from: MachineId,
-    pub(super) to: MachineId,
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
     pub(super) purpose: Purpose,
 }
 
@@ -78,19 +78,19 @@ pub(super) struct Rejection {
 }
 
 /// The prefix of a version rejection. Released nodes send it and clients parse it, so it must not change.
-const SPEAKS: &str = "this node speaks version ";
+const VERSION_REJECTION: &str = "this node speaks version ";
 
 impl Rejection {
     /// Creates the rejection of an unsupported protocol version.
     fn of_version(offered: u16, here: Versions) -> Self {
-        let spoken = if offered > here.newest { here.newest } else { here.oldest };
-        let reason = format!("{SPEAKS}{spoken} of the protocol, not {offered}");
+        let version = if offered > here.newest { here.newest } else { here.oldest };
+        let reason = format!("{VERSION_REJECTION}{version} of the protocol, not {offered}");
         Self { removed: false, reason }
     }
 
     /// Returns the server's version, if this is a version rejection.
     fn server_version(&self) -> Option<u16> {
-        self.reason.strip_prefix(SPEAKS)?.split(' ').next()?.parse().ok()
+        self.reason.strip_prefix(VERSION_REJECTION)?.split(' ').next()?.parse().ok()
     }
 }
 
@@ -170,7 +170,7 @@ pub(super) async fn introduce<D: Future<Output = io::Result<Connection>>>(
         let refusal = error.get_ref().and_then(|it| it.downcast_ref::<Rejection>());
         match refusal.and_then(Rejection::server_version) {
             // Each retry offers an older version, so the loop terminates.
-            Some(spoken) if spoken < version && versions.include(spoken) => version = spoken,
+            Some(older) if older < version && versions.include(older) => version = older,
             _ => return Err(error),
         }
     }
@@ -217,8 +217,8 @@ pub(super) async fn welcome(
         } else {
             (None, Some(Rejection::of_version(version, versions)))
         };
-        let answer = pack(&refusal).to_vec();
-        connection.write_all(&frame::end([frame::begin(), answer].concat())).await?;
+        let response = pack(&refusal).to_vec();
+        connection.write_all(&frame::end([frame::begin(), response].concat())).await?;
         connection.flush().await?;
         match (hello, refusal) {
             (Some(hello), None) => Ok((hello, version)),

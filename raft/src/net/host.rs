@@ -27,7 +27,7 @@ use super::outbox::{Message, Outbox};
 use super::{Connection, NetworkState};
 use crate::cluster::DATA_SPACE;
 use crate::remote::codec::{Codec, pack, unpack};
-use crate::replica::type_config::{MachineId, TypeConfig};
+use crate::replica::type_config::{NodeId, TypeConfig};
 use crate::transport::Replica;
 use crate::transport::Session;
 
@@ -80,7 +80,7 @@ async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> 
     let mut connection = shared.secure(socket).await?;
     let examine = |hello: &_, version| shared.examine(hello, version);
     let (hello, version) = welcome(&mut connection, shared.versions, examine).await?;
-    tracing::debug!(machine = %hello.from, purpose = ?hello.purpose, version, "called");
+    tracing::debug!(node_id = %hello.from, purpose = ?hello.purpose, version, "called");
     if hello.purpose == Purpose::Guest {
         return serve_guest(shared, connection, version).await;
     }
@@ -114,13 +114,13 @@ async fn serve_guest(
     let body = tokio::time::timeout(SILENCE_MAX, read)
         .await
         .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
-    let question = match frame::messages(&body)?.as_slice() {
+    let request = match frame::messages(&body)?.as_slice() {
         [message] if message.kind == kind::CALL => body.slice_ref(message.payload),
         _ => return Err(malformed("a non-member may send only one request")),
     };
     let Some(guests) = shared.guests.get() else { return Ok(()) };
-    let answer = guests.answer(question, version).await;
-    connection.write_all(&frame::single(kind::ANSWER, &answer)).await?;
+    let response = guests.respond(request, version).await;
+    connection.write_all(&frame::single(kind::RESPONSE, &response)).await?;
     connection.flush().await
 }
 
@@ -149,7 +149,7 @@ struct IncomingConnection {
     streams: BTreeMap<u64, mpsc::Sender<Request>>,
     sessions: BTreeMap<u8, Box<dyn Session>>,
     tasks: JoinSet<()>,
-    from: MachineId,
+    from: NodeId,
 }
 
 impl IncomingConnection {
@@ -205,17 +205,17 @@ impl IncomingConnection {
             kind::APPEND => {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
-                let answer = append(Arc::clone(&self.shared), self.from, to, request);
+                let response = append(Arc::clone(&self.shared), self.from, to, request);
                 let batch =
                     batch.get_or_insert_with(|| Arc::new(FlushOnDrop(Arc::clone(&self.outbox))));
-                self.run(id, Box::pin(answer), Some(Arc::clone(batch)));
+                self.run(id, Box::pin(response), Some(Arc::clone(batch)));
                 Ok(())
             }
             kind::VOTE | kind::PRE_VOTE | kind::TRANSFER => {
                 let replica = self.shared.replica(Address::get(&mut from)?);
                 let message = from.take(from.remaining())?;
-                let answer = answer(kind, replica, message)?;
-                self.run(id, answer, None);
+                let response = respond(kind, replica, message)?;
+                self.run(id, response, None);
                 Ok(())
             }
             kind => Err(from.error(format!("unknown message type {kind}"))),
@@ -232,7 +232,7 @@ impl IncomingConnection {
     fn run(
         &mut self,
         id: u64,
-        answer: BoxFuture<'static, Option<Bytes>>,
+        response: BoxFuture<'static, Option<Bytes>>,
         batch: Option<Arc<FlushOnDrop>>,
     ) {
         let Ok(place) = Arc::clone(&self.calls).try_acquire_owned() else {
@@ -243,7 +243,7 @@ impl IncomingConnection {
             let _place: OwnedSemaphorePermit = place;
             let urgent = batch.is_none();
             let (kind, payload) =
-                answer.await.map_or((kind::FAILED, Bytes::new()), |it| (kind::ANSWER, it));
+                response.await.map_or((kind::FAILED, Bytes::new()), |it| (kind::RESPONSE, it));
             if outbox.push(Message::new(kind, id, payload), urgent).is_err() {
                 // The response is too large or the outbox is full. Report a failure, so that the requester stops
                 // waiting.
@@ -253,7 +253,7 @@ impl IncomingConnection {
         });
     }
 
-    fn call(&mut self, space: u8, id: u64, question: Bytes) {
+    fn call(&mut self, space: u8, id: u64, request: Bytes) {
         let session = match self.sessions.entry(space) {
             std::collections::btree_map::Entry::Occupied(it) => it.into_mut(),
             std::collections::btree_map::Entry::Vacant(place) => {
@@ -263,8 +263,8 @@ impl IncomingConnection {
                 place.insert(service.open())
             }
         };
-        let answer = session.call(question);
-        self.run(id, Box::pin(async move { Some(answer.await) }), None);
+        let response = session.call(request);
+        self.run(id, Box::pin(async move { Some(response.await) }), None);
     }
 
     fn stream(&mut self, to: Address, id: u64, request: Request) {
@@ -298,7 +298,7 @@ impl IncomingConnection {
 /// Passes a single append or a heartbeat to a replica, and returns the encoded response.
 async fn append(
     shared: Arc<NetworkState>,
-    leader: MachineId,
+    leader: NodeId,
     to: Address,
     request: Request,
 ) -> Option<Bytes> {
@@ -318,16 +318,16 @@ async fn append_all(
     let requests = futures::stream::unfold(requests, |mut requests| async move {
         requests.recv().await.map(|request| (request, requests))
     });
-    let mut answers = std::pin::pin!(replica.stream_append(requests));
-    while let Some(Ok(answer)) = answers.next().await {
+    let mut responses = std::pin::pin!(replica.stream_append(requests));
+    while let Some(Ok(response)) = responses.next().await {
         // Withhold a conflict until the replica has accepted a heartbeat, which shows that its log was not rolled back.
         // After a rollback, the conflict could be at an acknowledged entry, which openraft's leader cannot handle.
-        let is_conflict = matches!(answer, Err(StreamAppendError::Conflict(_)));
+        let is_conflict = matches!(response, Err(StreamAppendError::Conflict(_)));
         if is_conflict && !shared.rollback.wait_until_verified(to).await {
             break;
         }
-        let answer = Message::new(kind::STREAM_ANSWER, id, pack(&Streamed(answer)));
-        if outbox.push(answer, true).is_err() {
+        let response = Message::new(kind::STREAM_RESPONSE, id, pack(&Streamed(response)));
+        if outbox.push(response, true).is_err() {
             return;
         }
     }
@@ -335,7 +335,7 @@ async fn append_all(
 }
 
 /// Decodes a vote, pre-vote or transfer request, and returns a future of the replica's encoded response.
-fn answer(
+fn respond(
     kind: u8,
     replica: Option<Replica>,
     message: &[u8],
@@ -344,8 +344,8 @@ fn answer(
         kind::TRANSFER => {
             let request: TransferLeaderRequest<TypeConfig> = unpack(message)?;
             Box::pin(async move {
-                let answer = replica?.handle_transfer_leader(request).await.ok()?;
-                Some(pack(&Transferred(answer)))
+                let response = replica?.handle_transfer_leader(request).await.ok()?;
+                Some(pack(&Transferred(response)))
             })
         }
         _ => {
@@ -353,9 +353,9 @@ fn answer(
             let pre = kind == kind::PRE_VOTE;
             Box::pin(async move {
                 let replica = replica?;
-                let answer =
+                let response =
                     if pre { replica.pre_vote(request).await } else { replica.vote(request).await };
-                answer.ok().map(|it| pack(&it))
+                response.ok().map(|it| pack(&it))
             })
         }
     })

@@ -17,7 +17,7 @@ use super::frame::{self, FRAME_BYTES_MAX, ReceivedMessage, kind};
 use super::handshake::{self, Hello, Purpose, introduce};
 use super::outbox::{Message, NotSent, Outbox};
 use super::{Connection, NetworkState, Traffic};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -56,7 +56,7 @@ pub(super) const APPEND_BYTES_MAX: u32 = 32 << 20;
 /// A self-reconnecting connection to a peer.
 #[derive(Debug)]
 pub(super) struct Link {
-    target: MachineId,
+    target: NodeId,
     purpose: Purpose,
     live: Mutex<Option<Arc<OpenConnection>>>,
     /// Notified when the peer is removed from the cluster.
@@ -85,14 +85,14 @@ struct Waiting {
 
 #[derive(Debug)]
 enum Waiter {
-    Answer(oneshot::Sender<Bytes>),
+    Response(oneshot::Sender<Bytes>),
     Stream(mpsc::Sender<Streaming>),
 }
 
 /// An item received on a replication stream.
 #[derive(Debug)]
 pub(super) enum Streaming {
-    Answer(Bytes),
+    Response(Bytes),
     /// The peer will send no more responses.
     Ended,
 }
@@ -102,7 +102,7 @@ pub(super) enum Streaming {
 pub(super) struct PendingResponse {
     live: Arc<OpenConnection>,
     id: u64,
-    answer: oneshot::Receiver<Bytes>,
+    response: oneshot::Receiver<Bytes>,
 }
 
 impl Drop for PendingResponse {
@@ -113,17 +113,13 @@ impl Drop for PendingResponse {
 
 impl PendingResponse {
     /// Waits for the response. Returns `None` if the connection was lost or the peer reported a failure.
-    pub(super) async fn answer(mut self) -> Option<Bytes> {
-        (&mut self.answer).await.ok()
+    pub(super) async fn response(mut self) -> Option<Bytes> {
+        (&mut self.response).await.ok()
     }
 }
 
 impl Link {
-    pub(super) fn start(
-        target: MachineId,
-        purpose: Purpose,
-        shared: &Arc<NetworkState>,
-    ) -> Arc<Self> {
+    pub(super) fn start(target: NodeId, purpose: Purpose, shared: &Arc<NetworkState>) -> Arc<Self> {
         let link =
             Arc::new(Self { target, purpose, live: Mutex::default(), removed: Notify::new() });
         tokio::spawn(Arc::clone(&link).run(Arc::downgrade(shared)));
@@ -175,10 +171,10 @@ impl Link {
                     if let Some(live) = self.live.lock().take() {
                         live.close();
                     }
-                    tracing::debug!(machine = %self.target, purpose = ?self.purpose, %error, "connection lost");
+                    tracing::debug!(node_id = %self.target, purpose = ?self.purpose, %error, "connection lost");
                 }
                 Err(error) => {
-                    tracing::debug!(machine = %self.target, purpose = ?self.purpose, %error, "could not connect");
+                    tracing::debug!(node_id = %self.target, purpose = ?self.purpose, %error, "could not connect");
                     let refused = error.kind() == io::ErrorKind::ConnectionRefused;
                     // The peer's process has exited. Only the control connection reports it, to avoid duplicates.
                     if refused
@@ -206,7 +202,7 @@ impl Link {
         let hello = Hello {
             cluster: shared.cluster,
             shards: shared.shards,
-            from: shared.machine,
+            from: shared.node_id,
             to: self.target,
             purpose: self.purpose,
         };
@@ -238,7 +234,7 @@ impl Link {
     ) -> io::Error {
         let pending_reads = {
             let Some(shared) = shared.upgrade() else { return io::ErrorKind::Interrupted.into() };
-            shared.spoken.note(self.target, version);
+            shared.peer_versions.note(self.target, version);
             shared.pending_reads.clone()
         };
         let live = Arc::new(OpenConnection {
@@ -302,9 +298,9 @@ impl OpenConnection {
         payload: Bytes,
         urgent: bool,
     ) -> Result<PendingResponse, NotSent> {
-        let (sender, answer) = oneshot::channel();
-        let id = self.register(Waiter::Answer(sender))?;
-        let asked = PendingResponse { live: Arc::clone(self), id, answer };
+        let (sender, response) = oneshot::channel();
+        let id = self.register(Waiter::Response(sender))?;
+        let asked = PendingResponse { live: Arc::clone(self), id, response };
         self.outbox.push(Message::new(kind, id, payload), urgent)?;
         Ok(asked)
     }
@@ -312,8 +308,8 @@ impl OpenConnection {
     /// Opens a replication stream. Returns its id and the receiver for its responses.
     pub(super) fn open_stream(&self) -> Result<(u64, mpsc::Receiver<Streaming>), NotSent> {
         // One slot per in-flight append, plus one for the end of the stream.
-        let (sender, answers) = mpsc::channel(STREAM_WINDOW + 1);
-        Ok((self.register(Waiter::Stream(sender))?, answers))
+        let (sender, responses) = mpsc::channel(STREAM_WINDOW + 1);
+        Ok((self.register(Waiter::Stream(sender))?, responses))
     }
 
     /// Sends an append request on a stream, after waiting for queue capacity.
@@ -359,8 +355,8 @@ impl OpenConnection {
         self.heard.lock().elapsed() >= SILENCE_SUSPECT
     }
 
-    fn has_questions(&self) -> bool {
-        self.waiting.lock().waiters.values().any(|waiter| matches!(waiter, Waiter::Answer(_)))
+    fn has_requests(&self) -> bool {
+        self.waiting.lock().waiters.values().any(|waiter| matches!(waiter, Waiter::Response(_)))
     }
 
     /// Reads the next frame, pinging a silent peer and eventually timing out. `leads` reports whether the peer leads
@@ -384,7 +380,7 @@ impl OpenConnection {
                 let _ = self.outbox.push(Message::new(kind::PING, 0, Bytes::new()), true);
             }
             let is_suspect = silence >= SILENCE_SUSPECT;
-            if silence >= SILENCE_MAX || (is_suspect && self.has_questions() && !leads()) {
+            if silence >= SILENCE_MAX || (is_suspect && self.has_requests() && !leads()) {
                 return Err(io::ErrorKind::TimedOut.into());
             }
             look = if is_suspect { SILENCE_LOOK } else { ASK_INTERVAL };
@@ -418,19 +414,19 @@ impl OpenConnection {
     fn hand_out(&self, message: &ReceivedMessage<'_>, payload: Bytes) -> bool {
         let mut waiting = self.waiting.lock();
         match message.kind {
-            kind::ANSWER | kind::FAILED => {
+            kind::RESPONSE | kind::FAILED => {
                 // There is no waiter if the request was cancelled.
-                if let Some(Waiter::Answer(sender)) = waiting.waiters.remove(&message.id)
-                    && message.kind == kind::ANSWER
+                if let Some(Waiter::Response(sender)) = waiting.waiters.remove(&message.id)
+                    && message.kind == kind::RESPONSE
                 {
                     let _ = sender.send(payload);
                 }
                 true
             }
-            kind::STREAM_ANSWER => match waiting.waiters.get(&message.id) {
+            kind::STREAM_RESPONSE => match waiting.waiters.get(&message.id) {
                 // More responses than requests are a protocol violation.
                 Some(Waiter::Stream(sender)) => {
-                    sender.try_send(Streaming::Answer(payload)).is_ok() || sender.is_closed()
+                    sender.try_send(Streaming::Response(payload)).is_ok() || sender.is_closed()
                 }
                 _ => true,
             },

@@ -62,13 +62,13 @@ pub use self::rollback::Rollback;
 use self::rollback::RollbackDetector;
 use crate::metrics::add;
 use crate::remote::codec::{Codec, unpack};
-use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
+use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
 use crate::storage::shard_log::ShardLog;
-use crate::transport::{AppendAnswers, CallError, Replica, Route, Transport, unreachable};
+use crate::transport::{AppendResponses, CallError, Replica, Route, Transport, unreachable};
 use crate::transport::{CallFailure, PendingReads, Service};
 
 /// The advertised address of each cluster member.
-pub type Members = BTreeMap<MachineId, String>;
+pub type Members = BTreeMap<NodeId, String>;
 
 /// A connection, encrypted or not.
 pub type Connection = Box<dyn Duplex>;
@@ -108,7 +108,7 @@ impl Security for Plain {
 /// The handler for guests: clients that connect without a member identity, such as joining nodes and administrators.
 pub trait AdminHandler: Debug + Send + Sync + 'static {
     /// Handles an encoded request and returns the encoded response. `version` is the guest's protocol version.
-    fn answer(&self, question: Bytes, version: u16) -> BoxFuture<'static, Bytes>;
+    fn respond(&self, request: Bytes, version: u16) -> BoxFuture<'static, Bytes>;
 }
 
 /// The identity that a node presents in handshakes.
@@ -119,7 +119,7 @@ pub struct Identity {
     /// The number of data shards.
     pub shards: u16,
     /// The node's id.
-    pub machine: MachineId,
+    pub node_id: NodeId,
 }
 
 /// Counters of a node's outgoing peer traffic, including responses.
@@ -151,9 +151,9 @@ pub struct Network {
 struct NetworkState {
     cluster: Uuid,
     shards: u16,
-    machine: MachineId,
+    node_id: NodeId,
     versions: Versions,
-    spoken: PeerVersions,
+    peer_versions: PeerVersions,
     rollback: RollbackDetector,
     security: Arc<dyn Security>,
     members: RwLock<Members>,
@@ -162,7 +162,7 @@ struct NetworkState {
     guests: OnceLock<Arc<dyn AdminHandler>>,
     /// The disk space that this node keeps free.
     reserve: OnceLock<Arc<DiskReserve>>,
-    links: Mutex<BTreeMap<(MachineId, Purpose), Arc<Link>>>,
+    links: Mutex<BTreeMap<(NodeId, Purpose), Arc<Link>>>,
     traffic: Arc<Traffic>,
     pending_reads: PendingReads,
     /// The highest node id known to have been assigned.
@@ -177,7 +177,7 @@ struct NetworkState {
 impl Debug for NetworkState {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Network")
-            .field("machine", &self.machine)
+            .field("machine", &self.node_id)
             .field("members", &*self.members.read())
             .finish_non_exhaustive()
     }
@@ -199,9 +199,9 @@ impl Network {
         let shared = Arc::new(NetworkState {
             cluster: identity.cluster,
             shards: identity.shards,
-            machine: identity.machine,
+            node_id: identity.node_id,
             versions,
-            spoken: PeerVersions::default(),
+            peer_versions: PeerVersions::default(),
             rollback: RollbackDetector::default(),
             security,
             members: RwLock::default(),
@@ -239,19 +239,19 @@ impl Network {
 
     /// Sets the members. Connects to new ones and disconnects from removed ones.
     pub fn set_members(&self, members: Members) {
-        let here = self.shared.machine;
-        let others: Vec<MachineId> = members.keys().filter(|it| **it != here).copied().collect();
+        let here = self.shared.node_id;
+        let others: Vec<NodeId> = members.keys().filter(|it| **it != here).copied().collect();
         *self.shared.members.write() = members;
-        self.shared.links.lock().retain(|(machine, _), link| {
-            let stays = others.contains(machine);
+        self.shared.links.lock().retain(|(node_id, _), link| {
+            let stays = others.contains(node_id);
             if !stays {
                 link.end();
             }
             stays
         });
-        for machine in others {
+        for node_id in others {
             for purpose in [Purpose::Control, Purpose::Data] {
-                self.shared.link(machine, purpose);
+                self.shared.link(node_id, purpose);
             }
         }
     }
@@ -259,8 +259,8 @@ impl Network {
     /// Records the highest node id assigned so far. A non-member whose id is not above it counts as removed. While the
     /// recorded id is below this node's own, the local member list is incomplete, so all nodes of the cluster may
     /// connect.
-    pub fn admitted_up_to(&self, machine: MachineId) {
-        self.shared.last.fetch_max(machine.0, Ordering::AcqRel);
+    pub fn admitted_up_to(&self, node_id: NodeId) {
+        self.shared.last.fetch_max(node_id.0, Ordering::AcqRel);
     }
 
     /// Returns a watch that becomes `true` when a peer reports that this node was removed.
@@ -279,15 +279,15 @@ impl Network {
     }
 
     /// Returns whether the data connection to a node is up.
-    pub fn reaches(&self, machine: MachineId) -> bool {
-        self.shared.live(machine, Purpose::Data).is_some()
+    pub fn reaches(&self, node_id: NodeId) -> bool {
+        self.shared.live(node_id, Purpose::Data).is_some()
     }
 
     /// Sends an admin request to a member over a guest connection. Returns `None` if there is no response.
-    pub async fn ask(&self, machine: MachineId, question: &[u8]) -> Option<Bytes> {
-        let address = self.shared.address_of(machine)?;
+    pub async fn ask(&self, node_id: NodeId, request: &[u8]) -> Option<Bytes> {
+        let address = self.shared.address_of(node_id)?;
         let security = &*self.shared.security;
-        ask_as_guest(&address, security, question, HANDSHAKE_TIMEOUT).await.ok()
+        ask_as_guest(&address, security, request, HANDSHAKE_TIMEOUT).await.ok()
     }
 
     /// Returns the highest protocol version that all members support. Features of later versions must not be sent or
@@ -299,13 +299,13 @@ impl Network {
 
     /// Records that the cluster has reached a protocol level, which never falls again.
     pub fn raise_level(&self, level: u16) {
-        self.shared.spoken.raise_level(level);
+        self.shared.peer_versions.raise_level(level);
     }
 
     /// Persists the members' protocol versions in `log`'s metadata, and loads those of the last run. Call it before
     /// setting the members.
     pub fn keep_versions_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
-        self.shared.spoken.keep_in(log)
+        self.shared.peer_versions.keep_in(log)
     }
 
     /// Returns the outgoing traffic counters.
@@ -328,19 +328,19 @@ impl Network {
 pub async fn ask_as_guest(
     address: &str,
     security: &dyn Security,
-    question: &[u8],
+    request: &[u8],
     deadline: Duration,
 ) -> io::Result<Bytes> {
     let asked = async {
-        let (from, to) = (MachineId::default(), MachineId::default());
+        let (from, to) = (NodeId::default(), NodeId::default());
         let hello = Hello { cluster: Uuid::nil(), shards: 0, from, to, purpose: Purpose::Guest };
         let dial = || async { security.client(TcpStream::connect(address).await?, address).await };
         let (mut connection, _) = handshake::introduce(dial, &hello, Versions::SUPPORTED).await?;
-        connection.write_all(&frame::single(kind::CALL, question)).await?;
+        connection.write_all(&frame::single(kind::CALL, request)).await?;
         connection.flush().await?;
         let body = frame::read(&mut connection, frame::FRAME_BYTES_MAX).await?;
         match frame::messages(&body)?.as_slice() {
-            [message] if message.kind == kind::ANSWER => Ok(body.slice_ref(message.payload)),
+            [message] if message.kind == kind::RESPONSE => Ok(body.slice_ref(message.payload)),
             _ => Err(io::ErrorKind::InvalidData.into()),
         }
     };
@@ -354,8 +354,8 @@ impl NetworkState {
         self.reserve.get().is_some_and(|reserve| reserve.is_half_used())
     }
 
-    fn address_of(&self, machine: MachineId) -> Option<String> {
-        self.members.read().get(&machine).cloned()
+    fn address_of(&self, node_id: NodeId) -> Option<String> {
+        self.members.read().get(&node_id).cloned()
     }
 
     async fn dial(&self, address: &str) -> io::Result<Connection> {
@@ -374,7 +374,7 @@ impl NetworkState {
         if hello.purpose == Purpose::Guest {
             return None;
         }
-        let (here, from) = (self.machine, hello.from);
+        let (here, from) = (self.node_id, hello.from);
         let (ours, theirs) = (self.cluster, hello.cluster);
         let mut removed = false;
         let reason = if theirs != ours {
@@ -386,8 +386,11 @@ impl NetworkState {
             format!("this is node {here}, not {}", hello.to)
         } else if let Some(rollback) = self.rollback.detected() {
             rollback.to_string()
-        } else if version < self.spoken.level() {
-            format!("the cluster uses protocol version {}, not {version}", self.spoken.level())
+        } else if version < self.peer_versions.level() {
+            format!(
+                "the cluster uses protocol version {}, not {version}",
+                self.peer_versions.level()
+            )
         } else if !self.hears(from) {
             // A higher id may belong to a new member whose admission has not replicated here yet.
             removed = from.0 <= self.last.load(Ordering::Acquire);
@@ -399,34 +402,35 @@ impl NetworkState {
     }
 
     fn level(&self) -> u16 {
-        let members: Vec<MachineId> = self.members.read().keys().copied().collect();
+        let members: Vec<NodeId> = self.members.read().keys().copied().collect();
         let Versions { oldest, newest } = self.versions;
-        let others = members.into_iter().filter(|machine| *machine != self.machine);
-        let spoken = |machine| self.spoken.by(machine).unwrap_or(oldest).clamp(oldest, newest);
-        others.map(spoken).min().unwrap_or(newest).max(self.spoken.level())
+        let others = members.into_iter().filter(|node_id| *node_id != self.node_id);
+        let version_of =
+            |node_id| self.peer_versions.by(node_id).unwrap_or(oldest).clamp(oldest, newest);
+        others.map(version_of).min().unwrap_or(newest).max(self.peer_versions.level())
     }
 
-    fn is_member(&self, machine: MachineId) -> bool {
-        self.members.read().contains_key(&machine)
+    fn is_member(&self, node_id: NodeId) -> bool {
+        self.members.read().contains_key(&node_id)
     }
 
     /// Returns whether to accept messages from a node of this cluster. Until this node has applied its own admission,
     /// its member list is incomplete, so it accepts all.
-    fn hears(&self, machine: MachineId) -> bool {
-        self.is_member(machine) || self.last.load(Ordering::Acquire) < self.machine.0
+    fn hears(&self, node_id: NodeId) -> bool {
+        self.is_member(node_id) || self.last.load(Ordering::Acquire) < self.node_id.0
     }
 
-    fn link(self: &Arc<Self>, machine: MachineId, purpose: Purpose) -> Option<Arc<Link>> {
-        if machine == self.machine || !self.is_member(machine) {
+    fn link(self: &Arc<Self>, node_id: NodeId, purpose: Purpose) -> Option<Arc<Link>> {
+        if node_id == self.node_id || !self.is_member(node_id) {
             return None;
         }
         let mut links = self.links.lock();
-        let start = || Link::start(machine, purpose, self);
-        Some(Arc::clone(links.entry((machine, purpose)).or_insert_with(start)))
+        let start = || Link::start(node_id, purpose, self);
+        Some(Arc::clone(links.entry((node_id, purpose)).or_insert_with(start)))
     }
 
-    fn live(self: &Arc<Self>, machine: MachineId, purpose: Purpose) -> Option<Arc<OpenConnection>> {
-        self.link(machine, purpose)?.live().filter(|_| self.rollback.detected().is_none())
+    fn live(self: &Arc<Self>, node_id: NodeId, purpose: Purpose) -> Option<Arc<OpenConnection>> {
+        self.link(node_id, purpose)?.live().filter(|_| self.rollback.detected().is_none())
     }
 
     fn replica(&self, address: Address) -> Option<Replica> {
@@ -435,22 +439,22 @@ impl NetworkState {
     }
 
     /// Notifies the local services that a peer's process has exited.
-    fn lost(&self, machine: MachineId) {
-        self.all_services().iter().for_each(|service| service.lost(machine));
+    fn lost(&self, node_id: NodeId) {
+        self.all_services().iter().for_each(|service| service.lost(node_id));
     }
 
     /// Notifies the local services that a peer is connected.
-    fn found(&self, machine: MachineId) {
-        self.all_services().iter().for_each(|service| service.found(machine));
+    fn found(&self, node_id: NodeId) {
+        self.all_services().iter().for_each(|service| service.found(node_id));
     }
 
     fn all_services(&self) -> Vec<Arc<dyn Service>> {
         self.services.read().values().map(Arc::clone).collect()
     }
 
-    /// Returns whether any local service knows `machine` as the leader of a shard.
-    fn leads(&self, machine: MachineId) -> bool {
-        self.all_services().iter().any(|service| service.is_led_by(machine))
+    /// Returns whether any local service knows `node_id` as the leader of a shard.
+    fn leads(&self, node_id: NodeId) -> bool {
+        self.all_services().iter().any(|service| service.is_led_by(node_id))
     }
 
     fn service(&self, space: u8) -> Option<Arc<dyn Service>> {
@@ -485,16 +489,16 @@ impl Space {
         request.put(&mut payload);
         let asked = self
             .shared
-            .live(route.machine.id, Purpose::Control)
+            .live(route.node_address.id, Purpose::Control)
             .and_then(|live| live.ask(kind, payload.into(), urgent).ok());
         let (ttl, from, to) = (option.soft_ttl(), route.from, route.to);
         Box::pin(async move {
             let asked = asked.ok_or_else(|| unreachable("not connected"))?;
-            let answer = tokio::time::timeout(ttl, asked.answer()).await.map_err(|_| {
+            let response = tokio::time::timeout(ttl, asked.response()).await.map_err(|_| {
                 RPCError::Timeout(Timeout { action: what, id: from, target: to, timeout: ttl })
             })?;
-            let answer = answer.ok_or_else(|| unreachable("the replica has failed"))?;
-            unpack(&answer).map_err(|error| unreachable(&error.to_string()))
+            let response = response.ok_or_else(|| unreachable("the replica has failed"))?;
+            unpack(&response).map_err(|error| unreachable(&error.to_string()))
         })
     }
 }
@@ -512,15 +516,15 @@ impl Transport for Space {
         self.shared.services.write().insert(self.number, service);
     }
 
-    fn reaches(&self, machine: MachineId) -> bool {
-        self.shared.live(machine, Purpose::Data).is_some_and(|live| !live.is_silent())
+    fn reaches(&self, node_id: NodeId) -> bool {
+        self.shared.live(node_id, Purpose::Data).is_some_and(|live| !live.is_silent())
     }
 
     fn level(&self) -> u16 {
         self.shared.level()
     }
 
-    fn report_rollback(&self, leader: MachineId) {
+    fn report_rollback(&self, leader: NodeId) {
         self.shared.record_rollback(leader);
     }
 
@@ -530,20 +534,20 @@ impl Transport for Space {
 
     fn call(
         &self,
-        machine: MachineId,
+        node_id: NodeId,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, CallFailure>> {
         let payload: Bytes = [&[self.number], request.as_ref()].concat().into();
         let too_long = payload.len() > frame::PAYLOAD_BYTES_MAX;
         let asked = self
             .shared
-            .live(machine, Purpose::Data)
+            .live(node_id, Purpose::Data)
             .and_then(|live| live.ask(kind::CALL, payload, true).ok());
         Box::pin(async move {
             if too_long {
                 return Err(CallFailure::TooLong);
             }
-            asked.ok_or(CallFailure::Unsent)?.answer().await.ok_or(CallFailure::Lost)
+            asked.ok_or(CallFailure::Unsent)?.response().await.ok_or(CallFailure::Lost)
         })
     }
 
@@ -563,22 +567,22 @@ impl Transport for Space {
         route: Route,
         requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
         _option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendAnswers<'static>, CallError>> {
-        let live = self.shared.live(route.machine.id, Purpose::Data);
+    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>> {
+        let live = self.shared.live(route.node_address.id, Purpose::Data);
         let address = self.address(&route);
         Box::pin(async move {
             let live = live.ok_or_else(|| unreachable("not connected"))?;
-            let (id, answers) =
+            let (id, responses) =
                 live.open_stream().map_err(|_| unreachable("the connection was lost"))?;
             let window = Arc::new(Semaphore::new(STREAM_WINDOW));
             let pump =
                 tokio::spawn(pump(Arc::clone(&live), id, address, requests, Arc::clone(&window)));
-            let stream = AppendStream { live, id, answers, window, pump, ended: false };
-            let answers = futures::stream::unfold(stream, |mut stream| async move {
-                let answer = stream.next().await?;
-                Some((answer, stream))
+            let stream = AppendStream { live, id, responses, window, pump, ended: false };
+            let responses = futures::stream::unfold(stream, |mut stream| async move {
+                let response = stream.next().await?;
+                Some((response, stream))
             });
-            Ok::<AppendAnswers<'static>, CallError>(Box::pin(answers))
+            Ok::<AppendResponses<'static>, CallError>(Box::pin(responses))
         })
     }
 
@@ -636,7 +640,7 @@ async fn pump(
 struct AppendStream {
     live: Arc<OpenConnection>,
     id: u64,
-    answers: mpsc::Receiver<Streaming>,
+    responses: mpsc::Receiver<Streaming>,
     window: Arc<Semaphore>,
     pump: JoinHandle<()>,
     ended: bool,
@@ -649,16 +653,16 @@ impl AppendStream {
         if self.ended {
             return None;
         }
-        let answer = match self.answers.recv().await {
-            Some(Streaming::Answer(answer)) => {
+        let response = match self.responses.recv().await {
+            Some(Streaming::Response(response)) => {
                 self.window.add_permits(1);
-                unpack::<Streamed>(&answer).map_err(|error| unreachable(&error.to_string()))
+                unpack::<Streamed>(&response).map_err(|error| unreachable(&error.to_string()))
             }
             Some(Streaming::Ended) if self.pump.is_finished() => return None,
             Some(Streaming::Ended) | None => Err(unreachable("the stream was lost")),
         };
-        self.ended = !matches!(answer, Ok(Streamed(Ok(_))));
-        Some(answer.map(|it| it.0))
+        self.ended = !matches!(response, Ok(Streamed(Ok(_))));
+        Some(response.map(|it| it.0))
     }
 }
 

@@ -13,28 +13,28 @@ use rotabase_engine::writer::WriteTask;
 use tokio::sync::watch;
 
 use crate::remote::codec::{pack, unpack};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
 /// The name of the log metadata record that stores the versions.
 const RECORD: &str = "spoken";
 
 /// The key of the cluster's level among the versions. No member has this id.
-const LEVEL: MachineId = MachineId(0);
+const LEVEL: NodeId = NodeId(0);
 
 /// The last negotiated protocol version of each peer.
 #[derive(Debug, Default)]
-pub(super) struct PeerVersions(watch::Sender<BTreeMap<MachineId, u16>>);
+pub(super) struct PeerVersions(watch::Sender<BTreeMap<NodeId, u16>>);
 
 impl PeerVersions {
     /// Returns a peer's last version, or `None` if it never connected.
-    pub(super) fn by(&self, machine: MachineId) -> Option<u16> {
-        self.0.borrow().get(&machine).copied()
+    pub(super) fn by(&self, node_id: NodeId) -> Option<u16> {
+        self.0.borrow().get(&node_id).copied()
     }
 
     /// Records the version negotiated with a peer.
-    pub(super) fn note(&self, machine: MachineId, version: u16) {
-        self.0.send_if_modified(|all| all.insert(machine, version) != Some(version));
+    pub(super) fn note(&self, node_id: NodeId, version: u16) {
+        self.0.send_if_modified(|all| all.insert(node_id, version) != Some(version));
     }
 
     /// Returns the level that the cluster is known to have reached, or 0.
@@ -54,7 +54,7 @@ impl PeerVersions {
     pub(super) fn keep_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
         let shard = ShardId(0);
         // Without a record, members count as the oldest until they are connected.
-        let known: Option<Vec<(MachineId, u16)>> =
+        let known: Option<Vec<(NodeId, u16)>> =
             log.meta(shard, RECORD)?.and_then(|it| unpack(&it).ok());
         self.0.send_replace(known.into_iter().flatten().collect());
         let (mut changes, log) = (self.0.subscribe(), Arc::downgrade(log));

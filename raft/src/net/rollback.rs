@@ -20,7 +20,7 @@ use super::link::SILENCE_MAX;
 use super::message::Address;
 use super::{Network, NetworkState};
 use crate::remote::codec::{pack, unpack};
-use crate::replica::type_config::{MachineId, TypeConfig};
+use crate::replica::type_config::{NodeId, TypeConfig};
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
 /// Name of the stored record. Its value is [`Rollback::peer`].
@@ -30,7 +30,7 @@ const RECORD: &str = "rolled_back";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rollback {
     /// The node that was rolled back.
-    pub machine: MachineId,
+    pub node_id: NodeId,
     /// Peer address of the leader whose message revealed the rollback.
     pub peer: String,
 }
@@ -38,9 +38,9 @@ pub struct Rollback {
 impl Rollback {
     /// The steps that return the node to service.
     pub fn remedy(&self) -> String {
-        let Self { machine, peer } = self;
+        let Self { node_id, peer } = self;
         format!(
-            "Stop the node, run `rotabase cluster remove {machine} --peer {peer}`, and start the node on an empty data \
+            "Stop the node, run `rotabase cluster remove {node_id} --peer {peer}`, and start the node on an empty data \
              directory with `--join {peer}`. If the removal is refused, let the node join first."
         )
     }
@@ -51,7 +51,7 @@ impl fmt::Display for Rollback {
         write!(
             f,
             "node {} has lost log entries that it acknowledged, probably because its disk was restored from a snapshot",
-            self.machine
+            self.node_id
         )
     }
 }
@@ -97,7 +97,7 @@ impl Network {
         let detector = &self.shared.rollback;
         detector.log.get_or_init(|| Arc::downgrade(log));
         if let Some(record) = log.meta(ShardId(0), RECORD)? {
-            detector.report(&Rollback { machine: self.shared.machine, peer: unpack(&record)? });
+            detector.report(&Rollback { node_id: self.shared.node_id, peer: unpack(&record)? });
         }
         Ok(())
     }
@@ -113,7 +113,7 @@ impl NetworkState {
     pub(super) fn check_heartbeat(
         &self,
         replica: Address,
-        leader: MachineId,
+        leader: NodeId,
         response: &AppendEntriesResponse<TypeConfig>,
     ) -> bool {
         match response {
@@ -130,12 +130,12 @@ impl NetworkState {
         }
     }
 
-    pub(super) fn record_rollback(&self, leader: MachineId) {
+    pub(super) fn record_rollback(&self, leader: NodeId) {
         // The leader's address is unknown if it joined after the disk snapshot was taken. The remedy then shows a
         // placeholder.
         let peer = self.address_of(leader).unwrap_or_else(|| "PEER_ADDRESS".to_owned());
         let value = pack(&peer);
-        if !self.rollback.report(&Rollback { machine: self.machine, peer }) {
+        if !self.rollback.report(&Rollback { node_id: self.node_id, peer }) {
             return;
         }
         let Some(log) = self.rollback.log.get().and_then(Weak::upgrade) else { return };

@@ -70,13 +70,14 @@ impl<D: Domain> Node<D> {
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
         let until = tokio::time::Instant::now() + deadline;
-        let patience = until.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
+        let leader_deadline = until.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
         loop {
-            let read = self.read_indexes(instant, patience);
+            let read = self.read_indexes(instant, leader_deadline);
             let read = tokio::time::timeout_at(until, read).await;
             match read.unwrap_or(Err(WriteError::Deadline)) {
                 Err(WriteError::NotLeader { .. } | WriteError::Unavailable { .. })
-                    if self.inner.config.networked && tokio::time::Instant::now() < patience =>
+                    if self.inner.config.networked
+                        && tokio::time::Instant::now() < leader_deadline =>
                 {
                     tokio::time::sleep(LEADER_RETRY).await;
                 }
@@ -89,16 +90,16 @@ impl<D: Domain> Node<D> {
     async fn read_indexes(
         &self,
         instant: Option<Timestamp>,
-        patience: tokio::time::Instant,
+        leader_deadline: tokio::time::Instant,
     ) -> Result<Positions, WriteError<D>> {
         let (mut here, mut there) =
             (Vec::new(), BTreeMap::<_, (RemoteLeader, Vec<ShardId>)>::new());
         for shard in (0..self.shards()).map(ShardId) {
-            match self.inner.find_leader(shard, patience).await? {
+            match self.inner.find_leader(shard, leader_deadline).await? {
                 LeaderHandle::Local(_) => here.push(shard),
                 LeaderHandle::Remote(leader) => {
-                    let machine = leader.machine();
-                    there.entry(machine).or_insert_with(|| (leader, Vec::new())).1.push(shard);
+                    let node_id = leader.node_id();
+                    there.entry(node_id).or_insert_with(|| (leader, Vec::new())).1.push(shard);
                 }
             }
         }
@@ -153,8 +154,8 @@ impl<D: Domain> Node<D> {
     async fn settled_index(&self, shard: ShardId) -> Result<LogIndex, WriteError<D>> {
         // The leader responds to an empty statement only after all earlier proposals have committed.
         let nothing = (Vec::new(), Metadata::default(), Uuid::nil());
-        let answer = self.execute_in(shard, nothing, LEADER_WAIT_TIMEOUT.into(), false);
-        match answer.await? {
+        let response = self.execute_in(shard, nothing, LEADER_WAIT_TIMEOUT.into(), false);
+        match response.await? {
             StatementReply::Done(outcome) => Ok(outcome?.positions.get(shard).index()),
             StatementReply::TooLong(..) => Err(WriteError::TooLarge),
         }

@@ -57,15 +57,15 @@ impl Deadlines {
 }
 
 impl<D: Domain> Node<D> {
-    /// Executes a statement's requests atomically, and waits until their events are durable or `patience` expires. If
+    /// Executes a statement's requests atomically, and waits until their events are durable or `timeouts` expires. If
     /// the future is dropped, the statement may still commit.
     pub async fn execute(
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        patience: impl Into<Timeouts>,
+        timeouts: impl Into<Timeouts>,
     ) -> Result<Outcome, WriteError<D>> {
-        let executed = self.execute_in_time(requests, metadata, patience.into(), false).await;
+        let executed = self.execute_in_time(requests, metadata, timeouts.into(), false).await;
         executed.map_err(|error| self.inner.explain(error))
     }
 
@@ -75,9 +75,9 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        patience: impl Into<Timeouts>,
+        timeouts: impl Into<Timeouts>,
     ) -> Result<Outcome, WriteError<D>> {
-        let executed = self.execute_in_time(requests, metadata, patience.into(), true).await;
+        let executed = self.execute_in_time(requests, metadata, timeouts.into(), true).await;
         executed.map_err(|error| self.inner.explain(error))
     }
 
@@ -85,14 +85,14 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         mut metadata: Metadata,
-        patience: Timeouts,
+        timeouts: Timeouts,
         nowait: bool,
     ) -> Result<Outcome, WriteError<D>> {
         if self.inner.follower.is_some() {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
         }
         let transaction = self.transaction_of(&mut metadata);
-        let until = Deadlines::from_now(patience);
+        let until = Deadlines::from_now(timeouts);
         let statement = (requests, metadata, transaction);
         if self.inner.config.networked {
             let executed = Box::pin(self.execute_at_leader(statement, until, nowait)).await;
@@ -146,12 +146,12 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         statement: StatementInput<D>,
-        patience: Timeouts,
+        timeouts: Timeouts,
         nowait: bool,
     ) -> Result<StatementReply<D>, WriteError<D>> {
         let options = QueueOptions { nowait, ..QueueOptions::default() };
         let reply = self.put(shard, statement, options);
-        self.answered(shard, reply, patience).await
+        self.answered(shard, reply, timeouts).await
     }
 
     /// Queues a statement in a local shard. Pipelined statements are decided in submission order. So are statements for
@@ -185,9 +185,9 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         mut reply: Reply<StatementReply<D>>,
-        patience: Timeouts,
+        timeouts: Timeouts,
     ) -> Result<StatementReply<D>, WriteError<D>> {
-        let all = Deadlines::from_now(patience);
+        let all = Deadlines::from_now(timeouts);
         let mut until = all.started;
         let leads = || self.inner.shard(shard).is_some_and(|here| here.leads());
         loop {
@@ -196,7 +196,7 @@ impl<D: Domain> Node<D> {
             let slice =
                 if self.inner.config.networked { left.min(LEADER_WAIT_TIMEOUT) } else { left };
             let error = match tokio::time::timeout(slice, &mut reply).await {
-                Ok(Some(answer)) => return Ok(answer),
+                Ok(Some(response)) => return Ok(response),
                 Err(_) if slice < left && (leads() || !reply.is_queued()) => continue,
                 // The leader has started on the statement, so wait longer for its outcome.
                 Err(_) if until < all.ended && !reply.is_queued() => {
@@ -209,7 +209,7 @@ impl<D: Domain> Node<D> {
             return match reply.withdraw() {
                 Withdrawal::InTime => Err(error),
                 Withdrawal::TooLate => Err(WriteError::OutcomeUnknown),
-                Withdrawal::Answered(answer) => Ok(answer),
+                Withdrawal::Answered(response) => Ok(response),
             };
         }
     }

@@ -43,7 +43,7 @@ use crate::pacing::{Pacing, PacingConfig};
 use crate::placement;
 use crate::remote::peer::PeerHandlerSlot;
 use crate::replica::config::Timing;
-use crate::replica::type_config::{Machine, MachineId};
+use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::request::Outcome;
 use crate::shard::Shard;
 use crate::storage::aggregate_source::Store;
@@ -64,9 +64,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     /// This node's id and address.
-    pub machine: Machine,
+    pub node_address: NodeAddress,
     /// The initial voters, including this node. Empty means only this node. Used only when the database is created.
-    pub voters: Vec<Machine>,
+    pub voters: Vec<NodeAddress>,
     /// Whether there may be other nodes. If so, commands are forwarded to remote leaders.
     pub networked: bool,
     /// Whether this node joins existing Raft groups instead of bootstrapping them.
@@ -87,9 +87,9 @@ pub struct NodeConfig {
 
 impl Default for NodeConfig {
     fn default() -> Self {
-        let machine = Machine { id: MachineId(1), address: String::new() };
+        let node_address = NodeAddress { id: NodeId(1), address: String::new() };
         Self {
-            machine,
+            node_address,
             voters: Vec::new(),
             networked: false,
             joins: false,
@@ -180,7 +180,7 @@ impl<D: Domain> NodeInner<D> {
 
     /// Returns a tag that makes this run's attempt ids unique, regardless of the clock.
     pub(crate) fn attempt_tag(&self) -> u64 {
-        (self.run << 32) | u64::from(self.config.machine.id.0)
+        (self.run << 32) | u64::from(self.config.node_address.id.0)
     }
 }
 

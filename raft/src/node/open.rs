@@ -44,7 +44,7 @@ use crate::replica::log::ReplicaLog;
 use crate::replica::placed::PlacedRecords;
 use crate::replica::sole_voter::{Opened, SoleVoter, SoleVoterSetup};
 use crate::replica::state_machine::StateMachine;
-use crate::replica::type_config::{Machine, ReplicaId, TypeConfig};
+use crate::replica::type_config::{NodeAddress, ReplicaId, TypeConfig};
 use crate::row_locks::RowLocks;
 use crate::runtime::with_seed;
 use crate::shard::{Group, Shard};
@@ -114,13 +114,13 @@ impl<D: Domain> Node<D> {
 impl<D: Domain> Common<D> {
     fn new(mut config: NodeConfig, environment: Environment<D>) -> Result<Self, NodeError> {
         if config.voters.is_empty() {
-            config.voters = vec![config.machine.clone()];
+            config.voters = vec![config.node_address.clone()];
         }
         config.voters.sort();
         config.networked |= config.voters.len() > 1 || config.joins;
-        if !config.voters.contains(&config.machine) {
-            let machine = &config.machine;
-            return Err(NodeError::Config(format!("node {machine} is not a voter")));
+        if !config.voters.contains(&config.node_address) {
+            let node_address = &config.node_address;
+            return Err(NodeError::Config(format!("node {node_address} is not a voter")));
         }
         let Environment { store, transport, clock, random } = environment;
         let log = store.log();
@@ -206,17 +206,21 @@ impl<D: Domain> Common<D> {
         replica_id: ReplicaId,
     ) -> Result<OpenShard<D>, NodeError> {
         let replica_log = ReplicaLog::open(shard, Arc::clone(&self.log))?;
-        let machine = StateMachine::open(
+        let state_machine = StateMachine::open(
             shard,
             Arc::clone(&self.log),
             Arc::clone(&self.feed),
             Arc::clone(&self.clock),
         )?;
-        let (applied, apply_gate) = (machine.state(), machine.gate());
-        let (group, sole) = match self.open_alone(shard, replica_id, &replica_log, machine).await? {
+        let (applied, apply_gate) = (state_machine.state(), state_machine.gate());
+        let (group, sole) = match self
+            .open_single_node(shard, replica_id, &replica_log, state_machine)
+            .await?
+        {
             Opened::SoleVoter(sole) => (Group::SoleVoter(Arc::clone(sole.status())), Some(sole)),
-            Opened::WithPeers(machine) => {
-                let replica = self.open_raft(shard, replica_id, &replica_log, machine).await?;
+            Opened::WithPeers(state_machine) => {
+                let replica =
+                    self.open_raft(shard, replica_id, &replica_log, state_machine).await?;
                 (Group::Raft(replica), None)
             }
         };
@@ -252,26 +256,26 @@ impl<D: Domain> Common<D> {
     }
 
     /// Opens the replica as a sole voter, unless it has or may get peers.
-    async fn open_alone(
+    async fn open_single_node(
         &self,
         shard: ShardId,
         replica: ReplicaId,
         replica_log: &ReplicaLog,
-        machine: StateMachine,
+        state_machine: StateMachine,
     ) -> Result<Opened<D>, NodeError> {
         if self.config.networked {
-            return Ok(Opened::WithPeers(machine));
+            return Ok(Opened::WithPeers(state_machine));
         }
         let setup = SoleVoterSetup {
             shard,
             replica,
-            machine: self.config.machine.clone(),
+            node_address: self.config.node_address.clone(),
             log: Arc::clone(&self.log),
             replica_log: replica_log.clone(),
             wake: Arc::clone(self.batching.wake(shard)),
         };
         // A task per shard lets crash recovery replay the shards in parallel.
-        let opened = crate::runtime::spawn(SoleVoter::open(setup, machine)).await;
+        let opened = crate::runtime::spawn(SoleVoter::open(setup, state_machine)).await;
         Ok(opened.map_err(|error| self.not_started(shard, &error))??)
     }
 
@@ -280,7 +284,7 @@ impl<D: Domain> Common<D> {
         shard: ShardId,
         replica: ReplicaId,
         replica_log: &ReplicaLog,
-        machine: StateMachine,
+        state_machine: StateMachine,
     ) -> Result<Replica, NodeError> {
         let pacing = ReplicaPacing::new(Arc::clone(&self.pacing), Arc::clone(&self.log));
         let transport = Arc::clone(&self.transport);
@@ -296,7 +300,7 @@ impl<D: Domain> Common<D> {
             Arc::clone(&self.raft_config),
             network,
             replica_log.clone(),
-            machine,
+            state_machine,
         );
         let raft = with_seed(self.random.next_u64(), opened).await;
         let raft = raft.map_err(|error| self.not_started(shard, &error))?;
@@ -308,11 +312,11 @@ impl<D: Domain> Common<D> {
 
     /// Returns the id of this node's replica of a shard. A new id is persisted before its first use.
     async fn identify(&self, shard: ShardId) -> Result<ReplicaId, NodeError> {
-        let here = self.config.machine.id;
+        let here = self.config.node_address.id;
         match identity::recorded(&*self.log, shard)? {
-            Some((replica, machine)) if machine == here => Ok(replica),
-            Some((_, machine)) => Err(NodeError::Config(format!(
-                "the data directory belongs to node {machine}, but this is node {here}"
+            Some((replica, node_id)) if node_id == here => Ok(replica),
+            Some((_, node_id)) => Err(NodeError::Config(format!(
+                "the data directory belongs to node {node_id}, but this is node {here}"
             ))),
             None => Ok(identity::claim(&*self.log, shard, here).await?),
         }
@@ -340,14 +344,14 @@ impl<D: Domain> Common<D> {
         }
         // The voters take turns bootstrapping the groups, which spreads the first leaders.
         let founder = &self.config.voters[usize::from(shard.0) % self.config.voters.len()];
-        if *founder != self.config.machine {
+        if *founder != self.config.node_address {
             return Ok(());
         }
-        let members: BTreeMap<ReplicaId, Machine> = self
+        let members: BTreeMap<ReplicaId, NodeAddress> = self
             .config
             .voters
             .iter()
-            .map(|machine| (first_replica_id(machine.id, shard), machine.clone()))
+            .map(|node_address| (first_replica_id(node_address.id, shard), node_address.clone()))
             .collect();
         match replica.initialize(members).await {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
@@ -407,7 +411,7 @@ fn start_raft(
     config: Arc<Config>,
     network: ReplicaNetwork,
     log: ReplicaLog,
-    machine: StateMachine,
+    state_machine: StateMachine,
 ) -> BoxFuture<'static, Result<Replica, Fatal<TypeConfig>>> {
-    Box::pin(Replica::new(id, config, network, log, machine))
+    Box::pin(Replica::new(id, config, network, log, state_machine))
 }

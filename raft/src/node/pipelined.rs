@@ -47,15 +47,15 @@ impl<D: Domain> Node<D> {
         series: Vec<Statement<D>>,
         deadline: Duration,
     ) -> Vec<Result<Outcome, WriteError<D>>> {
-        let mut answers = Vec::with_capacity(series.len());
+        let mut responses = Vec::with_capacity(series.len());
         let mut series = series.into_iter();
         if self.supports_pipelining() {
-            self.execute_together(&mut series, deadline, &mut answers).await;
+            self.execute_together(&mut series, deadline, &mut responses).await;
         }
         for (requests, metadata) in series {
-            answers.push(self.execute(requests, metadata, deadline).await);
+            responses.push(self.execute(requests, metadata, deadline).await);
         }
-        answers
+        responses
     }
 
     /// Executes statements concurrently. Leaves the remainder in `series` if one does not reach the log writer in time.
@@ -63,7 +63,7 @@ impl<D: Domain> Node<D> {
         &self,
         series: &mut std::vec::IntoIter<Statement<D>>,
         deadline: Duration,
-        answers: &mut Vec<Result<Outcome, WriteError<D>>>,
+        responses: &mut Vec<Result<Outcome, WriteError<D>>>,
     ) {
         let until = tokio::time::Instant::now() + deadline;
         let shard_of = |(requests, _): &Statement<D>| Some(self.shard_of(&requests.first()?.id));
@@ -75,7 +75,7 @@ impl<D: Domain> Node<D> {
         let mut handed_over = 0;
         for (number, shard) in shards.into_iter().enumerate() {
             let is_hop = waiting.last().is_some_and(|(before, _)| *before != shard);
-            if is_hop && !planted::has(Bug::SeriesOvertakes) {
+            if is_hop && !planted::has(Bug::PipelinedStatementOvertakes) {
                 let before = waiting[handed_over..].iter_mut().map(|(_, it)| it.handed_over());
                 if tokio::time::timeout_at(until, join_all(before)).await.is_err() {
                     break;
@@ -90,8 +90,8 @@ impl<D: Domain> Node<D> {
         }
         for (shard, reply) in waiting {
             let left = until.saturating_duration_since(tokio::time::Instant::now());
-            answers.push(match self.answered(shard, reply, left.into()).await {
-                Ok(StatementReply::Done(answer)) => answer,
+            responses.push(match self.answered(shard, reply, left.into()).await {
+                Ok(StatementReply::Done(response)) => response,
                 // A request that is too large for an empty entry cannot be stored at all.
                 Ok(StatementReply::TooLong(..)) => Err(WriteError::TooLarge),
                 Err(error) => Err(error),

@@ -28,7 +28,7 @@ use crate::placement::first_replica_id;
 use crate::replica::log::ReplicaLog;
 use crate::replica::sole_voter::sole_membership;
 use crate::replica::state_machine::{APPLY_BYTES_MAX, StateMachine};
-use crate::replica::type_config::{LeaderId, Machine, Vote};
+use crate::replica::type_config::{LeaderId, NodeAddress, Vote};
 use crate::replica::{identity, records};
 use crate::storage::directory::DirectoryStore;
 use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
@@ -52,9 +52,9 @@ pub async fn rebootstrap(
     let clock = Arc::new(HybridClock::of(&NodeConfig::default(), clock));
     let feed = NodeFeed::open(Arc::clone(&log), FEED_BYTES)?;
     for shard in (0..log.shards()).map(ShardId) {
-        let machine =
+        let state_machine =
             StateMachine::open(shard, Arc::clone(&log), Arc::clone(&feed), Arc::clone(&clock))?;
-        take_over(&log, shard, machine, cluster).await?;
+        take_over(&log, shard, state_machine, cluster).await?;
     }
     crate::torn::record_whole(store).await?;
     let here = store.log_store();
@@ -76,7 +76,7 @@ pub fn origins(log: &LogStore) -> Result<Vec<Uuid>, StoreError> {
 
 /// Returns the payload of the membership entry with which a conversion ends a shard's log.
 pub(crate) fn takeover_membership(shard: ShardId) -> Bytes {
-    let here = Machine { id: BOOTSTRAP_NODE, address: String::new() };
+    let here = NodeAddress { id: BOOTSTRAP_NODE, address: String::new() };
     records::encode_membership(&sole_membership(first_replica_id(BOOTSTRAP_NODE, shard), &here))
 }
 
@@ -84,12 +84,12 @@ pub(crate) fn takeover_membership(shard: ShardId) -> Bytes {
 async fn take_over(
     log: &Arc<dyn ShardLog>,
     shard: ShardId,
-    mut machine: StateMachine,
+    mut state_machine: StateMachine,
     cluster: Uuid,
 ) -> Result<(), NodeError> {
-    while let Some((last, _)) = log.last(shard).filter(|(last, _)| *last >= machine.next()) {
-        let rows = log.read(shard, machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX)?;
-        machine.apply_rows(rows).await?;
+    while let Some((last, _)) = log.last(shard).filter(|(last, _)| *last >= state_machine.next()) {
+        let rows = log.read(shard, state_machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX)?;
+        state_machine.apply_rows(rows).await?;
     }
     let replica = first_replica_id(BOOTSTRAP_NODE, shard);
     let replica_log = ReplicaLog::open(shard, Arc::clone(log))?;
@@ -100,11 +100,11 @@ async fn take_over(
     identity::claim(&**log, shard, BOOTSTRAP_NODE).await?;
     let vote = Vote { leader_id, committed: true };
     submit_and_wait(&**log, |done| replica_log.vote_task(&vote, done)).await?;
-    let (index, leader) = (machine.next(), records::leader_of(leader_id));
+    let (index, leader) = (state_machine.next(), records::leader_of(leader_id));
     let payload = takeover_membership(shard);
     let row = LogRow { index, leader, kind: RowKind::Membership, payload };
     let stored = vec![row.clone()];
     submit_and_wait(&**log, |done| WriteTask::Append { shard, rows: stored, done }).await?;
     submit(&**log, WriteTask::Committed(shard, Committed { index, leader })).await?;
-    Ok(machine.apply_rows([row]).await?)
+    Ok(state_machine.apply_rows([row]).await?)
 }

@@ -28,7 +28,7 @@ use super::open::Common;
 use crate::announcements::CommittedMembership;
 use crate::error::NodeError;
 use crate::replica::placed::{PlacedRecords, PlacedReplica};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The delay before a failed step is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -46,9 +46,9 @@ enum MoveStep {
 fn next_step(
     records: PlacedRecords,
     membership: &CommittedMembership,
-    here: MachineId,
+    here: NodeId,
 ) -> Option<MoveStep> {
-    let listed = membership.replicas.iter().find(|replica| replica.machine == here);
+    let listed = membership.replicas.iter().find(|replica| replica.node_id == here);
     if let Some(stored) = records.stored {
         let is_removed =
             membership.index > stored.since && listed.is_none_or(|it| it.id != stored.id);
@@ -100,7 +100,7 @@ async fn follow_membership<D: Domain>(
     let _changing = node.shards.changing.lock().await;
     while !node.closed.load(Ordering::Acquire) {
         let records = PlacedRecords::read(&*node.log, shard)?;
-        match (next_step(records, &membership, node.config.machine.id), records.stored) {
+        match (next_step(records, &membership, node.config.node_address.id), records.stored) {
             (Some(MoveStep::Create(replica)), _) => {
                 tracing::info!(shard = shard.0, replica = replica.id.0, "creating a replica");
                 replica.create(&*node.log, shard).await?;
@@ -156,7 +156,7 @@ mod tests {
     use crate::announcements::AnnouncedReplica;
     use crate::replica::type_config::ReplicaId;
 
-    const HERE: MachineId = MachineId(4);
+    const HERE: NodeId = NodeId(4);
 
     fn placed(id: u64, since: u64) -> PlacedReplica {
         PlacedReplica { id: ReplicaId(id), since: LogIndex(since) }
@@ -165,7 +165,7 @@ mod tests {
     /// Returns the step for a membership at `index` that lists this node with the given id and vote.
     fn step(records: PlacedRecords, index: u64, listed: Option<(u64, bool)>) -> Option<MoveStep> {
         let replica =
-            |(id, is_voter)| AnnouncedReplica { id: ReplicaId(id), machine: HERE, is_voter };
+            |(id, is_voter)| AnnouncedReplica { id: ReplicaId(id), node_id: HERE, is_voter };
         let replicas = listed.map(replica).into_iter().collect();
         next_step(records, &CommittedMembership { index: LogIndex(index), replicas }, HERE)
     }

@@ -106,16 +106,16 @@ impl<D: Domain> Node<D> {
     /// Returns whether this node reaches fewer than a quorum of a shard's voters. Otherwise, a missing leader will be
     /// elected.
     pub fn is_cut_off_from(&self, shard: ShardId) -> bool {
-        let (here, transport) = (self.inner.config.machine.id, &self.inner.transport);
+        let (here, transport) = (self.inner.config.node_address.id, &self.inner.transport);
         let voters = self.inner.shard_status(shard).voters;
         let reached = voters.iter().filter(|it| **it == here || transport.reaches(**it)).count();
         reached * 2 <= voters.len()
     }
 
     /// Completes once this node has continuously been unable to reach some leader for the given time.
-    pub async fn cut_off_for(&self, patience: Duration) {
+    pub async fn cut_off_for(&self, timeout: Duration) {
         let mut cut_off = Duration::ZERO;
-        while cut_off < patience {
+        while cut_off < timeout {
             tokio::time::sleep(CUT_OFF_LOOK).await;
             cut_off = if self.reaches_leaders() { Duration::ZERO } else { cut_off + CUT_OFF_LOOK };
         }

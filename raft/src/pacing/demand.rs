@@ -14,7 +14,7 @@ use crate::net::feature::Feature;
 use crate::node::NodeInner;
 use crate::remote::codec::pack;
 use crate::remote::message::LeaderRequest;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The interval over which readers and entries are counted.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -116,13 +116,13 @@ pub(crate) async fn manage_leases<D: Domain>(node: Weak<NodeInner<D>>, demand: A
     }
 }
 
-fn remote_leaders<D: Domain>(node: &NodeInner<D>) -> BTreeSet<MachineId> {
+fn remote_leaders<D: Domain>(node: &NodeInner<D>) -> BTreeSet<NodeId> {
     let shards = (0..node.log.shards()).map(ShardId);
-    shards.filter_map(|shard| node.known_leader(shard)?.machine()).collect()
+    shards.filter_map(|shard| node.known_leader(shard)?.node_id()).collect()
 }
 
-fn send_lease<D: Domain>(node: &NodeInner<D>, leader: MachineId, granted: bool) {
-    let request = LeaderRequest::<D>::Lease { from: node.config.machine.id, granted };
+fn send_lease<D: Domain>(node: &NodeInner<D>, leader: NodeId, granted: bool) {
+    let request = LeaderRequest::<D>::Lease { from: node.config.node_address.id, granted };
     // The response is empty. If the request is lost, the lease is renewed later or expires.
     drop(node.transport.call(leader, pack(&request)));
 }

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::metrics::NodeMetrics;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The interval between the appends to a learner without readers.
 const ROUND: Duration = Duration::from_millis(100);
@@ -55,9 +55,9 @@ impl Default for PacingConfig {
 #[derive(Debug)]
 pub(crate) struct Pacing {
     /// The expiry of each node's lease. Receivers are notified only when a held request may have to leave earlier.
-    leases: watch::Sender<BTreeMap<MachineId, Instant>>,
+    leases: watch::Sender<BTreeMap<NodeId, Instant>>,
     /// The nodes that are meant to vote in each locally led shard.
-    target_voters: RwLock<BTreeMap<ShardId, BTreeSet<MachineId>>>,
+    target_voters: RwLock<BTreeMap<ShardId, BTreeSet<NodeId>>>,
     /// The origin of the rounds. All shards share it, so that their appends share frames and syncs.
     epoch: Instant,
     metrics: Arc<NodeMetrics>,
@@ -70,7 +70,7 @@ impl Pacing {
     }
 
     /// Starts or renews a node's lease if it is `granted`. Otherwise ends it, which sends the node's held requests.
-    pub(crate) fn set_lease(&self, node: MachineId, granted: bool) {
+    pub(crate) fn set_lease(&self, node: NodeId, granted: bool) {
         let now = tokio::time::Instant::now();
         self.leases.send_if_modified(|leases| {
             if !granted {
@@ -91,11 +91,11 @@ impl Pacing {
 
     /// Records the nodes that are meant to vote in a shard. Their learners must catch up completely to be promoted, so
     /// they are paced like voters.
-    pub(crate) fn set_target_voters(&self, shard: ShardId, nodes: BTreeSet<MachineId>) {
+    pub(crate) fn set_target_voters(&self, shard: ShardId, nodes: BTreeSet<NodeId>) {
         self.target_voters.write().insert(shard, nodes);
     }
 
-    fn is_target_voter(&self, shard: ShardId, node: MachineId) -> bool {
+    fn is_target_voter(&self, shard: ShardId, node: NodeId) -> bool {
         self.target_voters.read().get(&shard).is_some_and(|nodes| nodes.contains(&node))
     }
 

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use super::{Pacing, ROUND};
 use crate::metrics::add;
-use crate::replica::type_config::{LogId, MachineId, ReplicaId, TypeConfig};
+use crate::replica::type_config::{LogId, NodeId, ReplicaId, TypeConfig};
 use crate::storage::shard_log::ShardLog;
 use crate::transport::{Replica, Route};
 
@@ -83,7 +83,7 @@ impl ReplicaPacing {
     /// Returns whether a route's receiver votes or is about to.
     fn is_voter(&self, route: &Route) -> bool {
         let votes = self.server.get().is_none_or(|it| may_vote(&it.borrow_watched(), route.to));
-        votes || self.pacing.is_target_voter(route.shard, route.machine.id)
+        votes || self.pacing.is_target_voter(route.shard, route.node_address.id)
     }
 
     /// Returns the index after the last entry of the local log.
@@ -108,7 +108,7 @@ struct PacedStream {
     replica: ReplicaPacing,
     route: Route,
     input: Peekable<BoxStream<'static, Request>>,
-    leases: watch::Receiver<BTreeMap<MachineId, Instant>>,
+    leases: watch::Receiver<BTreeMap<NodeId, Instant>>,
     acknowledged: watch::Receiver<Option<LogId>>,
     /// The log id that the response to the last request will acknowledge.
     sent: Option<LogId>,
@@ -158,7 +158,7 @@ impl PacedStream {
         if first.is_some_and(|first| first < self.due_below) {
             return None;
         }
-        let expiry = self.leases.borrow_and_update().get(&self.route.machine.id).copied();
+        let expiry = self.leases.borrow_and_update().get(&self.route.node_address.id).copied();
         let has_lease = expiry.is_some_and(|expiry| since < expiry);
         if self.replica.is_voter(&self.route) {
             return (has_lease && first.is_none()).then(|| Hold::Until(since + COMMIT_HOLD));

@@ -13,10 +13,10 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId, Version}
 use rotabase_engine::varint::{Reader, write_bytes, write_signed, write_unsigned};
 use uuid::Uuid;
 
-use crate::replica::type_config::{Machine, MachineId};
+use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::request::{Decided, Outcome};
 use crate::transactions::orders::{
-    CommitDecision, DecisionAnswer, IfUndecided, PartDecided, PartOutcome,
+    CommitDecision, DecisionResponse, IfUndecided, PartDecided, PartOutcome,
 };
 use crate::transactions::reservation::WriteId;
 
@@ -85,7 +85,7 @@ macro_rules! encoded_as_inner {
     )*};
 }
 
-encoded_as_inner!(ShardId, Version, MachineId, Attempt, EntryCounts, WriteId);
+encoded_as_inner!(ShardId, Version, NodeId, Attempt, EntryCounts, WriteId);
 
 /// The exclusive limit for decoded timestamps and positions. No node produces larger values, and arithmetic on them
 /// could overflow.
@@ -113,7 +113,7 @@ encoded_below_the_end! {
 }
 
 encoded_by_fields! {
-    Machine { id, address }
+    NodeAddress { id, address }
     CommitDecision { commit, timestamp, parts }
     PartOutcome { position, timestamp, committed, refused, leader, unknown }
     PartDecided { versions, emitted, bytes, entries, prepared }
@@ -356,7 +356,7 @@ impl Codec for IfUndecided {
     }
 }
 
-impl Codec for DecisionAnswer {
+impl Codec for DecisionResponse {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Decided { verdict, position } => {

@@ -44,8 +44,8 @@ impl<D: Domain> Node<D> {
         let Some(shard) = self.only_shard(&statement.0) else {
             return self.execute_in_pieces(statement, until, nowait, moves).await;
         };
-        let patience = until.started.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
-        let too_long = match self.inner.find_leader(shard, patience).await? {
+        let leader_deadline = until.started.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
+        let too_long = match self.inner.find_leader(shard, leader_deadline).await? {
             LeaderHandle::Local(_) => {
                 let transaction = statement.2;
                 match self.execute_in(shard, statement, until.left(), nowait).await? {

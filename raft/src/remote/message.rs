@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::codec::Codec;
 use crate::error::WriteError;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::request::Request;
 use crate::row_locks::{LockError, RowLock};
 use crate::transactions::orders::{CommitDecision, IfUndecided, PartFailure};
@@ -44,7 +44,7 @@ pub(crate) enum LeaderRequest<D: Domain> {
     /// Return read indexes that cover all acknowledged writes or, if `instant` is given, all events up to that time.
     ReadIndex { shards: Vec<ShardId>, instant: Option<Timestamp> },
     /// Transfer the shard's leadership.
-    Transfer { shard: ShardId, to: MachineId },
+    Transfer { shard: ShardId, to: NodeId },
     /// Lock rows for a transaction.
     Lock { shard: ShardId, transaction: Uuid, waits: bool, rows: Vec<RowLock<D>> },
     /// Cancel a transaction's lock requests and, unless `only_waits` is set, release its locks. The response is empty.
@@ -52,7 +52,7 @@ pub(crate) enum LeaderRequest<D: Domain> {
     /// Return the edges of the row lock wait-for graph.
     Waits,
     /// Grant or revoke the lease under which the receiver batches its appends to node `from`. The response is empty.
-    Lease { from: MachineId, granted: bool },
+    Lease { from: NodeId, granted: bool },
 }
 
 /// A request to decide one shard's part of a statement.

@@ -41,12 +41,12 @@ use crate::hybrid_clock::HybridClock;
 use crate::leader::reply::{Job, StatementReply};
 use crate::node::NodeInner;
 use crate::node::execute::StatementInput;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::request::{Outcome, Timeouts};
 use crate::row_locks::{LockError, Locked, RowLock};
 use crate::shard::Shard;
 use crate::transactions::orders::{
-    DecisionAnswer, Order, PartDecided, PartFailure, PartJob, PartOutcome,
+    DecisionResponse, Order, PartDecided, PartFailure, PartJob, PartOutcome,
 };
 use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{CallFailure, Transport};
@@ -61,7 +61,7 @@ pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(5);
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The time allowed beyond a statement's deadline for a remote leader's response to arrive.
-const ANSWER_GRACE: Duration = Duration::from_millis(500);
+const RESPONSE_GRACE: Duration = Duration::from_millis(500);
 
 /// A handle to a shard's leader, on this node or another.
 #[derive(Debug)]
@@ -74,7 +74,7 @@ pub(crate) enum LeaderHandle<D: Domain> {
 #[derive(Clone, Debug)]
 pub(crate) struct RemoteLeader {
     shard: ShardId,
-    machine: MachineId,
+    node_id: NodeId,
     transport: Arc<dyn Transport>,
     /// This node's clock, if requests carry it.
     clock: Option<Arc<HybridClock>>,
@@ -96,10 +96,10 @@ impl<D: Domain> NodeInner<D> {
         if !self.config.networked || here.as_ref().is_some_and(|here| here.leads()) {
             return here.map(LeaderHandle::Local);
         }
-        let machine = self.remote_leader(shard, here.as_deref())?;
+        let node_id = self.remote_leader(shard, here.as_deref())?;
         let clock = self.announcements.is_active().then(|| Arc::clone(&self.clock));
-        let leader = RemoteLeader { shard, machine, transport: Arc::clone(&self.transport), clock };
-        self.transport.reaches(machine).then_some(LeaderHandle::Remote(leader))
+        let leader = RemoteLeader { shard, node_id, transport: Arc::clone(&self.transport), clock };
+        self.transport.reaches(node_id).then_some(LeaderHandle::Remote(leader))
     }
 
     /// Returns a shard's leader, waiting for one until `until`.
@@ -129,18 +129,19 @@ impl RemoteLeader {
         &self,
         ask: &LeaderRequest<D>,
     ) -> impl Future<Output = Result<A, CallFailure>> + Send + use<D, A> {
-        let (answer, machine) = (self.transport.call(self.machine, self.encode(ask)), self.machine);
+        let (response, node_id) =
+            (self.transport.call(self.node_id, self.encode(ask)), self.node_id);
         async move {
-            unpack(&answer.await?).map_err(|error| {
-                tracing::error!(%machine, %error, "could not decode a response from another node");
+            unpack(&response.await?).map_err(|error| {
+                tracing::error!(%node_id, %error, "could not decode a response from another node");
                 CallFailure::Lost
             })
         }
     }
 
     /// Returns the id of the leader's node.
-    pub(crate) fn machine(&self) -> MachineId {
-        self.machine
+    pub(crate) fn node_id(&self) -> NodeId {
+        self.node_id
     }
 
     /// Executes a single-shard statement on the leader. Returns `None` if it is too large for one entry and must be
@@ -148,12 +149,12 @@ impl RemoteLeader {
     pub(crate) async fn execute<D: Domain>(
         &self,
         (requests, metadata, transaction): &StatementInput<D>,
-        patience: Timeouts,
+        timeouts: Timeouts,
         nowait: bool,
     ) -> Result<Option<Outcome>, WriteError<D>> {
         let statement = LeaderRequest::Execute {
             shard: self.shard,
-            deadline: patience.started,
+            deadline: timeouts.started,
             transaction: *transaction,
             metadata: metadata.clone(),
             requests: requests.clone(),
@@ -161,8 +162,8 @@ impl RemoteLeader {
         };
         let asked = self.ask::<D, Result<Option<Outcome>, WriteError<D>>>(&statement);
         drop(statement);
-        match tokio::time::timeout(patience.ended + ANSWER_GRACE, asked).await {
-            Ok(Ok(answer)) => answer,
+        match tokio::time::timeout(timeouts.ended + RESPONSE_GRACE, asked).await {
+            Ok(Ok(response)) => response,
             Ok(Err(CallFailure::Unsent)) => Err(WriteError::Unavailable { shard: self.shard }),
             Ok(Err(CallFailure::TooLong)) => Err(WriteError::TooLarge),
             Ok(Err(CallFailure::Lost)) | Err(_) => Err(WriteError::OutcomeUnknown),
@@ -176,11 +177,11 @@ impl RemoteLeader {
         shards: Vec<ShardId>,
         instant: Option<Timestamp>,
     ) -> Result<Vec<LogIndex>, WriteError<D>> {
-        let answer: Result<Vec<LogIndex>, WriteError<D>> = self
+        let response: Result<Vec<LogIndex>, WriteError<D>> = self
             .ask::<D, _>(&LeaderRequest::ReadIndex { shards, instant })
             .await
             .unwrap_or_else(|_| self.unavailable());
-        answer
+        response
     }
 
     /// Returns the remote node's row lock wait-for edges, or an empty list if the request fails.
@@ -189,7 +190,7 @@ impl RemoteLeader {
     }
 
     /// Asks the leader to transfer its leadership to node `to`.
-    pub(crate) async fn transfer<D: Domain>(&self, to: MachineId) -> Result<(), WriteError<D>> {
+    pub(crate) async fn transfer<D: Domain>(&self, to: NodeId) -> Result<(), WriteError<D>> {
         let ask = LeaderRequest::<D>::Transfer { shard: self.shard, to };
         self.ask::<D, Result<(), WriteError<D>>>(&ask).await.unwrap_or_else(|_| self.unavailable())
     }
@@ -211,7 +212,7 @@ impl RemoteLeader {
                 );
             }
             Order::Decide { attempt, if_undecided, reply } => {
-                let refused = || DecisionAnswer::Refused(None);
+                let refused = || DecisionResponse::Refused(None);
                 self.send_order::<D, _>(
                     OrderMessage::Decide { attempt, if_undecided },
                     reply,
@@ -237,14 +238,14 @@ impl RemoteLeader {
     ) {
         let asked = self.ask::<D, Option<A>>(&LeaderRequest::Order { shard: self.shard, order });
         crate::runtime::spawn(async move {
-            let answer = match asked.await {
-                Ok(answer) => answer,
+            let response = match asked.await {
+                Ok(response) => response,
                 Err(CallFailure::Unsent | CallFailure::TooLong) => Some(refused()),
                 Err(CallFailure::Lost) => None,
             };
-            if let Some(answer) = answer {
+            if let Some(response) = response {
                 // The requester may have gone.
-                let _ = reply.send(answer);
+                let _ = reply.send(response);
             }
         });
     }
@@ -296,10 +297,10 @@ impl<D: Domain> LeaderHandle<D> {
     }
 
     /// Returns the id of the leader's node, or `None` if the leader is local.
-    pub(crate) fn machine(&self) -> Option<MachineId> {
+    pub(crate) fn node_id(&self) -> Option<NodeId> {
         match self {
             Self::Local(_) => None,
-            Self::Remote(leader) => Some(leader.machine),
+            Self::Remote(leader) => Some(leader.node_id),
         }
     }
 
@@ -332,7 +333,7 @@ impl<D: Domain> LeaderHandle<D> {
                 let ask =
                     LeaderRequest::<D>::Unlock { shard: leader.shard, transaction, only_waits };
                 // The message is lost only if the connection closes, which also releases the locks.
-                drop(leader.transport.call(leader.machine, pack(&ask)));
+                drop(leader.transport.call(leader.node_id, pack(&ask)));
             }
         }
     }
@@ -353,7 +354,7 @@ impl<D: Domain> LeaderHandle<D> {
             Self::Remote(leader) => {
                 let ask = LeaderRequest::<D>::Abort { shard: leader.shard, write };
                 // The message is lost only if the connection closes, which also aborts the write.
-                drop(leader.transport.call(leader.machine, pack(&ask)));
+                drop(leader.transport.call(leader.node_id, pack(&ask)));
             }
         }
     }
@@ -401,15 +402,15 @@ fn decide<D: Domain>(
     shard: Arc<Shard<D>>,
     part: PartRequest<D>,
 ) -> impl Future<Output = Result<PartDecided, PartFailure<D>>> + Send + use<D> {
-    let (reply, mut answer) = oneshot::channel();
+    let (reply, mut response) = oneshot::channel();
     let PartRequest { write, attempt, deciding, continues, metadata, requests } = part;
     let job = PartJob { write, attempt, deciding, continues, requests, metadata, reply };
     shard.enqueue(Job::Part(job));
     async move {
         let unavailable = || Err(PartFailure::Other(WriteError::Unavailable { shard: shard.id }));
         loop {
-            match tokio::time::timeout(LEADER_WAIT_TIMEOUT, &mut answer).await {
-                Ok(answer) => return answer.unwrap_or_else(|_| unavailable()),
+            match tokio::time::timeout(LEADER_WAIT_TIMEOUT, &mut response).await {
+                Ok(response) => return response.unwrap_or_else(|_| unavailable()),
                 Err(_) if shard.leads() || !shard.has_others() => {}
                 // If the part is decided later, the coordinator aborts it.
                 Err(_) => return unavailable(),
@@ -420,9 +421,9 @@ fn decide<D: Domain>(
 
 /// Converts a statement's result for a remote requester. `None` means that it must be sent in pieces.
 pub(crate) fn outcome_of<D: Domain>(
-    answer: Result<StatementReply<D>, WriteError<D>>,
+    response: Result<StatementReply<D>, WriteError<D>>,
 ) -> Result<Option<Outcome>, WriteError<D>> {
-    match answer? {
+    match response? {
         StatementReply::Done(result) => result.map(Some),
         StatementReply::TooLong(..) => Ok(None),
     }

@@ -17,7 +17,7 @@ use super::codec::{Codec, pack, unpack};
 use super::{LEADER_WAIT_TIMEOUT, RemoteLeader};
 use crate::announcements::Announcement;
 use crate::node::{Node, NodeInner};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::transport::CallFailure;
 
 /// The first bytes of the requests. They differ from those of [`super::message::LeaderRequest`].
@@ -105,7 +105,7 @@ impl<D: Domain> Node<D> {
     /// Sends a message to another member's [`PeerHandler`] and returns the response. The cluster must have a write node.
     /// The call has no timeout, but fails when the connection closes. It is [`CallFailure::Unsent`] if the member has no
     /// handler yet.
-    pub async fn call_peer(&self, to: MachineId, message: Bytes) -> Result<Bytes, CallFailure> {
+    pub async fn call_peer(&self, to: NodeId, message: Bytes) -> Result<Bytes, CallFailure> {
         let response = self.inner.transport.call(to, pack(&PeerRequest::Message(message))).await?;
         let response: Option<Bytes> = unpack(&response).map_err(|_| CallFailure::Lost)?;
         response.ok_or(CallFailure::Unsent)
@@ -123,7 +123,7 @@ impl<D: Domain> NodeInner<D> {
     }
 
     /// Handles a [`PeerRequest`]. Returns `None` if the bytes are not one.
-    pub(super) fn answer_peer(&self, request: &[u8]) -> Option<BoxFuture<'static, Bytes>> {
+    pub(super) fn handle_peer(&self, request: &[u8]) -> Option<BoxFuture<'static, Bytes>> {
         if !matches!(request.first(), Some(&(ANNOUNCE | CONCLUDED | MESSAGE))) {
             return None;
         }
@@ -165,7 +165,7 @@ impl RemoteLeader {
         prepared: LogIndex,
     ) -> Option<LogIndex> {
         let request = PeerRequest::Concluded { shard: self.shard, attempt, prepared };
-        let response = self.transport.call(self.machine, pack(&request));
+        let response = self.transport.call(self.node_id, pack(&request));
         let response = tokio::time::timeout(LEADER_WAIT_TIMEOUT, response).await.ok()?.ok()?;
         unpack::<Option<LogIndex>>(&response).ok()?
     }

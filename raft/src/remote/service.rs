@@ -20,10 +20,10 @@ use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
 use crate::error::WriteError;
 use crate::node::{Node, NodeInner};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::request::Timeouts;
 use crate::row_locks::LockError;
-use crate::transactions::orders::{DecisionAnswer, IfUndecided, Order, PartDecided, PartFailure};
+use crate::transactions::orders::{DecisionResponse, IfUndecided, Order, PartDecided, PartFailure};
 use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{Service, Session};
 
@@ -42,24 +42,24 @@ impl<D: Domain> Service for NodeService<D> {
         })
     }
 
-    fn lost(&self, machine: MachineId) {
+    fn lost(&self, node_id: NodeId) {
         if let Some(node) = self.node.upgrade() {
-            crate::runtime::spawn(elect_early(node, machine));
+            crate::runtime::spawn(elect_early(node, node_id));
         }
     }
 
-    fn found(&self, machine: MachineId) {
+    fn found(&self, node_id: NodeId) {
         if let Some(node) = self.node.upgrade() {
             // A restarted node does not know the lease that its previous process granted.
-            node.pacing.set_lease(machine, false);
-            crate::runtime::spawn(resume_replication(node, machine));
+            node.pacing.set_lease(node_id, false);
+            crate::runtime::spawn(resume_replication(node, node_id));
         }
     }
 
-    fn is_led_by(&self, machine: MachineId) -> bool {
+    fn is_led_by(&self, node_id: NodeId) -> bool {
         let Some(node) = self.node.upgrade() else { return false };
         let leader = |shard| node.remote_leader(shard, node.shard(shard).as_deref());
-        (0..node.log.shards()).map(ShardId).any(|shard| leader(shard) == Some(machine))
+        (0..node.log.shards()).map(ShardId).any(|shard| leader(shard) == Some(node_id))
     }
 }
 
@@ -96,12 +96,12 @@ impl<D: Domain> Session for NodeSession<D> {
         let nothing = || futures::future::ready(Bytes::new()).boxed();
         let Some(node) = self.node.upgrade() else { return nothing() };
         let request = node.strip_clock(request);
-        if let Some(response) = node.answer_peer(&request) {
+        if let Some(response) = node.handle_peer(&request) {
             return response;
         }
         match unpack::<LeaderRequest<D>>(&request) {
             Ok(ask) if ask.shards().iter().all(|shard| shard.0 < node.log.shards()) => {
-                self.answer(&Node { inner: node }, ask)
+                self.respond(&Node { inner: node }, ask)
             }
             Ok(_) => nothing(),
             Err(error) => {
@@ -132,7 +132,7 @@ impl<D: Domain> LeaderRequest<D> {
 
 impl<D: Domain> NodeSession<D> {
     /// Handles the row lock requests: `Lock`, `Unlock` and `Waits`.
-    fn answer_of_rows(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
+    fn handle_row_locks(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
             LeaderRequest::Lock { shard, transaction, waits, rows } => {
                 self.locked.lock().insert((transaction, shard));
@@ -141,8 +141,8 @@ impl<D: Domain> NodeSession<D> {
                     .shard(shard)
                     .and_then(|here| here.lock_rows(transaction, rows, waits));
                 async move {
-                    let answer: Result<(), LockError<D>> = wait_for_rows(shard, locked).await;
-                    pack(&answer)
+                    let response: Result<(), LockError<D>> = wait_for_rows(shard, locked).await;
+                    pack(&response)
                 }
                 .boxed()
             }
@@ -163,15 +163,15 @@ impl<D: Domain> NodeSession<D> {
         }
     }
 
-    fn answer(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
+    fn respond(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
             LeaderRequest::Execute { shard, deadline, transaction, metadata, requests, nowait } => {
                 let node = node.clone();
-                let patience = Timeouts { started: deadline, ended: deadline.max(OUTCOME_TIMEOUT) };
+                let timeouts = Timeouts { started: deadline, ended: deadline.max(OUTCOME_TIMEOUT) };
                 async move {
                     let statement = (requests, metadata, transaction);
-                    let answer = node.execute_in(shard, statement, patience, nowait).await;
-                    pack(&outcome_of(answer))
+                    let response = node.execute_in(shard, statement, timeouts, nowait).await;
+                    pack(&outcome_of(response))
                 }
                 .boxed()
             }
@@ -182,12 +182,12 @@ impl<D: Domain> NodeSession<D> {
                     .shard(shard)
                     .map_or(Reserved::Elsewhere, |here| here.reserve(write, ids, may_wait));
                 async move {
-                    let answer: Result<(), WriteError<D>> = wait_for(shard, reserved).await;
-                    pack(&answer)
+                    let response: Result<(), WriteError<D>> = wait_for(shard, reserved).await;
+                    pack(&response)
                 }
                 .boxed()
             }
-            LeaderRequest::Decide { shard, part } => answer_part(node, shard, part),
+            LeaderRequest::Decide { shard, part } => handle_part(node, shard, part),
             LeaderRequest::Order { shard, order } => self.run(node, shard, order),
             LeaderRequest::Abort { shard, write } => {
                 self.touched.lock().remove(&(write, shard));
@@ -198,13 +198,13 @@ impl<D: Domain> NodeSession<D> {
             }
             ask @ (LeaderRequest::Lock { .. }
             | LeaderRequest::Unlock { .. }
-            | LeaderRequest::Waits) => self.answer_of_rows(node, ask),
+            | LeaderRequest::Waits) => self.handle_row_locks(node, ask),
             LeaderRequest::ReadIndex { shards, instant } => {
                 let node = node.clone();
                 async move {
-                    let answer: Result<Vec<LogIndex>, WriteError<D>> =
+                    let response: Result<Vec<LogIndex>, WriteError<D>> =
                         node.local_read_indexes(&shards, instant).await;
-                    pack(&answer)
+                    pack(&response)
                 }
                 .boxed()
             }
@@ -215,8 +215,8 @@ impl<D: Domain> NodeSession<D> {
             LeaderRequest::Transfer { shard, to } => {
                 let node = node.clone();
                 async move {
-                    let answer: Result<(), WriteError<D>> = node.transfer_local(shard, to).await;
-                    pack(&answer)
+                    let response: Result<(), WriteError<D>> = node.transfer_local(shard, to).await;
+                    pack(&response)
                 }
                 .boxed()
             }
@@ -233,19 +233,19 @@ impl<D: Domain> NodeSession<D> {
         self.let_go(shard, &order);
         let Some(shard) = node.inner.shard(shard) else {
             let refusal = match order {
-                OrderMessage::Decide { .. } => pack(&Some(DecisionAnswer::Refused(None))),
+                OrderMessage::Decide { .. } => pack(&Some(DecisionResponse::Refused(None))),
                 _ => pack(&Some(refused())),
             };
             return futures::future::ready(refusal).boxed();
         };
         match order {
             OrderMessage::Decide { attempt, if_undecided } => {
-                let (reply, answer) = oneshot::channel();
+                let (reply, response) = oneshot::channel();
                 shard.order(Order::Decide { attempt, if_undecided, reply });
-                answer.map(|answer| pack(&answer.ok())).boxed()
+                response.map(|response| pack(&response.ok())).boxed()
             }
             order => {
-                let (reply, answer) = oneshot::channel();
+                let (reply, response) = oneshot::channel();
                 shard.order(match order {
                     OrderMessage::Store { write } => Order::Store { write, reply },
                     OrderMessage::Prepare { write, attempt, deciding } => {
@@ -256,7 +256,7 @@ impl<D: Domain> NodeSession<D> {
                     }
                     OrderMessage::Decide { .. } => unreachable!("this request is handled above"),
                 });
-                answer.map(|answer| pack(&answer.ok())).boxed()
+                response.map(|response| pack(&response.ok())).boxed()
             }
         }
     }
@@ -282,18 +282,18 @@ impl<D: Domain> NodeSession<D> {
 }
 
 /// Queues a part in the local shard, and returns a future of the encoded result.
-fn answer_part<D: Domain>(
+fn handle_part<D: Domain>(
     node: &Node<D>,
     shard: ShardId,
     part: PartRequest<D>,
 ) -> BoxFuture<'static, Bytes> {
     let decided = node.inner.shard(shard).map(|here| decide(here, part));
     async move {
-        let answer: Result<PartDecided, PartFailure<D>> = match decided {
+        let response: Result<PartDecided, PartFailure<D>> = match decided {
             Some(decided) => decided.await,
             None => Err(PartFailure::Other(WriteError::Unavailable { shard })),
         };
-        pack(&answer)
+        pack(&response)
     }
     .boxed()
 }

@@ -6,7 +6,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_engine::writer::WriteTask;
 
 use super::records;
-use super::type_config::{MachineId, ReplicaId};
+use super::type_config::{NodeId, ReplicaId};
 use crate::placement::first_replica_id;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
@@ -36,18 +36,18 @@ pub(crate) fn began_empty(log: &dyn ShardLog) -> Result<bool, StoreError> {
 pub(crate) fn recorded(
     log: &dyn ShardLog,
     shard: ShardId,
-) -> Result<Option<(ReplicaId, MachineId)>, StoreError> {
+) -> Result<Option<(ReplicaId, NodeId)>, StoreError> {
     log.meta(shard, REPLICA)?.map(|record| records::decode_replica(&record)).transpose()
 }
 
-/// Records that a shard's log belongs to the first replica of `machine`, and returns that replica's id.
+/// Records that a shard's log belongs to the first replica of `node_id`, and returns that replica's id.
 pub(crate) async fn claim(
     log: &dyn ShardLog,
     shard: ShardId,
-    machine: MachineId,
+    node_id: NodeId,
 ) -> Result<ReplicaId, StoreError> {
-    let replica = first_replica_id(machine, shard);
-    let value = records::encode_replica(replica, machine);
+    let replica = first_replica_id(node_id, shard);
+    let value = records::encode_replica(replica, node_id);
     submit_and_wait(log, |done| WriteTask::Meta { shard, name: REPLICA, value, done }).await?;
     Ok(replica)
 }

@@ -12,7 +12,7 @@ use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::LogIndex;
 
 use crate::replica::type_config::{
-    EncodedEntry, LeaderId, LogId, Machine, MachineId, Membership, RaftEntry, ReplicaId, Vote,
+    EncodedEntry, LeaderId, LogId, Membership, NodeAddress, NodeId, RaftEntry, ReplicaId, Vote,
 };
 
 const VERSION: u8 = 1;
@@ -81,17 +81,17 @@ pub fn decode_vote(record: &[u8]) -> Result<Vote, StoreError> {
 }
 
 /// Encodes a replica's identity: its id and its node's id.
-pub fn encode_replica(replica: ReplicaId, machine: MachineId) -> Bytes {
+pub fn encode_replica(replica: ReplicaId, node_id: NodeId) -> Bytes {
     let mut out = vec![VERSION];
     put_u64(replica.0, &mut out);
-    out.extend_from_slice(&machine.0.to_le_bytes());
+    out.extend_from_slice(&node_id.0.to_le_bytes());
     Bytes::from(out)
 }
 
 /// Decodes a replica's id and its node's id.
-pub fn decode_replica(record: &[u8]) -> Result<(ReplicaId, MachineId), StoreError> {
+pub fn decode_replica(record: &[u8]) -> Result<(ReplicaId, NodeId), StoreError> {
     let mut fields = Fields::new("replica", record)?;
-    let decoded = (ReplicaId(fields.u64()?), MachineId(fields.u32()?));
+    let decoded = (ReplicaId(fields.u64()?), NodeId(fields.u32()?));
     fields.end()?;
     Ok(decoded)
 }
@@ -108,11 +108,11 @@ pub fn encode_membership(membership: &Membership) -> Bytes {
         }
     }
     put_count(membership.nodes().count(), &mut out);
-    for (replica, machine) in membership.nodes() {
+    for (replica, node_address) in membership.nodes() {
         put_u64(replica.0, &mut out);
-        out.extend_from_slice(&machine.id.0.to_le_bytes());
-        put_count(machine.address.len(), &mut out);
-        out.extend_from_slice(machine.address.as_bytes());
+        out.extend_from_slice(&node_address.id.0.to_le_bytes());
+        put_count(node_address.address.len(), &mut out);
+        out.extend_from_slice(node_address.address.as_bytes());
     }
     Bytes::from(out)
 }
@@ -128,20 +128,20 @@ pub fn decode_membership(record: &[u8]) -> Result<Membership, StoreError> {
         }
         configs.push(config);
     }
-    let mut machines = BTreeMap::new();
+    let mut node_addresses = BTreeMap::new();
     for _ in 0..fields.u32()? {
         let replica = ReplicaId(fields.u64()?);
-        let id = MachineId(fields.u32()?);
+        let id = NodeId(fields.u32()?);
         let length = usize::try_from(fields.u32()?).expect("32 bits fit a usize");
         let address = std::str::from_utf8(fields.take(length)?)
             .map_err(|_| fields.corrupted("address is not valid UTF-8"))?;
-        machines.insert(replica, Machine { id, address: address.to_owned() });
+        node_addresses.insert(replica, NodeAddress { id, address: address.to_owned() });
     }
     fields.end()?;
     if configs.is_empty() {
         return Ok(Membership::default());
     }
-    Membership::new(configs, machines)
+    Membership::new(configs, node_addresses)
         .map_err(|error| StoreError::Corrupted(format!("membership: {error}")))
 }
 
@@ -206,11 +206,13 @@ mod tests {
     use super::*;
 
     fn membership() -> Membership {
-        let machine = |id: u32| Machine { id: MachineId(id), address: format!("host{id}:7000") };
+        let node_address =
+            |id: u32| NodeAddress { id: NodeId(id), address: format!("host{id}:7000") };
         let voters = |ids: &[u64]| ids.iter().copied().map(ReplicaId).collect::<BTreeSet<_>>();
-        let machines =
-            (1..=4).map(|id| (ReplicaId(u64::from(id)), machine(id))).collect::<BTreeMap<_, _>>();
-        Membership::new(vec![voters(&[1, 2, 3]), voters(&[2, 3, 4])], machines).unwrap()
+        let node_ids = (1..=4)
+            .map(|id| (ReplicaId(u64::from(id)), node_address(id)))
+            .collect::<BTreeMap<_, _>>();
+        Membership::new(vec![voters(&[1, 2, 3]), voters(&[2, 3, 4])], node_ids).unwrap()
     }
 
     #[test]
@@ -229,7 +231,7 @@ mod tests {
             let vote = Vote { leader_id: LeaderId { term: 9, node_id: ReplicaId(4) }, committed };
             assert_eq!(decode_vote(&encode_vote(&vote)).unwrap(), vote);
         }
-        let replica = (ReplicaId(77), MachineId(3));
+        let replica = (ReplicaId(77), NodeId(3));
         assert_eq!(decode_replica(&encode_replica(replica.0, replica.1)).unwrap(), replica);
     }
 

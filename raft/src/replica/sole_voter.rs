@@ -29,7 +29,7 @@ use crate::replica::log::ReplicaLog;
 use crate::replica::records;
 use crate::replica::state_machine::{APPLY_BYTES_MAX, StateMachine};
 use crate::replica::type_config::{
-    LeaderId, Machine, Membership, ProposalWatcher as _, ReplicaId, Vote,
+    LeaderId, Membership, NodeAddress, ProposalWatcher as _, ReplicaId, Vote,
 };
 use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
 
@@ -37,7 +37,7 @@ use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
 #[derive(Debug)]
 pub(crate) struct SoleVoterStatus {
     pub(crate) leader: LeaderId,
-    pub(crate) machine: Machine,
+    pub(crate) node_address: NodeAddress,
     /// The index of the last durable entry.
     durable: AtomicU64,
     /// Whether the replica has stopped, because it was closed or failed to write or apply an entry.
@@ -79,7 +79,7 @@ impl SoleVoterStatus {
 pub(crate) struct SoleVoterSetup {
     pub(crate) shard: ShardId,
     pub(crate) replica: ReplicaId,
-    pub(crate) machine: Machine,
+    pub(crate) node_address: NodeAddress,
     pub(crate) log: Arc<dyn ShardLog>,
     pub(crate) replica_log: ReplicaLog,
     pub(crate) wake: Arc<Notify>,
@@ -98,22 +98,23 @@ pub(crate) enum Opened<D: Domain> {
 pub(crate) struct SoleVoter<D: Domain> {
     shard: ShardId,
     log: Arc<dyn ShardLog>,
-    machine: StateMachine,
+    state_machine: StateMachine,
     status: Arc<SoleVoterStatus>,
     next: LogIndex,
     /// The entries submitted to the log writer but not yet completed. The leader task limits their number.
-    under_way: VecDeque<(LogRow, Proposal<D>)>,
+    in_flight: VecDeque<(LogRow, Proposal<D>)>,
 }
 
 impl<D: Domain> SoleVoter<D> {
     /// Applies the log and starts a new term. Bootstraps the group if the log is empty.
     pub(crate) async fn open(
         setup: SoleVoterSetup,
-        mut machine: StateMachine,
+        mut state_machine: StateMachine,
     ) -> Result<Opened<D>, StoreError> {
-        let SoleVoterSetup { shard, replica, machine: here, log, mut replica_log, wake } = setup;
-        if !catch_up(&*log, shard, replica, &mut machine).await? {
-            return Ok(Opened::WithPeers(machine));
+        let SoleVoterSetup { shard, replica, node_address: here, log, mut replica_log, wake } =
+            setup;
+        if !catch_up(&*log, shard, replica, &mut state_machine).await? {
+            return Ok(Opened::WithPeers(state_machine));
         }
         let voted = replica_log.vote().map_or(0, |vote| vote.leader_id.term);
         let led = log.last(shard).map_or(0, |(_, leader)| leader.term);
@@ -123,7 +124,7 @@ impl<D: Domain> SoleVoter<D> {
             .await
             .map_err(|error| StoreError::Io(error.to_string()))?;
         let mut rows = Vec::new();
-        let mut next = machine.next();
+        let mut next = state_machine.next();
         if next == LogIndex(0) {
             rows.push(founding_row(replica, &here));
             next = LogIndex(1);
@@ -133,17 +134,17 @@ impl<D: Domain> SoleVoter<D> {
         rows.push(LogRow { index: next, leader: leader_in_log, kind: RowKind::Blank, payload });
         let stored = rows.clone();
         submit_and_wait(&*log, |done| WriteTask::Append { shard, rows: stored, done }).await?;
-        machine.apply_rows(rows).await?;
+        state_machine.apply_rows(rows).await?;
         let status = Arc::new(SoleVoterStatus {
             leader,
-            machine: here,
+            node_address: here,
             durable: AtomicU64::new(next.0),
             ended: AtomicBool::new(false),
             wake,
         });
         let next = LogIndex(next.0 + 1);
-        let under_way = VecDeque::new();
-        Ok(Opened::SoleVoter(Self { shard, log, machine, status, next, under_way }))
+        let in_flight = VecDeque::new();
+        Ok(Opened::SoleVoter(Self { shard, log, state_machine, status, next, in_flight }))
     }
 
     pub(crate) fn status(&self) -> &Arc<SoleVoterStatus> {
@@ -163,7 +164,7 @@ impl<D: Domain> SoleVoter<D> {
                     self.status.settle(index, true);
                 }
                 self.next = LogIndex(index.0 + 1);
-                self.under_way.push_back((row, proposal));
+                self.in_flight.push_back((row, proposal));
             }
             Err(error) => {
                 // Dropping the proposal reports an unknown outcome.
@@ -175,7 +176,7 @@ impl<D: Domain> SoleVoter<D> {
 
     /// Completes and applies the durable entries. After a failure, the remaining proposals get an unknown outcome.
     pub(crate) async fn finish_durable(&mut self) {
-        if self.under_way.is_empty() {
+        if self.in_flight.is_empty() {
             return;
         }
         // Read this first, so that the commit index includes every entry that became durable before a failure.
@@ -184,18 +185,18 @@ impl<D: Domain> SoleVoter<D> {
         assert!(committed < self.next, "only written entries become durable");
         let mut durable = Vec::new();
         while let Some((row, mut proposal)) =
-            self.under_way.pop_front_if(|(row, _)| row.index <= committed)
+            self.in_flight.pop_front_if(|(row, _)| row.index <= committed)
         {
             proposal.committed(records::log_id_of(row.index, row.leader));
             durable.push(row);
         }
         if has_ended {
             // An earlier entry may be unapplied, so leave these to the next start.
-            self.under_way.clear();
+            self.in_flight.clear();
             return;
         }
         if !durable.is_empty()
-            && let Err(error) = self.machine.apply_rows(durable).await
+            && let Err(error) = self.state_machine.apply_rows(durable).await
         {
             tracing::error!(shard = self.shard.0, %error, "could not apply committed entries");
             self.status.end();
@@ -208,14 +209,17 @@ async fn catch_up(
     log: &dyn ShardLog,
     shard: ShardId,
     replica: ReplicaId,
-    machine: &mut StateMachine,
+    state_machine: &mut StateMachine,
 ) -> Result<bool, StoreError> {
     let is_sole = |membership: &Membership| membership.nodes().map(|(id, _)| *id).eq([replica]);
-    if machine.next() > LogIndex(0) && !is_sole(machine.state().lock().membership.membership()) {
+    if state_machine.next() > LogIndex(0)
+        && !is_sole(state_machine.state().lock().membership.membership())
+    {
         return Ok(false);
     }
-    while let Some((last, _)) = log.last(shard).filter(|(last, _)| *last >= machine.next()) {
-        let mut rows = log.read(shard, machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX)?;
+    while let Some((last, _)) = log.last(shard).filter(|(last, _)| *last >= state_machine.next()) {
+        let mut rows =
+            log.read(shard, state_machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX)?;
         let mut others = None;
         for (at, row) in rows.iter().enumerate() {
             if row.kind == RowKind::Membership
@@ -226,7 +230,7 @@ async fn catch_up(
             }
         }
         rows.truncate(others.unwrap_or(rows.len()));
-        machine.apply_rows(rows).await?;
+        state_machine.apply_rows(rows).await?;
         if others.is_some() {
             return Ok(false);
         }
@@ -235,19 +239,19 @@ async fn catch_up(
 }
 
 /// Returns a log's initial membership entry, in term 0 as openraft writes it.
-fn founding_row(replica: ReplicaId, machine: &Machine) -> LogRow {
+fn founding_row(replica: ReplicaId, node_address: &NodeAddress) -> LogRow {
     LogRow {
         index: LogIndex(0),
         leader: records::leader_of(LeaderId { term: 0, node_id: replica }),
         kind: RowKind::Membership,
-        payload: records::encode_membership(&sole_membership(replica, machine)),
+        payload: records::encode_membership(&sole_membership(replica, node_address)),
     }
 }
 
 /// Returns the membership of a shard with one replica.
-pub(crate) fn sole_membership(replica: ReplicaId, machine: &Machine) -> Membership {
+pub(crate) fn sole_membership(replica: ReplicaId, node_address: &NodeAddress) -> Membership {
     let voters = BTreeSet::from([replica]);
-    let nodes = BTreeMap::from([(replica, machine.clone())]);
+    let nodes = BTreeMap::from([(replica, node_address.clone())]);
     Membership::new(vec![voters], nodes).expect("the sole voter is a member of the shard")
 }
 
@@ -262,7 +266,7 @@ mod tests {
     use crate::hybrid_clock::HybridClock;
     use crate::leader::batching::Batching;
     use crate::leader::proposal::{Pipeline, ProposalContent};
-    use crate::replica::type_config::MachineId;
+    use crate::replica::type_config::NodeId;
     use crate::storage::memory::MemoryLog;
 
     #[derive(Debug)]
@@ -281,18 +285,18 @@ mod tests {
         let log: Arc<dyn ShardLog> = MemoryLog::new(1);
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
         let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
-        let machine =
+        let state_machine =
             StateMachine::open(shard, Arc::clone(&log), feed, Arc::clone(&clock)).unwrap();
         let setup = SoleVoterSetup {
             shard,
             replica: ReplicaId(1),
-            machine: Machine { id: MachineId(1), address: String::new() },
+            node_address: NodeAddress { id: NodeId(1), address: String::new() },
             log: Arc::clone(&log),
             replica_log: ReplicaLog::open(shard, log).unwrap(),
             wake: Arc::default(),
         };
         let Opened::SoleVoter(mut sole) =
-            SoleVoter::<Schedule>::open(setup, machine).await.unwrap()
+            SoleVoter::<Schedule>::open(setup, state_machine).await.unwrap()
         else {
             panic!("it has no others")
         };
@@ -301,16 +305,16 @@ mod tests {
         let (prepared, parts) = (LogIndex(99), EntryCounts::default());
         let missing = CommitStep::Outcome { attempt, commit: true, prepared, parts };
         for (sequence, step) in (0..).zip([missing, CommitStep::Events]) {
-            let (timestamp, answers) = (Timestamp(1), Vec::new());
+            let (timestamp, responses) = (Timestamp(1), Vec::new());
             let sequence_of_entry = Some(sequence);
             let content =
-                ProposalContent { sequence: sequence_of_entry, events: 0, timestamp, answers };
+                ProposalContent { sequence: sequence_of_entry, events: 0, timestamp, responses };
             let (proposal, _) = pipeline.begin(content, true);
             let bytes = EntryBuilder::new().finish_step(timestamp, sequence, &step);
             sole.append(bytes, proposal).await;
             sole.finish_durable().await;
             assert!(sole.status.has_ended());
         }
-        assert_eq!((sole.machine.next(), pipeline.unfinished()), (LogIndex(2), 0));
+        assert_eq!((sole.state_machine.next(), pipeline.unfinished()), (LogIndex(2), 0));
     }
 }

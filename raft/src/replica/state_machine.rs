@@ -387,8 +387,8 @@ mod tests {
         let log: Arc<dyn ShardLog> = Arc::<MemoryLog>::clone(log);
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
         let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
-        let machine = StateMachine::open(ShardId(0), log, Arc::clone(&feed), clock).unwrap();
-        (feed, machine)
+        let state_machine = StateMachine::open(ShardId(0), log, Arc::clone(&feed), clock).unwrap();
+        (feed, state_machine)
     }
 
     fn indexes(feed: &NodeFeed) -> Vec<u64> {
@@ -411,12 +411,12 @@ mod tests {
         ];
         let mut replica_log = ReplicaLog::open(ShardId(0), Arc::<MemoryLog>::clone(&log)).unwrap();
         replica_log.append(entries.clone(), IOFlushed::noop()).await.unwrap();
-        let (feed, mut machine) = open(&log);
-        machine.apply(futures::stream::iter(entries.map(|entry| Ok((entry, None))))).await.unwrap();
+        let (feed, mut node_id) = open(&log);
+        node_id.apply(futures::stream::iter(entries.map(|entry| Ok((entry, None))))).await.unwrap();
         assert_eq!(indexes(&feed), [1, 3]);
-        assert_eq!(machine.state().lock().entries, 2);
-        let (feed, machine) = open(&log);
+        assert_eq!(node_id.state().lock().entries, 2);
+        let (feed, node_id) = open(&log);
         assert_eq!(indexes(&feed), [1, 3], "read from the log");
-        assert_eq!(machine.state().lock().entries, 2);
+        assert_eq!(node_id.state().lock().entries, 2);
     }
 }

@@ -30,16 +30,16 @@ impl Clock for Stopped {
 fn replica(log: Arc<dyn ShardLog>) -> (ReplicaLog, StateMachine) {
     let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
     let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
-    let machine = StateMachine::open(ShardId(0), Arc::clone(&log), feed, clock).unwrap();
-    (ReplicaLog::open(ShardId(0), log).unwrap(), machine)
+    let state_machine = StateMachine::open(ShardId(0), Arc::clone(&log), feed, clock).unwrap();
+    (ReplicaLog::open(ShardId(0), log).unwrap(), state_machine)
 }
 
 struct Memory;
 
 impl StoreBuilder<TypeConfig, ReplicaLog, StateMachine, ()> for Memory {
     async fn build(&self) -> Result<((), ReplicaLog, StateMachine), StorageError<TypeConfig>> {
-        let (log, machine) = replica(MemoryLog::new(1));
-        Ok(((), log, machine))
+        let (log, node_id) = replica(MemoryLog::new(1));
+        Ok(((), log, node_id))
     }
 }
 
@@ -54,8 +54,8 @@ impl StoreBuilder<TypeConfig, ReplicaLog, StateMachine, Guard> for Directory {
         let options = LogOptions { create, ..LogOptions::default() };
         let log =
             DirectoryStore::open(directory.path(), &options, Box::new(|_| {})).unwrap().shard_log();
-        let (replica_log, machine) = replica(Arc::clone(&log));
-        Ok(((directory, log), replica_log, machine))
+        let (replica_log, node_id) = replica(Arc::clone(&log));
+        Ok(((directory, log), replica_log, node_id))
     }
 }
 
@@ -66,8 +66,8 @@ macro_rules! cases {
             // The cases take ownership of the log and state machine, and some need their own runtime.
             let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
             runtime.block_on(async {
-                let (_guard, log, machine) = $builder.build().await.unwrap();
-                Suite::<TypeConfig, ReplicaLog, StateMachine, $builder, $guard>::$case(log, machine).await.unwrap();
+                let (_guard, log, node_id) = $builder.build().await.unwrap();
+                Suite::<TypeConfig, ReplicaLog, StateMachine, $builder, $guard>::$case(log, node_id).await.unwrap();
             });
         }
     )+};

@@ -30,9 +30,9 @@ impl fmt::Display for ReplicaId {
 
 /// The id of a node in the cluster. It is never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct MachineId(pub u32);
+pub struct NodeId(pub u32);
 
-impl fmt::Display for MachineId {
+impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
@@ -40,14 +40,14 @@ impl fmt::Display for MachineId {
 
 /// A node that hosts replicas, with its peer address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Machine {
+pub struct NodeAddress {
     /// The node's id.
-    pub id: MachineId,
+    pub id: NodeId,
     /// The advertised `host:port`. Empty on a single node.
     pub address: String,
 }
 
-impl fmt::Display for Machine {
+impl fmt::Display for NodeAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.id, self.address)
     }
@@ -99,7 +99,7 @@ impl RaftTypeConfig for TypeConfig {
     type D = EncodedEntry;
     type R = Applied;
     type NodeId = ReplicaId;
-    type Node = Machine;
+    type Node = NodeAddress;
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
@@ -128,7 +128,7 @@ pub type RaftEntry = openraft::alias::EntryOf<TypeConfig>;
 /// The payload of a Raft log entry.
 pub type Payload = openraft::alias::PayloadOf<TypeConfig>;
 /// The voters and learners of a shard.
-pub type Membership = openraft::Membership<ReplicaId, Machine>;
+pub type Membership = openraft::Membership<ReplicaId, NodeAddress>;
 /// A membership and the log id of the entry that set it.
 pub type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 /// The result of a proposal.

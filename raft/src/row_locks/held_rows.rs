@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use crate::node::Node;
 use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader, RetryBudget};
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::row_locks::{LockError, Row, RowLock};
 
 /// The interval at which a waiting transaction checks for a deadlock.
@@ -50,7 +50,7 @@ struct LockHolder<D: Domain> {
 }
 
 /// A shard and the node that leads it. `None` means the local node.
-type LeaderKey = (ShardId, Option<MachineId>);
+type LeaderKey = (ShardId, Option<NodeId>);
 
 /// The locks of a transaction at one leader.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl<D: Domain> Node<D> {
             match self.inner.known_leader(shard) {
                 Some(LeaderHandle::Local(shard)) => note(shard.row_locks.waits()),
                 Some(LeaderHandle::Remote(leader)) => {
-                    elsewhere.entry(leader.machine()).or_insert(leader);
+                    elsewhere.entry(leader.node_id()).or_insert(leader);
                 }
                 None => {}
             }
@@ -192,7 +192,7 @@ impl<D: Domain> LockHolder<D> {
         loop {
             tokio::time::sleep(RELOCK_GRACE).await;
             let before = std::mem::replace(&mut leader, self.find_leader(shard).await?);
-            if before.machine() == leader.machine() {
+            if before.node_id() == leader.node_id() {
                 return Ok(leader);
             }
         }
@@ -224,7 +224,7 @@ impl<D: Domain> LockHolder<D> {
     fn record(&self, shard: ShardId, leader: &LeaderHandle<D>, granted: Vec<RowLock<D>>) {
         let mut leaders = self.leaders.lock();
         let new = || LeaderLocks { leader: leader.clone(), rows: BTreeMap::new() };
-        let locks = leaders.entry((shard, leader.machine())).or_insert_with(new);
+        let locks = leaders.entry((shard, leader.node_id())).or_insert_with(new);
         for RowLock { row, shared } in granted {
             *locks.rows.entry(row).or_insert(shared) &= shared;
         }
@@ -233,9 +233,9 @@ impl<D: Domain> LockHolder<D> {
     /// Removes and returns the locks granted by former leaders, each with its shard's current leader.
     fn take_displaced(&self) -> Vec<Displaced<D>> {
         let mut displaced = Vec::new();
-        for ((shard, machine), locks) in self.leaders.lock().iter_mut() {
+        for ((shard, node_id), locks) in self.leaders.lock().iter_mut() {
             let current = self.node.inner.known_leader(*shard);
-            let moved = current.filter(|it| it.machine() != *machine && !locks.rows.is_empty());
+            let moved = current.filter(|it| it.node_id() != *node_id && !locks.rows.is_empty());
             let Some(current) = moved else { continue };
             let rows = std::mem::take(&mut locks.rows).into_iter();
             let rows = rows.map(|(row, shared)| RowLock { row, shared }).collect();

@@ -321,14 +321,14 @@ mod tests {
         let locks = RowLocks::default();
         assert!(granted(&mut locks.lock(who(1), rows(&["FRA"], true), true)));
         assert!(granted(&mut locks.lock(who(2), rows(&["FRA"], true), true)));
-        let mut wants_it_alone = locks.lock(who(1), rows(&["FRA"], false), true);
-        assert!(!granted(&mut wants_it_alone));
+        let mut exclusive = locks.lock(who(1), rows(&["FRA"], false), true);
+        assert!(!granted(&mut exclusive));
         assert!(
             !granted(&mut locks.lock(who(3), rows(&["FRA"], true), true)),
             "locks are granted in request order"
         );
         locks.unlock(who(2));
-        assert!(granted(&mut wants_it_alone));
+        assert!(granted(&mut exclusive));
     }
 
     #[test]

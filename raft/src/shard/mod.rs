@@ -25,7 +25,7 @@ use crate::metrics::{NodeMetrics, add};
 use crate::replica::log::ReplicaLog;
 use crate::replica::sole_voter::SoleVoterStatus;
 use crate::replica::state_machine::{AppliedState, ApplyGate};
-use crate::replica::type_config::{Machine, ReplicaId};
+use crate::replica::type_config::{NodeAddress, ReplicaId};
 use crate::row_locks::{Locked, RowLock, RowLocks};
 use crate::storage::shard_log::{ShardLog, read_row};
 use crate::transactions::orders::{CommitDecision, Order, PartOrders};
@@ -219,7 +219,7 @@ impl<D: Domain> Shard<D> {
     }
 
     /// Returns the shard's leader if it is known and is another node.
-    pub(crate) fn leader_elsewhere(&self) -> Option<Machine> {
+    pub(crate) fn leader_elsewhere(&self) -> Option<NodeAddress> {
         let metrics = self.group.raft()?.server_metrics();
         let metrics = metrics.borrow_watched();
         let leader = metrics.current_leader.filter(|leader| *leader != self.replica_id)?;

@@ -11,7 +11,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 
 use super::{Group, Shard};
 use crate::replica::sole_voter::SoleVoterStatus;
-use crate::replica::type_config::{Machine, MachineId, ReplicaId};
+use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId};
 use crate::transport::Replica;
 
 /// The status of a shard, as seen by one node.
@@ -20,7 +20,7 @@ pub struct ShardStatus {
     /// The shard's id.
     pub shard: ShardId,
     /// The shard's leader, if known.
-    pub leader: Option<Machine>,
+    pub leader: Option<NodeAddress>,
     /// Whether this node leads the shard and accepts commands.
     pub leading: bool,
     /// The current Raft term.
@@ -34,9 +34,9 @@ pub struct ShardStatus {
     /// The error that stopped the shard, if any.
     pub error: Option<String>,
     /// The nodes with a voting replica.
-    pub voters: Vec<MachineId>,
+    pub voters: Vec<NodeId>,
     /// The nodes with a non-voting replica.
-    pub learners: Vec<MachineId>,
+    pub learners: Vec<NodeId>,
     /// Whether this node has a replica. If not, both indexes are the commit index that the leader last announced.
     pub stored: bool,
 }
@@ -77,23 +77,23 @@ impl<D: Domain> Shard<D> {
     pub(crate) fn status(&self) -> ShardStatus {
         match &self.group {
             Group::Raft(replica) => self.status_among(replica),
-            Group::SoleVoter(status) => self.status_alone(status),
+            Group::SoleVoter(status) => self.single_node_status(status),
         }
     }
 
-    fn status_alone(&self, status: &SoleVoterStatus) -> ShardStatus {
+    fn single_node_status(&self, status: &SoleVoterStatus) -> ShardStatus {
         let failure = self.log.failure().map(|failure| failure.to_string());
         let ended = || status.has_ended().then(|| "the shard is closed".to_owned());
         ShardStatus {
             shard: self.id,
-            leader: (!status.has_ended()).then(|| status.machine.clone()),
+            leader: (!status.has_ended()).then(|| status.node_address.clone()),
             leading: self.leading.load(Ordering::Acquire),
             term: status.leader.term,
             last_index: self.log.last(self.id).map_or(LogIndex(0), |(last, _)| last),
             applied: LogIndex(self.applied.lock().log_id.map_or(0, |applied| applied.index)),
             waiting: self.queue.commands(),
             error: failure.or_else(ended),
-            voters: vec![status.machine.id],
+            voters: vec![status.node_address.id],
             learners: Vec::new(),
             stored: true,
         }
@@ -109,10 +109,10 @@ impl<D: Domain> Shard<D> {
         let votes: BTreeSet<ReplicaId> = membership.voter_ids().collect();
         let (voters, learners): (Vec<_>, Vec<_>) =
             membership.nodes().partition(|(replica, _)| votes.contains(replica));
-        let machines = |replicas: Vec<(&ReplicaId, &Machine)>| {
-            replicas.into_iter().map(|(_, machine)| machine.id).collect::<Vec<_>>()
+        let node_ids = |replicas: Vec<(&ReplicaId, &NodeAddress)>| {
+            replicas.into_iter().map(|(_, node_address)| node_address.id).collect::<Vec<_>>()
         };
-        let (voters, learners) = (machines(voters), machines(learners));
+        let (voters, learners) = (node_ids(voters), node_ids(learners));
         let failure = self.log.failure().map(|failure| failure.to_string());
         let error =
             failure.or_else(|| metrics.running_state.as_ref().err().map(ToString::to_string));

@@ -20,7 +20,7 @@ use rotabase_engine::writer::{LogWriter, OnDue, OnFatal, SubmitError, WriteTask}
 
 use crate::node_type::NodeType;
 use crate::replica::identity;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 use crate::storage::aggregate_source::{AggregateSource, Store};
 use crate::storage::shard_log::ShardLog;
 
@@ -97,23 +97,19 @@ impl DirectoryStore {
     }
 
     /// Returns the id of the node that owns the logs, or `None` for new logs or a read replica.
-    pub fn machine(&self) -> Result<Option<MachineId>, StoreError> {
-        Ok(identity::recorded(&*self.log, ShardId(0))?.map(|(_, machine)| machine))
+    pub fn node_id(&self) -> Result<Option<NodeId>, StoreError> {
+        Ok(identity::recorded(&*self.log, ShardId(0))?.map(|(_, node_id)| node_id))
     }
 
-    /// Records `machine` as the owner of new logs, which fixes the node's id for later starts.
-    pub async fn claim(&self, machine: MachineId) -> Result<(), StoreError> {
-        identity::claim(&*self.log, ShardId(0), machine).await.map(|_| ())
+    /// Records `node_id` as the owner of new logs, which fixes the node's id for later starts.
+    pub async fn claim(&self, node_id: NodeId) -> Result<(), StoreError> {
+        identity::claim(&*self.log, ShardId(0), node_id).await.map(|_| ())
     }
 
     /// Like [`DirectoryStore::claim`], and also records the node's type.
-    pub async fn claim_as(
-        &self,
-        machine: MachineId,
-        node_type: NodeType,
-    ) -> Result<(), StoreError> {
+    pub async fn claim_as(&self, node_id: NodeId, node_type: NodeType) -> Result<(), StoreError> {
         node_type.record_in(&*self.log).await?;
-        self.claim(machine).await
+        self.claim(node_id).await
     }
 
     /// Returns the type of the node that owns the logs.
@@ -124,7 +120,7 @@ impl DirectoryStore {
     /// Returns whether the logs have neither an owner nor any entries.
     pub fn is_new(&self) -> Result<bool, StoreError> {
         let shards = (0..self.log.shards()).map(ShardId);
-        Ok(self.machine()?.is_none() && shards.into_iter().all(|it| self.log.last(it).is_none()))
+        Ok(self.node_id()?.is_none() && shards.into_iter().all(|it| self.log.last(it).is_none()))
     }
 
     /// Records in new logs that this node bootstraps a cluster without existing data.

@@ -35,7 +35,7 @@ use crate::node_type::NodeType;
 use crate::remote::LeaderHandle;
 use crate::request::Outcome;
 use crate::transactions::orders::{
-    CommitDecision, DecisionAnswer, IfUndecided, Order, PartOutcome,
+    CommitDecision, DecisionResponse, IfUndecided, Order, PartOutcome,
 };
 use crate::transactions::reservation::WriteId;
 
@@ -92,9 +92,9 @@ impl<D: Domain> Commit<D> {
     ) -> Vec<Part> {
         let mut replies = Vec::with_capacity(shards.len());
         for shard in shards {
-            let (reply, answer) = oneshot::channel();
+            let (reply, response) = oneshot::channel();
             self.leader_of(*shard).order(order(reply));
-            replies.push(answer);
+            replies.push(response);
         }
         join_all(replies).await
     }
@@ -224,20 +224,20 @@ impl<D: Domain> Commit<D> {
         let mut certain = true;
         let mut leader = Some(self.leader_of(deciding).clone());
         loop {
-            let (reply, answer) = oneshot::channel();
+            let (reply, response) = oneshot::channel();
             if let Some(leader) = &leader {
                 leader.order(Order::Decide { attempt, if_undecided, reply });
             } else {
                 drop(reply);
             }
-            match answer.await {
-                Ok(DecisionAnswer::Decided { verdict, position }) => {
+            match response.await {
+                Ok(DecisionResponse::Decided { verdict, position }) => {
                     return Ok(Ok((verdict, position)));
                 }
-                Ok(DecisionAnswer::Refused(leader)) if certain => {
+                Ok(DecisionResponse::Refused(leader)) if certain => {
                     return Ok(Err(WriteError::not_led(deciding, leader)));
                 }
-                Ok(DecisionAnswer::Refused(_) | DecisionAnswer::Unknown) | Err(_) => {}
+                Ok(DecisionResponse::Refused(_) | DecisionResponse::Unknown) | Err(_) => {}
             }
             // The request may have taken effect, so from now on only the log determines the outcome.
             certain = false;

@@ -14,7 +14,7 @@ use rotabase_engine::position::{Position, ShardId, Version};
 use tokio::sync::oneshot;
 
 use crate::error::WriteError;
-use crate::replica::type_config::Machine;
+use crate::replica::type_config::NodeAddress;
 use crate::request::Request;
 use crate::transactions::reservation::WriteId;
 
@@ -68,7 +68,7 @@ pub(crate) enum Order {
         reply: oneshot::Sender<PartOutcome>,
     },
     /// Return the commit decision. If there is none yet, log the one in `if_undecided`.
-    Decide { attempt: Attempt, if_undecided: IfUndecided, reply: oneshot::Sender<DecisionAnswer> },
+    Decide { attempt: Attempt, if_undecided: IfUndecided, reply: oneshot::Sender<DecisionResponse> },
     /// Log the outcome of the prepared entries and release their aggregates.
     Conclude {
         attempt: Attempt,
@@ -111,7 +111,7 @@ pub(crate) struct PartOutcome {
     /// The order was rejected, or at least one entry is void or not in the log.
     pub(crate) refused: bool,
     /// The shard's current leader, if a leader change caused the rejection.
-    pub(crate) leader: Option<Machine>,
+    pub(crate) leader: Option<NodeAddress>,
     /// The outcome of at least one entry is unknown.
     pub(crate) unknown: bool,
 }
@@ -145,11 +145,11 @@ impl CommitDecision {
 
 /// The answer to [`Order::Decide`].
 #[derive(Debug)]
-pub(crate) enum DecisionAnswer {
+pub(crate) enum DecisionResponse {
     /// The decision is committed, at this position of the deciding shard.
     Decided { verdict: CommitDecision, position: Position },
     /// This request logged no decision, although an earlier one may have. Carries the leader if it is another node.
-    Refused(Option<Machine>),
+    Refused(Option<NodeAddress>),
     /// The decision may or may not have been logged.
     Unknown,
 }

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::metrics::add;
 use crate::node::NodeInner;
 use crate::shard::Shard;
-use crate::transactions::orders::{CommitDecision, DecisionAnswer, IfUndecided, Order};
+use crate::transactions::orders::{CommitDecision, DecisionResponse, IfUndecided, Order};
 
 /// The delay before retrying orphans that could not be resolved.
 const RETRY: Duration = Duration::from_millis(50);
@@ -102,14 +102,14 @@ async fn ask<D: Domain>(
     {
         return Some(verdict);
     }
-    let (reply, answer) = oneshot::channel();
+    let (reply, response) = oneshot::channel();
     node.known_leader(deciding)?.order(Order::Decide {
         attempt,
         if_undecided: IfUndecided::Abort,
         reply,
     });
-    match answer.await {
-        Ok(DecisionAnswer::Decided { verdict, .. }) => Some(verdict),
-        Ok(DecisionAnswer::Refused(_) | DecisionAnswer::Unknown) | Err(_) => None,
+    match response.await {
+        Ok(DecisionResponse::Decided { verdict, .. }) => Some(verdict),
+        Ok(DecisionResponse::Refused(_) | DecisionResponse::Unknown) | Err(_) => None,
     }
 }

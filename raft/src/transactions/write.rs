@@ -272,12 +272,12 @@ impl<D: Domain> Write<D> {
         &mut self,
         requests: Vec<Request<D>>,
     ) -> Result<Decided, WriteError<D>> {
-        let patience = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
+        let leader_deadline = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
         let mut again = false;
         loop {
             let decided = self.decide_pieces(requests.clone()).await;
             let moved = decided.as_ref().is_err_and(|error| error.is_retryable(again));
-            if !moved || tokio::time::Instant::now() >= patience {
+            if !moved || tokio::time::Instant::now() >= leader_deadline {
                 return decided;
             }
             again = true;
@@ -329,12 +329,12 @@ impl<D: Domain> Write<D> {
             numbers.push((share.shard, share.numbers));
             replies.push(self.ask(share.shard, attempt, share.requests));
         }
-        let answers = join_all(replies).await;
+        let responses = join_all(replies).await;
         decided.versions.resize(first + count, Version::default());
         decided.emitted.resize(first + count, 0);
         let mut failures = Failures::default();
-        for ((shard, numbers), answer) in numbers.into_iter().zip(answers) {
-            match answer {
+        for ((shard, numbers), response) in numbers.into_iter().zip(responses) {
+            match response {
                 Ok(part) => self.take_over(shard, &numbers, &part, decided),
                 Err(failure) => failures.add(&numbers, failure),
             }
@@ -491,7 +491,7 @@ impl<D: Domain> Write<D> {
     /// Returns a shard that is known to have another leader than the one that decided its commands.
     fn shard_with_new_leader(&self) -> Option<ShardId> {
         let has_moved = |(shard, leader): &(&ShardId, &LeaderHandle<D>)| {
-            self.node.inner.known_leader(**shard).is_some_and(|it| it.machine() != leader.machine())
+            self.node.inner.known_leader(**shard).is_some_and(|it| it.node_id() != leader.node_id())
         };
         self.leaders.iter().find(has_moved).map(|(shard, _)| *shard)
     }

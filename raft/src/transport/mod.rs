@@ -31,7 +31,7 @@ use crate::net::handshake::PROTOCOL_VERSION;
 use crate::pacing::stream::ReplicaPacing;
 use crate::replica::log::ReplicaLog;
 use crate::replica::state_machine::StateMachine;
-use crate::replica::type_config::{LogId, Machine, MachineId, ReplicaId, TypeConfig, Vote};
+use crate::replica::type_config::{LogId, NodeAddress, NodeId, ReplicaId, TypeConfig, Vote};
 
 /// A handle to an openraft replica.
 pub type Replica = Raft<TypeConfig, StateMachine>;
@@ -46,14 +46,14 @@ pub struct Route {
     /// The receiver.
     pub to: ReplicaId,
     /// The node that hosts the receiver.
-    pub machine: Machine,
+    pub node_address: NodeAddress,
 }
 
 /// The error of a Raft RPC.
 pub type CallError = RPCError<TypeConfig>;
 
 /// The responses to a stream of append requests, in order. There may be fewer responses than requests.
-pub type AppendAnswers<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, CallError>>;
+pub type AppendResponses<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, CallError>>;
 
 /// The reason why a request to another node got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,13 +75,13 @@ pub trait Service: Debug + Send + Sync + 'static {
     fn open(&self) -> Box<dyn Session>;
 
     /// Called when a previously connected peer refuses connections, which means that its process has exited.
-    fn lost(&self, machine: MachineId);
+    fn lost(&self, node_id: NodeId);
 
     /// Called whenever a connection to a peer is established.
-    fn found(&self, machine: MachineId);
+    fn found(&self, node_id: NodeId);
 
-    /// Returns whether `machine` is known to lead any shard.
-    fn is_led_by(&self, machine: MachineId) -> bool;
+    /// Returns whether `node_id` is known to lead any shard.
+    fn is_led_by(&self, node_id: NodeId) -> bool;
 }
 
 /// The request handler of one connection.
@@ -104,7 +104,7 @@ pub trait Transport: Debug + Send + Sync + 'static {
     fn serve(&self, service: Arc<dyn Service>);
 
     /// Returns whether a node currently appears reachable.
-    fn reaches(&self, machine: MachineId) -> bool;
+    fn reaches(&self, node_id: NodeId) -> bool;
 
     /// Returns the highest protocol version that all members support. See
     /// [`Network::level`](crate::net::Network::level).
@@ -114,7 +114,7 @@ pub trait Transport: Debug + Send + Sync + 'static {
 
     /// Stops all Raft traffic, because an announcement of `leader` shows that this node has lost a replica. See
     /// [`Rollback`](crate::net::Rollback).
-    fn report_rollback(&self, _leader: MachineId) {}
+    fn report_rollback(&self, _leader: NodeId) {}
 
     /// Returns the counter of the reads that wait for heartbeats. Only a transport that delays heartbeats watches it.
     fn pending_reads(&self) -> PendingReads {
@@ -124,7 +124,7 @@ pub trait Transport: Debug + Send + Sync + 'static {
     /// Sends a request to another node's service. Requests are delivered in call order.
     fn call(
         &self,
-        machine: MachineId,
+        node_id: NodeId,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, CallFailure>>;
 
@@ -142,7 +142,7 @@ pub trait Transport: Debug + Send + Sync + 'static {
         route: Route,
         requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
         option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendAnswers<'static>, CallError>>;
+    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>>;
 
     /// Asks for a vote.
     fn vote(
@@ -187,13 +187,14 @@ pub(crate) struct ReplicaNetwork {
 impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
     type Network = Peer;
 
-    async fn new_client(&mut self, target: ReplicaId, node: &Machine) -> Peer {
-        let route = Route { shard: self.shard, from: self.from, to: target, machine: node.clone() };
+    async fn new_client(&mut self, target: ReplicaId, node: &NodeAddress) -> Peer {
+        let route =
+            Route { shard: self.shard, from: self.from, to: target, node_address: node.clone() };
         let (transport, pacing) = (Arc::clone(&self.transport), self.pacing.clone());
         Peer { route, transport, log: self.log.clone(), pacing, heartbeats: false }
     }
 
-    async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &Machine) -> Peer {
+    async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &NodeAddress) -> Peer {
         Peer { heartbeats: true, ..self.new_client(target, node).await }
     }
 }
@@ -241,19 +242,19 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<AppendAnswers<'s>, CallError>>
+    ) -> BoxFuture<'s, Result<AppendResponses<'s>, CallError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         if self.heartbeats {
             let (transport, route) = (Arc::clone(&self.transport), self.route.clone());
-            let answers = input.then(move |request| {
+            let responses = input.then(move |request| {
                 let matching = request.prev_log_id;
                 let answer = transport.append(route.clone(), request, option.clone());
                 async move { heartbeat_answer(answer.await?, matching) }
             });
-            let answers: AppendAnswers<'s> = Box::pin(answers);
-            return Box::pin(std::future::ready(Ok(answers)));
+            let responses: AppendResponses<'s> = Box::pin(responses);
+            return Box::pin(std::future::ready(Ok(responses)));
         }
         let (transport, route) = (Arc::clone(&self.transport), self.route.clone());
         let pacing = self.pacing.clone();
@@ -277,13 +278,13 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 .ok_or_else(|| unreachable("the log archive is unavailable"))?;
             let (acknowledge, acknowledged) = tokio::sync::watch::channel(None);
             let requests = pacing.pace(route.clone(), (first, requests), acknowledged);
-            let answers = transport.stream_append(route, requests, option).await?;
-            let answers: AppendAnswers<'s> = Box::pin(answers.inspect(move |answer| {
+            let responses = transport.stream_append(route, requests, option).await?;
+            let responses: AppendResponses<'s> = Box::pin(responses.inspect(move |answer| {
                 if let Ok(Ok(matching)) = answer {
                     acknowledge.send_replace(*matching);
                 }
             }));
-            Ok(answers)
+            Ok(responses)
         })
     }
 

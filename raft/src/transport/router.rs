@@ -17,8 +17,8 @@ use openraft::raft::{
 use parking_lot::RwLock;
 use rotabase_engine::position::ShardId;
 
-use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
-use crate::transport::{AppendAnswers, CallError, Replica, Route, Transport, unreachable};
+use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
+use crate::transport::{AppendResponses, CallError, Replica, Route, Transport, unreachable};
 use crate::transport::{CallFailure, Service, Session};
 
 /// An in-process network. Each node has an [`Attachment`] to it.
@@ -30,14 +30,14 @@ pub struct Router {
 #[derive(Default)]
 struct RouterState {
     /// Whether each node's latest attachment is still usable.
-    alive: BTreeMap<MachineId, Arc<AtomicBool>>,
-    replicas: BTreeMap<(ShardId, ReplicaId), (MachineId, Replica)>,
+    alive: BTreeMap<NodeId, Arc<AtomicBool>>,
+    replicas: BTreeMap<(ShardId, ReplicaId), (NodeId, Replica)>,
     /// The request handler of each node.
-    services: BTreeMap<MachineId, Arc<dyn Service>>,
+    services: BTreeMap<NodeId, Arc<dyn Service>>,
     /// The open sessions, by client and server.
-    sessions: BTreeMap<(MachineId, MachineId), Arc<dyn Session>>,
+    sessions: BTreeMap<(NodeId, NodeId), Arc<dyn Session>>,
     /// The cut links, as pairs of sender and receiver.
-    cut: BTreeSet<(MachineId, MachineId)>,
+    cut: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl std::fmt::Debug for RouterState {
@@ -56,20 +56,20 @@ impl Router {
     }
 
     /// Attaches a node and returns its transport.
-    pub fn attach(self: &Arc<Self>, machine: MachineId) -> Arc<dyn Transport> {
+    pub fn attach(self: &Arc<Self>, node_id: NodeId) -> Arc<dyn Transport> {
         let alive = Arc::new(AtomicBool::new(true));
-        self.state.write().alive.insert(machine, Arc::clone(&alive));
-        Arc::new(Attachment { router: Arc::clone(self), machine, alive })
+        self.state.write().alive.insert(node_id, Arc::clone(&alive));
+        Arc::new(Attachment { router: Arc::clone(self), node_id, alive })
     }
 
     /// Cuts the link between two nodes in both directions.
-    pub fn cut(&self, one: MachineId, other: MachineId) {
+    pub fn cut(&self, one: NodeId, other: NodeId) {
         self.cut_one_way(one, other);
         self.cut_one_way(other, one);
     }
 
     /// Drops all messages from `from` to `to`.
-    pub fn cut_one_way(&self, from: MachineId, to: MachineId) {
+    pub fn cut_one_way(&self, from: NodeId, to: NodeId) {
         let mut state = self.state.write();
         state.cut.insert((from, to));
         // Losing either requests or responses ends a connection.
@@ -84,22 +84,22 @@ impl Router {
     }
 
     /// Detaches a node as if it had crashed, and drops any messages that it still sends. It can be attached again.
-    pub fn remove(&self, machine: MachineId) {
+    pub fn remove(&self, node_id: NodeId) {
         let mut state = self.state.write();
-        state.replicas.retain(|_, (host, _)| *host != machine);
-        state.services.remove(&machine);
+        state.replicas.retain(|_, (host, _)| *host != node_id);
+        state.services.remove(&node_id);
         let sessions = std::mem::take(&mut state.sessions);
         let (ended, others) =
-            sessions.into_iter().partition(|((from, to), _)| *from == machine || *to == machine);
+            sessions.into_iter().partition(|((from, to), _)| *from == node_id || *to == node_id);
         state.sessions = others;
-        if let Some(alive) = state.alive.remove(&machine) {
+        if let Some(alive) = state.alive.remove(&node_id) {
             alive.store(false, Ordering::Release);
         }
         drop(state);
         drop::<BTreeMap<_, _>>(ended);
     }
 
-    fn is_cut(&self, from: MachineId, to: MachineId) -> bool {
+    fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         self.state.read().cut.contains(&(from, to))
     }
 }
@@ -108,32 +108,32 @@ impl Router {
 #[derive(Clone, Debug)]
 struct Attachment {
     router: Arc<Router>,
-    machine: MachineId,
+    node_id: NodeId,
     alive: Arc<AtomicBool>,
 }
 
 impl Attachment {
     /// Returns a route's receiving replica, if it is registered and the link is intact.
-    fn receiver(&self, route: &Route) -> Result<(MachineId, Replica), CallError> {
+    fn receiver(&self, route: &Route) -> Result<(NodeId, Replica), CallError> {
         let state = self.router.state.read();
         let (host, replica) = state
             .replicas
             .get(&(route.shard, route.to))
             .ok_or_else(|| unreachable("no such replica"))?;
-        if state.cut.contains(&(self.machine, *host)) || !self.alive.load(Ordering::Acquire) {
+        if state.cut.contains(&(self.node_id, *host)) || !self.alive.load(Ordering::Acquire) {
             return Err(unreachable("the link is cut"));
         }
         Ok((*host, replica.clone()))
     }
 
     /// Returns whether messages to `host` are dropped.
-    fn is_cut_to(&self, host: MachineId) -> bool {
-        self.router.is_cut(self.machine, host) || !self.alive.load(Ordering::Acquire)
+    fn is_cut_to(&self, host: NodeId) -> bool {
+        self.router.is_cut(self.node_id, host) || !self.alive.load(Ordering::Acquire)
     }
 
     /// Returns whether messages from `host` are dropped.
-    fn is_cut_from(&self, host: MachineId) -> bool {
-        self.router.is_cut(host, self.machine) || !self.alive.load(Ordering::Acquire)
+    fn is_cut_from(&self, host: NodeId) -> bool {
+        self.router.is_cut(host, self.node_id) || !self.alive.load(Ordering::Acquire)
     }
 
     /// Calls the receiving replica. Fails on a timeout or if the link is cut in either direction.
@@ -152,8 +152,8 @@ impl Attachment {
         Box::pin(async move {
             let (host, replica) = here.receiver(&route)?;
             let ttl = option.soft_ttl();
-            let answer = tokio::time::timeout(ttl, ask(replica)).await;
-            let answer = answer.map_err(|_| {
+            let response = tokio::time::timeout(ttl, ask(replica)).await;
+            let response = response.map_err(|_| {
                 RPCError::Timeout(Timeout {
                     action: kind,
                     id: route.from,
@@ -164,14 +164,14 @@ impl Attachment {
             if here.is_cut_from(host) {
                 return Err(unreachable("the return link is cut"));
             }
-            Ok(answer)
+            Ok(response)
         })
     }
 }
 
 impl Transport for Attachment {
     fn host(&self, shard: ShardId, replica: ReplicaId, raft: Replica) {
-        self.router.state.write().replicas.insert((shard, replica), (self.machine, raft));
+        self.router.state.write().replicas.insert((shard, replica), (self.node_id, raft));
     }
 
     fn leave(&self, shard: ShardId, replica: ReplicaId) {
@@ -181,35 +181,35 @@ impl Transport for Attachment {
     }
 
     fn serve(&self, service: Arc<dyn Service>) {
-        self.router.state.write().services.insert(self.machine, service);
+        self.router.state.write().services.insert(self.node_id, service);
     }
 
-    fn reaches(&self, machine: MachineId) -> bool {
-        let there = self.router.state.read().services.contains_key(&machine);
-        there && !self.is_cut_to(machine) && !self.is_cut_from(machine)
+    fn reaches(&self, node_id: NodeId) -> bool {
+        let there = self.router.state.read().services.contains_key(&node_id);
+        there && !self.is_cut_to(node_id) && !self.is_cut_from(node_id)
     }
 
     fn call(
         &self,
-        machine: MachineId,
+        node_id: NodeId,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, CallFailure>> {
-        if !self.reaches(machine) {
+        if !self.reaches(node_id) {
             return Box::pin(futures::future::ready(Err(CallFailure::Unsent)));
         }
         let session = {
             let mut state = self.router.state.write();
-            let Some(service) = state.services.get(&machine).cloned() else {
+            let Some(service) = state.services.get(&node_id).cloned() else {
                 return Box::pin(futures::future::ready(Err(CallFailure::Unsent)));
             };
             let open = || Arc::from(service.open());
-            Arc::clone(state.sessions.entry((self.machine, machine)).or_insert_with(open))
+            Arc::clone(state.sessions.entry((self.node_id, node_id)).or_insert_with(open))
         };
-        let (answer, here) = (session.call(request), self.clone());
+        let (response, here) = (session.call(request), self.clone());
         Box::pin(async move {
             // As on a real network, the request runs even if the caller stops waiting.
-            let answer = crate::runtime::spawn(answer).await.map_err(|_| CallFailure::Lost)?;
-            if here.is_cut_from(machine) { Err(CallFailure::Lost) } else { Ok(answer) }
+            let response = crate::runtime::spawn(response).await.map_err(|_| CallFailure::Lost)?;
+            if here.is_cut_from(node_id) { Err(CallFailure::Lost) } else { Ok(response) }
         })
     }
 
@@ -229,20 +229,20 @@ impl Transport for Attachment {
         route: Route,
         requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
         _option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendAnswers<'static>, CallError>> {
+    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>> {
         let here = self.clone();
         Box::pin(async move {
             let (host, replica) = here.receiver(&route)?;
             let (way, back) = (here.clone(), here);
             let requests =
                 requests.take_while(move |_| futures::future::ready(!way.is_cut_to(host)));
-            let answers = replica.stream_append(requests).map(move |answer| {
+            let responses = replica.stream_append(requests).map(move |response| {
                 if back.is_cut_from(host) {
                     return Err(unreachable("the return link is cut"));
                 }
-                answer.map_err(|error| unreachable(&error.to_string()))
+                response.map_err(|error| unreachable(&error.to_string()))
             });
-            Ok::<AppendAnswers<'static>, CallError>(Box::pin(answers))
+            Ok::<AppendResponses<'static>, CallError>(Box::pin(responses))
         })
     }
 

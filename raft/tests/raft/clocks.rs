@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use rotabase_engine::env::{Clock, Timestamp};
 use rotabase_raft::router::Router;
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, Node, NodeConfig};
 
 use crate::accounts::Accounts;
 use crate::history::{check, current_entries};
-use crate::world::{DEADLINE, Seeded, deposit, execute, machine, one_in_each_shard};
+use crate::world::{DEADLINE, Seeded, deposit, execute, node_address, one_in_each_shard};
 
 const YEAR: i64 = 365 * 86_400_000_000;
 
@@ -32,10 +32,10 @@ impl Clock for Settable {
 }
 
 async fn open(log: &Arc<MemoryLog>, clock: &Arc<Settable>, run: u64) -> Node<Accounts> {
-    let config = NodeConfig { machine: machine(1), ..NodeConfig::default() };
+    let config = NodeConfig { node_address: node_address(1), ..NodeConfig::default() };
     let environment = Environment {
         store: MemoryStore::new(Arc::clone(log)),
-        transport: Router::new().attach(MachineId(1)),
+        transport: Router::new().attach(NodeId(1)),
         clock: Arc::<Settable>::clone(clock),
         random: Arc::new(Seeded::new(run)),
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_raft::router::Router;
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Node, Request, WriteError};
 use tokio::time::Instant;
 
@@ -14,10 +14,10 @@ use crate::accounts::Accounts;
 use crate::history::entries;
 use crate::world::{Answer, execute, open};
 
-pub(crate) const MACHINES: u32 = 3;
+pub(crate) const NODES: u32 = 3;
 
 /// The timeout for expected events.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Cluster {
     pub(crate) router: Arc<Router>,
@@ -29,9 +29,9 @@ impl Cluster {
     pub(crate) async fn start(shards: u16) -> Self {
         let router = Router::new();
         let (mut logs, mut nodes) = (Vec::new(), Vec::new());
-        for id in 1..=MACHINES {
+        for id in 1..=NODES {
             let log = MemoryLog::new(shards);
-            nodes.push(open(id, MACHINES, MemoryStore::new(Arc::clone(&log)), &router).await);
+            nodes.push(open(id, NODES, MemoryStore::new(Arc::clone(&log)), &router).await);
             logs.push(log);
         }
         Self { router, logs, nodes }
@@ -39,7 +39,7 @@ impl Cluster {
 
     /// Waits until a node leads the shard and accepts commands. Returns its zero-based index.
     pub(crate) async fn leader(&self, shard: ShardId) -> usize {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
             let leads = |node: &Node<Accounts>| node.status()[usize::from(shard.0)].leading;
             if let Some(leader) = self.nodes.iter().position(leads) {
@@ -50,8 +50,8 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn id(number: usize) -> MachineId {
-        MachineId(u32::try_from(number).unwrap() + 1)
+    pub(crate) fn id(number: usize) -> NodeId {
+        NodeId(u32::try_from(number).unwrap() + 1)
     }
 
     /// Simulates a power failure of a node and restarts it immediately.
@@ -62,7 +62,7 @@ impl Cluster {
         let dead = self.nodes[number].clone();
         tokio::spawn(async move { dead.shutdown().await });
         self.nodes[number] =
-            open(id.0, MACHINES, MemoryStore::new(Arc::clone(&log)), &self.router).await;
+            open(id.0, NODES, MemoryStore::new(Arc::clone(&log)), &self.router).await;
         self.logs[number] = log;
     }
 
@@ -75,7 +75,7 @@ impl Cluster {
 
     /// Executes requests on the shard's leader, retrying after leader changes.
     pub(crate) async fn execute(&self, requests: Vec<Request<Accounts>>) -> Answer {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         let shard = self.nodes[0].shard_of(&requests[0].id);
         loop {
             let leader = self.leader(shard).await;
@@ -92,7 +92,7 @@ impl Cluster {
 
     /// Waits until all nodes have equally long logs and have applied them fully.
     pub(crate) async fn settle(&self) {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         let shards = self.nodes[0].shards();
         loop {
             let applied: Vec<Vec<LogIndex>> = self

@@ -18,7 +18,7 @@ use crate::history::{check, entries, happened};
 use crate::world::{DEADLINE, Seeded, deposit, execute, one_in_each_shard};
 
 /// The timeout for expected events.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_accepts_statements_for_every_shard() {
@@ -143,7 +143,7 @@ impl ClientLog {
 
     async fn wait_for_more(&self, more: usize) {
         let (until, so_far) =
-            (tokio::time::Instant::now() + PATIENCE, self.acknowledged.lock().len());
+            (tokio::time::Instant::now() + TIMEOUT, self.acknowledged.lock().len());
         while self.acknowledged.lock().len() < so_far + more {
             assert!(tokio::time::Instant::now() < until, "no progress");
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -170,7 +170,7 @@ impl ClientLog {
 }
 
 async fn wait_until_resolved(cluster: &Cluster) {
-    let until = tokio::time::Instant::now() + PATIENCE;
+    let until = tokio::time::Instant::now() + TIMEOUT;
     while cluster.nodes.iter().any(|node| node.open_prepares() > 0) {
         let open: Vec<_> = cluster.nodes.iter().map(Node::open_prepares).collect();
         assert!(tokio::time::Instant::now() < until, "transactions are stuck: {open:?}");

@@ -14,7 +14,7 @@ use rotabase_raft::cluster::{Admission, Cluster, ClusterOptions, ClusterStatus, 
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{Identity, Members, Network, Plain};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
-use rotabase_raft::type_config::{Machine, MachineId};
+use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{Environment, Node, Outcome, Request, WriteError};
 use tokio::net::TcpListener;
 use uuid::Uuid;
@@ -24,7 +24,7 @@ use crate::history::{check, check_answers, entries};
 use crate::world::{Counting, Seeded, deposit};
 
 const SHARDS: u16 = 6;
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// One member of a test cluster.
 struct Member {
@@ -37,9 +37,9 @@ impl Member {
     async fn found() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let cluster = Uuid::from_u128(77);
-        let machine = MachineId(1);
+        let node_id = NodeId(1);
         let admission =
-            Admission { cluster, shards: SHARDS, machine, members: Vec::new(), level: 0 };
+            Admission { cluster, shards: SHARDS, node_id, members: Vec::new(), level: 0 };
         Self::open(listener, admission).await
     }
 
@@ -57,13 +57,13 @@ impl Member {
     }
 
     async fn open(listener: TcpListener, admission: Admission) -> Self {
-        let Admission { cluster, shards, machine: id, members, .. } = admission;
-        let machine = Machine { id, address: listener.local_addr().unwrap().to_string() };
-        let identity = Identity { cluster, shards, machine: id };
+        let Admission { cluster, shards, node_id: id, members, .. } = admission;
+        let node_address = NodeAddress { id, address: listener.local_addr().unwrap().to_string() };
+        let identity = Identity { cluster, shards, node_id: id };
         let network = Network::start(&identity, listener, Arc::new(Plain));
         let options = ClusterOptions {
             clock_offset_max: rotabase_raft::node::CLOCK_OFFSET_DEFAULT,
-            machine,
+            node_address,
             members: members.into_iter().collect::<Members>(),
             timing: Timing::Fast,
         };
@@ -90,16 +90,16 @@ impl Member {
         Self { network, cluster, node }
     }
 
-    fn id(&self) -> MachineId {
-        self.cluster.machine().id
+    fn id(&self) -> NodeId {
+        self.cluster.node_address().id
     }
 
     /// Waits until every shard has `voters` voters and `members` replicas, and the leaders are balanced.
     async fn wait_for(&self, voters: usize, members: usize) {
-        let until = tokio::time::Instant::now() + PATIENCE;
+        let until = tokio::time::Instant::now() + TIMEOUT;
         loop {
             let status = self.node.status();
-            let mut led: BTreeMap<MachineId, usize> = BTreeMap::new();
+            let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
             for leader in status.iter().filter_map(|it| it.leader.as_ref()) {
                 *led.entry(leader.id).or_default() += 1;
             }
@@ -119,7 +119,7 @@ impl Member {
 
     /// Waits until all shards, including the system shard, have their target voters.
     async fn wait_until_settled(&self) -> ClusterStatus {
-        let until = tokio::time::Instant::now() + PATIENCE;
+        let until = tokio::time::Instant::now() + TIMEOUT;
         loop {
             let status = self.cluster.status();
             if status.is_settled() {
@@ -168,7 +168,7 @@ impl ClientLog {
 
     /// Waits until a node has applied `barrier`, and asserts that it has all acknowledged writes and no rejected ones.
     pub(crate) async fn check(&self, node: &Node<Accounts>, barrier: &Positions) {
-        let until = tokio::time::Instant::now() + PATIENCE;
+        let until = tokio::time::Instant::now() + TIMEOUT;
         while !node.applied().covers(barrier) {
             assert!(tokio::time::Instant::now() < until, "a node is behind: {:?}", node.status());
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -215,16 +215,16 @@ impl ClientLog {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_grows_from_one_and_shrinks_while_clients_write() {
     let first = Member::found().await;
-    let seed = first.cluster.machine().address.clone();
+    let seed = first.cluster.node_address().address.clone();
     let told = Arc::new(ClientLog::default());
     let mut clients: Vec<_> = (0..8)
         .map(|account| tokio::spawn(Arc::clone(&told).write(first.node.clone(), account)))
         .collect();
     let second = Member::join(&seed).await;
     first.wait_for(1, 2).await;
-    let third = Member::join(&second.cluster.machine().address.clone()).await;
+    let third = Member::join(&second.cluster.node_address().address.clone()).await;
     first.wait_for(3, 3).await;
-    assert_eq!([first.id(), second.id(), third.id()], [1, 2, 3].map(MachineId));
+    assert_eq!([first.id(), second.id(), third.id()], [1, 2, 3].map(NodeId));
     clients.extend(
         (8..16).map(|account| tokio::spawn(Arc::clone(&told).write(third.node.clone(), account))),
     );
@@ -238,9 +238,9 @@ async fn a_cluster_grows_from_one_and_shrinks_while_clients_write() {
     told.stop.store(true, Ordering::Relaxed);
     futures::future::join_all(clients).await;
     println!("unknown {unknown}, refused {refused}, {}", told.acknowledged.lock().len());
-    let barrier = fourth.node.read_barrier(PATIENCE).await.unwrap();
+    let barrier = fourth.node.read_barrier(TIMEOUT).await.unwrap();
     told.check_on(&[&first, &third, &fourth], &barrier).await;
-    assert!(!first.network.reaches(MachineId(2)), "who was removed is not talked to");
+    assert!(!first.network.reaches(NodeId(2)), "who was removed is not talked to");
     for member in [fourth, third, first] {
         member.close().await;
     }
@@ -249,28 +249,28 @@ async fn a_cluster_grows_from_one_and_shrinks_while_clients_write() {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_that_restarts_before_applying_its_admission_still_joins() {
     let first = Member::found().await;
-    let seed = first.cluster.machine().address.clone();
+    let seed = first.cluster.node_address().address.clone();
     let (listener, admission) = Member::ask_to_join(&seed).await;
     // The node has lost the member list from its admission, and has not yet received the system shard.
     let second = Member::open(listener, Admission { members: Vec::new(), ..admission }).await;
     first.wait_for(1, 2).await;
     let mut changes = second.cluster.changes();
     while second.cluster.state().members.len() < 2 {
-        tokio::time::timeout(PATIENCE, changes.changed()).await.unwrap().unwrap();
+        tokio::time::timeout(TIMEOUT, changes.changed()).await.unwrap().unwrap();
     }
     second.close().await;
     first.close().await;
 }
 
 /// Returns the number of data shards in which a node votes.
-fn votes_of(status: &ClusterStatus, machine: MachineId) -> usize {
-    status.shards.iter().filter(|shard| shard.voters.contains(&machine)).count()
+fn votes_of(status: &ClusterStatus, node_id: NodeId) -> usize {
+    status.shards.iter().filter(|shard| shard.voters.contains(&node_id)).count()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn votes_move_to_new_nodes_and_off_drained_nodes_under_load() {
     let first = Member::found().await;
-    let seed = first.cluster.machine().address.clone();
+    let seed = first.cluster.node_address().address.clone();
     let second = Member::join(&seed).await;
     let third = Member::join(&seed).await;
     first.wait_for(3, 3).await;
@@ -307,7 +307,7 @@ async fn votes_move_to_new_nodes_and_off_drained_nodes_under_load() {
     let unknown = told.unknown.load(Ordering::Relaxed);
     let (refused, acknowledged) = (told.refused.lock().len(), told.acknowledged.lock().len());
     println!("unknown {unknown}, refused {refused}, {acknowledged}");
-    let barrier = second.node.read_barrier(PATIENCE).await.unwrap();
+    let barrier = second.node.read_barrier(TIMEOUT).await.unwrap();
     told.check_on(&[&first, &second, &third, &fourth], &barrier).await;
     for member in [fourth, third, second, first] {
         member.close().await;
@@ -317,12 +317,12 @@ async fn votes_move_to_new_nodes_and_off_drained_nodes_under_load() {
 #[tokio::test(flavor = "multi_thread")]
 async fn removed_node_is_notified_and_rejects_statements() {
     let first = Member::found().await;
-    let second = Member::join(&first.cluster.machine().address.clone()).await;
+    let second = Member::join(&first.cluster.node_address().address.clone()).await;
     first.wait_for(1, 2).await;
     let told = second.node.execute(vec![deposit(1, 1, 1)], Metadata::default(), DEADLINE).await;
     told.unwrap();
     first.cluster.execute(Command::Remove(second.id())).await.unwrap();
-    let until = tokio::time::Instant::now() + PATIENCE;
+    let until = tokio::time::Instant::now() + TIMEOUT;
     loop {
         let refused =
             second.node.execute(vec![deposit(1, 1, 2)], Metadata::default(), DEADLINE).await;

@@ -17,7 +17,7 @@ use rotabase_raft::net::Members;
 use rotabase_raft::node::CLOCK_OFFSET_DEFAULT;
 use rotabase_raft::simulated::{NetworkConditions, SimulatedNetwork};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, Node, NodeMetrics};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -25,7 +25,7 @@ use uuid::Uuid;
 
 use crate::accounts::Accounts;
 use crate::history::{check, entries};
-use crate::world::{Counting, Seeded, deposit, execute, machine, one_in_each_shard};
+use crate::world::{Counting, Seeded, deposit, execute, node_address, one_in_each_shard};
 
 const SHARDS: u16 = 6;
 
@@ -39,20 +39,20 @@ const WARM_UP: Duration = Duration::from_millis(700);
 #[derive(Debug)]
 struct Links {
     random: Seeded,
-    silenced: Mutex<Option<MachineId>>,
+    silenced: Mutex<Option<NodeId>>,
 }
 
 impl NetworkConditions for Links {
-    fn fate(&self, from: MachineId, to: MachineId) -> Vec<Duration> {
+    fn fate(&self, from: NodeId, to: NodeId) -> Vec<Duration> {
         let delay = Duration::from_millis(1 + self.random.below(DELAY_MAX));
         if self.is_open(from, to) { vec![delay] } else { Vec::new() }
     }
 
-    fn is_open(&self, from: MachineId, to: MachineId) -> bool {
+    fn is_open(&self, from: NodeId, to: NodeId) -> bool {
         self.silenced.lock().is_none_or(|node| node != from && node != to)
     }
 
-    fn start(&self, _: MachineId, task: BoxFuture<'static, ()>) {
+    fn start(&self, _: NodeId, task: BoxFuture<'static, ()>) {
         tokio::spawn(task);
     }
 
@@ -66,7 +66,7 @@ struct TestCluster {
     nodes: Vec<Node<Accounts>>,
 }
 
-const LEARNER: MachineId = MachineId(4);
+const LEARNER: NodeId = NodeId(4);
 
 impl TestCluster {
     async fn start(has_learner: bool) -> Self {
@@ -75,9 +75,10 @@ impl TestCluster {
         let mut all = Self { links, clusters: Vec::new(), nodes: Vec::new() };
         all.open(&network, 1, Members::new()).await;
         for id in 2..=3 + u32::from(has_learner) {
-            let join = AdminRequest::Join { address: machine(id).address, token: u64::from(id) };
+            let join =
+                AdminRequest::Join { address: node_address(id).address, token: u64::from(id) };
             let admission = loop {
-                match network.ask_as_guest(MachineId(1), &join).await {
+                match network.ask_as_guest(NodeId(1), &join).await {
                     Ok(AdminResponse::Admitted(admission)) => break admission,
                     _ => sleep(Duration::from_millis(100)).await,
                 }
@@ -97,14 +98,14 @@ impl TestCluster {
 
     async fn open(&mut self, network: &Arc<SimulatedNetwork>, id: u32, members: Members) {
         let options = ClusterOptions {
-            machine: machine(id),
+            node_address: node_address(id),
             members,
             timing: Timing::Fast,
             clock_offset_max: CLOCK_OFFSET_DEFAULT,
         };
         let clock: Arc<dyn Clock> = Arc::new(Counting::default());
         let random: Arc<dyn Random> = Arc::new(Seeded::new(u64::from(id)));
-        let network = network.attach(MachineId(id), (Uuid::from_u128(7), SHARDS));
+        let network = network.attach(NodeId(id), (Uuid::from_u128(7), SHARDS));
         let control = MemoryStore::new(MemoryLog::new(1));
         let cluster =
             Cluster::open(options, network, control, Arc::clone(&clock), Arc::clone(&random));
@@ -122,7 +123,7 @@ impl TestCluster {
     fn has_voters(&self, voters: [u32; 3]) -> bool {
         self.nodes.iter().flat_map(Node::status).all(|mut shard| {
             shard.voters.sort();
-            shard.voters == voters.map(MachineId)
+            shard.voters == voters.map(NodeId)
         })
     }
 
@@ -251,7 +252,7 @@ async fn paced_learner_is_promoted_under_load_and_starts_elections() {
     let load = all.load(6);
     sleep(WARM_UP).await;
     all.clusters[0].execute(Command::Restore(LEARNER)).await.unwrap();
-    all.clusters[0].execute(Command::Drain(MachineId(3))).await.unwrap();
+    all.clusters[0].execute(Command::Drain(NodeId(3))).await.unwrap();
     wait_until("node 4 replaces node 3", || all.has_voters([1, 2, 4])).await;
     drop(load);
     sleep(Duration::from_secs(3)).await;
@@ -259,9 +260,9 @@ async fn paced_learner_is_promoted_under_load_and_starts_elections() {
     // Node 2 misses an entry of a shard that node 1 leads, so only node 4 can succeed node 1.
     let shard = all.nodes[0].status().into_iter().find(|shard| shard.leading).unwrap().shard;
     let account = one_in_each_shard(&all.nodes[0], SHARDS)[usize::from(shard.0)];
-    *all.links.silenced.lock() = Some(MachineId(2));
+    *all.links.silenced.lock() = Some(NodeId(2));
     execute(&all.nodes[0], vec![deposit(account, 1, 0)]).await.unwrap();
-    *all.links.silenced.lock() = Some(MachineId(1));
+    *all.links.silenced.lock() = Some(NodeId(1));
     wait_until("node 4 leads", || all.nodes[3].status()[usize::from(shard.0)].leading).await;
 }
 

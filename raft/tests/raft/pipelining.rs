@@ -10,7 +10,7 @@ use rotabase_raft::{Node, Request, WriteError};
 
 use crate::accounts::Accounts;
 use crate::history::{check, current_entries, happened};
-use crate::world::{Answer, DEADLINE, deposit, execute, one_in_each_shard, open_alone};
+use crate::world::{Answer, DEADLINE, deposit, execute, one_in_each_shard, open_single_node};
 
 /// The shard counts to test: all accounts in one shard, and each in its own.
 const SHARDS: [u16; 2] = [1, 4];
@@ -43,7 +43,7 @@ async fn pipelined_statements_match_sequential_execution() {
 
 async fn ends_as_if_each_had_waited(shards: u16) {
     let log = MemoryLog::new(shards);
-    let node = open_alone(MemoryStore::new(log)).await;
+    let node = open_single_node(MemoryStore::new(log)).await;
     let accounts = four_accounts(&node);
     let mut statements = series(&accounts);
     // A refused statement does not affect the later ones.
@@ -82,14 +82,14 @@ async fn survives_a_power_failure(shards: u16) {
     let mut lengths = Vec::new();
     for changes in 0.. {
         let log = MemoryLog::new(shards);
-        let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
         let accounts = four_accounts(&node);
         log.hold_after(changes);
         let answers = tokio::time::timeout(Duration::from_millis(60), run(&node, &accounts)).await;
         let log = log.crash();
         tokio::spawn(async move { node.shutdown().await });
 
-        let node = open_alone(MemoryStore::new(log)).await;
+        let node = open_single_node(MemoryStore::new(log)).await;
         let entries = current_entries(&node).await;
         check(&entries);
         let mut tags: Vec<u64> = happened(&entries).iter().map(|it| it.tag).collect();
@@ -115,7 +115,7 @@ async fn blocked_statement_delays_later_pipelined_statements() {
 }
 
 async fn holds_up_those_behind_it(shards: u16) {
-    let node = open_alone(MemoryStore::new(MemoryLog::new(shards))).await;
+    let node = open_single_node(MemoryStore::new(MemoryLog::new(shards))).await;
     let accounts = four_accounts(&node);
     let mut holding = node.begin(Metadata::default());
     holding.decide(vec![deposit(accounts[1], 7, 99)], DEADLINE).await.unwrap();

@@ -11,20 +11,20 @@ use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 use rotabase_raft::{DirectoryStore, WriteError};
 
 use crate::history::{check, current_entries, happened};
-use crate::world::{DEADLINE, deposit, execute, open_alone, open_as};
+use crate::world::{DEADLINE, deposit, execute, open_as, open_single_node};
 
 #[tokio::test]
 async fn acknowledged_writes_survive_a_power_cut() {
     let mut log = MemoryLog::new(3);
     for round in 0..4_u64 {
-        let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
         let outcome =
             execute(&node, (0..9).map(|id| deposit(id, 1, round)).collect()).await.unwrap();
         assert_eq!(outcome.versions, vec![Version(round + 1); 9]);
         log = log.crash();
         node.shutdown().await;
     }
-    let node = open_alone(MemoryStore::new(log)).await;
+    let node = open_single_node(MemoryStore::new(log)).await;
     let entries = current_entries(&node).await;
     check(&entries);
     assert_eq!(happened(&entries).len(), 36);
@@ -67,7 +67,7 @@ async fn reopened_directory_keeps_its_events() {
         let store =
             DirectoryStore::open(directory.path(), &options, Box::new(|error| panic!("{error}")))
                 .unwrap();
-        let node = open_alone(store).await;
+        let node = open_single_node(store).await;
         for id in 0..50 {
             let outcome = execute(&node, vec![deposit(id, 1, round)]).await.unwrap();
             assert_eq!(outcome.versions, [Version(round + 1)]);
@@ -94,11 +94,11 @@ async fn a_statement_in_pieces_reads_each_aggregate_once() {
             .unwrap()
     };
     let deposits = || (0..20).map(|id| deposit(id, 1, 1)).collect::<Vec<_>>();
-    let node = open_alone(open()).await;
+    let node = open_single_node(open()).await;
     execute(&node, deposits()).await.unwrap();
     node.shutdown().await;
     drop(node);
-    let node = open_alone(open()).await;
+    let node = open_single_node(open()).await;
     let mut write = node.begin(Metadata::default());
     for piece in 2..5 {
         let decided = write.decide(deposits(), DEADLINE).await.unwrap();
@@ -112,7 +112,7 @@ async fn a_statement_in_pieces_reads_each_aggregate_once() {
 #[tokio::test]
 async fn disk_failure_stops_all_writes() {
     let log = MemoryLog::new(1);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     execute(&node, vec![deposit(1, 1, 1)]).await.unwrap();
     assert!(node.is_healthy());
     log.hold();

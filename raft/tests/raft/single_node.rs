@@ -12,10 +12,10 @@ use rotabase_raft::{Node, Request, WriteError};
 
 use crate::accounts::{Accounts, Command};
 use crate::history::{check, current_entries, happened};
-use crate::world::{DEADLINE, Seeded, deposit, execute, one_in_each_shard, open_alone};
+use crate::world::{DEADLINE, Seeded, deposit, execute, one_in_each_shard, open_single_node};
 
 async fn node(shards: u16) -> Node<Accounts> {
-    open_alone(MemoryStore::new(MemoryLog::new(shards))).await
+    open_single_node(MemoryStore::new(MemoryLog::new(shards))).await
 }
 
 #[tokio::test]
@@ -295,7 +295,7 @@ async fn large_statement_spans_several_entries() {
 #[tokio::test]
 async fn feed_matches_the_log_from_any_position() {
     let log = MemoryLog::new(2);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     for tag in 0..200 {
         execute(&node, vec![deposit(u32::try_from(tag % 7).unwrap(), 1, tag)]).await.unwrap();
     }
@@ -315,7 +315,7 @@ async fn feed_matches_the_log_from_any_position() {
     }
     // After a restart, the feed reads the same entries from the log.
     node.shutdown().await;
-    let node = open_alone(MemoryStore::new(log.crash())).await;
+    let node = open_single_node(MemoryStore::new(log.crash())).await;
     assert_eq!(current_entries(&node).await, all);
     let mut subscription = node.subscribe(&Positions::start(2));
     let mut heard = Vec::new();
@@ -355,7 +355,7 @@ async fn concurrent_commands_share_one_log_entry() {
     const CLIENTS: u32 = 16;
     const COMMANDS: u64 = 50;
     let log = MemoryLog::new(1);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     let planning = node.clone();
     // Run on the single worker thread, which the clients share with the leader task.
     let planned = tokio::spawn(async move {
@@ -387,10 +387,10 @@ async fn concurrent_commands_share_one_log_entry() {
 #[tokio::test]
 async fn instant_barrier_covers_unacknowledged_writes() {
     let log = MemoryLog::new(1);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     execute(&node, vec![deposit(1, 1, 1)]).await.unwrap();
     log.hold();
-    let under_way = tokio::spawn({
+    let in_flight = tokio::spawn({
         let node = node.clone();
         async move { execute(&node, vec![deposit(1, 1, 2)]).await }
     });
@@ -405,7 +405,7 @@ async fn instant_barrier_covers_unacknowledged_writes() {
     });
     let acknowledged = node.read_barrier(DEADLINE).await.unwrap();
     log.release();
-    let (outcome, barrier) = (under_way.await.unwrap().unwrap(), barrier.await.unwrap().unwrap());
+    let (outcome, barrier) = (in_flight.await.unwrap().unwrap(), barrier.await.unwrap().unwrap());
     assert!(!acknowledged.covers(&outcome.positions));
     assert!(barrier.covers(&outcome.positions));
     let later = execute(&node, vec![deposit(1, 1, 3)]).await.unwrap();
@@ -416,7 +416,7 @@ async fn instant_barrier_covers_unacknowledged_writes() {
 #[tokio::test]
 async fn command_that_times_out_in_the_queue_is_not_stored() {
     let log = MemoryLog::new(1);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     log.hold();
     let hasty = |tag| {
         node.execute(vec![deposit(1, 1, tag)], Metadata::default(), Duration::from_millis(50))

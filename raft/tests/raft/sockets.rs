@@ -9,7 +9,7 @@ use futures::future::join_all;
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 use rotabase_raft::transport::{Service, Session};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, Node, NodeConfig, WriteError};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -18,10 +18,10 @@ use uuid::Uuid;
 
 use crate::accounts::Accounts;
 use crate::history::{check, entries, happened};
-use crate::world::{Counting, DEADLINE, Seeded, deposit, execute, machine, one_in_each_shard};
+use crate::world::{Counting, DEADLINE, Seeded, deposit, execute, node_address, one_in_each_shard};
 
 const SHARDS: u16 = 3;
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Cluster {
     networks: Vec<Network>,
@@ -30,7 +30,7 @@ struct Cluster {
 }
 
 fn identity(cluster: u128, id: u32) -> Identity {
-    Identity { cluster: Uuid::from_u128(cluster), shards: SHARDS, machine: MachineId(id) }
+    Identity { cluster: Uuid::from_u128(cluster), shards: SHARDS, node_id: NodeId(id) }
 }
 
 impl Cluster {
@@ -39,17 +39,17 @@ impl Cluster {
         let mut addresses = BTreeMap::new();
         for id in 1..=3 {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            addresses.insert(MachineId(id), listener.local_addr().unwrap().to_string());
+            addresses.insert(NodeId(id), listener.local_addr().unwrap().to_string());
             listeners.push(listener);
         }
         let (mut networks, mut nodes) = (Vec::new(), Vec::new());
         for (id, listener) in (1..).zip(listeners) {
             let network = Network::start(&identity(1, id), listener, Arc::new(Plain));
             network.set_members(addresses.clone());
-            network.admitted_up_to(MachineId(3));
+            network.admitted_up_to(NodeId(3));
             let config = NodeConfig {
-                machine: machine(id),
-                voters: (1..=3).map(machine).collect(),
+                node_address: node_address(id),
+                voters: (1..=3).map(node_address).collect(),
                 ..NodeConfig::default()
             };
             let environment = Environment {
@@ -65,7 +65,7 @@ impl Cluster {
     }
 
     async fn settle(&self) {
-        let until = tokio::time::Instant::now() + PATIENCE;
+        let until = tokio::time::Instant::now() + TIMEOUT;
         loop {
             let applied: Vec<_> = self.nodes.iter().map(Node::applied).collect();
             let last: Vec<_> = self.nodes.iter().map(Node::newest).collect();
@@ -127,7 +127,7 @@ async fn leaderships_are_confirmed_without_a_batching_delay() {
     cluster.settle().await;
     // tokio advances a paused clock when the runtime is idle, unless a blocking task is running.
     let (done, is_done) = std::sync::mpsc::channel::<()>();
-    let blocking = tokio::task::spawn_blocking(move || is_done.recv_timeout(PATIENCE));
+    let blocking = tokio::task::spawn_blocking(move || is_done.recv_timeout(TIMEOUT));
     tokio::time::pause();
     for round in 0..30 {
         // The step makes periodic heartbeats due, so some reads find one queued before their own.
@@ -153,7 +153,7 @@ async fn a_follower_that_is_far_behind_catches_up() {
     let leader = cluster.nodes.iter().position(leads).unwrap();
     let behind = (leader + 1) % 3;
     let mut members = cluster.addresses.clone();
-    members.remove(&MachineId(u32::try_from(behind).unwrap() + 1));
+    members.remove(&NodeId(u32::try_from(behind).unwrap() + 1));
     cluster.networks[leader].set_members(members);
     for tag in 2..500 {
         let note = crate::accounts::Command::Note { bytes: 50_000, tag };
@@ -170,7 +170,7 @@ async fn a_follower_that_is_far_behind_catches_up() {
 async fn malformed_input_closes_only_its_connection() {
     let cluster = Cluster::start().await;
     let random = Seeded::new(7);
-    let address = cluster.addresses[&MachineId(1)].clone();
+    let address = cluster.addresses[&NodeId(1)].clone();
     for round in 0..200_u64 {
         let mut socket = TcpStream::connect(&address).await.unwrap();
         let mut bytes = Vec::new();
@@ -197,15 +197,15 @@ async fn malformed_input_closes_only_its_connection() {
 struct Echo;
 
 impl AdminHandler for Echo {
-    fn answer(&self, question: Bytes, _: u16) -> futures::future::BoxFuture<'static, Bytes> {
-        Box::pin(async move { question })
+    fn respond(&self, request: Bytes, _: u16) -> futures::future::BoxFuture<'static, Bytes> {
+        Box::pin(async move { request })
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn non_members_are_rejected_but_guest_requests_are_served() {
     let cluster = Cluster::start().await;
-    let id = MachineId(1);
+    let id = NodeId(1);
     for stranger in [identity(2, 2), identity(1, 9)] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let network = Network::start(&stranger, listener, Arc::new(Plain));
@@ -215,7 +215,7 @@ async fn non_members_are_rejected_but_guest_requests_are_served() {
         network.stop().await;
     }
     cluster.networks[0].set_admin_handler(Arc::new(Echo));
-    let answer = ask_as_guest(&cluster.addresses[&id], &Plain, b"hello", PATIENCE).await.unwrap();
+    let answer = ask_as_guest(&cluster.addresses[&id], &Plain, b"hello", TIMEOUT).await.unwrap();
     assert_eq!(answer, Bytes::from_static(b"hello"));
     cluster.stop().await;
 }
@@ -223,8 +223,8 @@ async fn non_members_are_rejected_but_guest_requests_are_served() {
 /// A notification about a peer's connection.
 #[derive(Debug, PartialEq, Eq)]
 enum PeerEvent {
-    Lost(MachineId),
-    Found(MachineId),
+    Lost(NodeId),
+    Found(NodeId),
 }
 
 /// A service that only reports when peers exit and connect.
@@ -236,15 +236,15 @@ impl Service for Listening {
         Box::new(Silent)
     }
 
-    fn lost(&self, machine: MachineId) {
-        self.0.send(PeerEvent::Lost(machine)).unwrap();
+    fn lost(&self, node_id: NodeId) {
+        self.0.send(PeerEvent::Lost(node_id)).unwrap();
     }
 
-    fn found(&self, machine: MachineId) {
-        self.0.send(PeerEvent::Found(machine)).unwrap();
+    fn found(&self, node_id: NodeId) {
+        self.0.send(PeerEvent::Found(node_id)).unwrap();
     }
 
-    fn is_led_by(&self, _: MachineId) -> bool {
+    fn is_led_by(&self, _: NodeId) -> bool {
         false
     }
 }
@@ -263,7 +263,7 @@ async fn peers_are_notified_when_a_node_stops_and_returns() {
     for (tag, account) in (0..).zip(one_in_each_shard(&cluster.nodes[0], SHARDS)) {
         execute(&cluster.nodes[0], vec![deposit(account, 1, tag)]).await.unwrap();
     }
-    let id = MachineId(1);
+    let id = NodeId(1);
     let mut heard = Vec::new();
     for network in &cluster.networks[1..] {
         let (told, hears) = mpsc::unbounded_channel();
@@ -272,14 +272,14 @@ async fn peers_are_notified_when_a_node_stops_and_returns() {
     }
     cluster.networks[0].stop().await;
     for hears in &mut heard {
-        let lost = tokio::time::timeout(PATIENCE, hears.recv()).await.unwrap();
+        let lost = tokio::time::timeout(TIMEOUT, hears.recv()).await.unwrap();
         assert_eq!(lost, Some(PeerEvent::Lost(id)));
     }
     let listener = TcpListener::bind(&cluster.addresses[&id]).await.unwrap();
     cluster.networks[0] = Network::start(&identity(1, 1), listener, Arc::new(Plain));
     cluster.networks[0].set_members(cluster.addresses.clone());
     for hears in &mut heard {
-        let found = tokio::time::timeout(PATIENCE, hears.recv()).await.unwrap();
+        let found = tokio::time::timeout(TIMEOUT, hears.recv()).await.unwrap();
         assert_eq!(found, Some(PeerEvent::Found(id)));
     }
     cluster.stop().await;
@@ -294,11 +294,11 @@ impl Service for Staggered {
         Box::new(Self)
     }
 
-    fn lost(&self, _: MachineId) {}
+    fn lost(&self, _: NodeId) {}
 
-    fn found(&self, _: MachineId) {}
+    fn found(&self, _: NodeId) {}
 
-    fn is_led_by(&self, _: MachineId) -> bool {
+    fn is_led_by(&self, _: NodeId) -> bool {
         true
     }
 }
@@ -319,18 +319,18 @@ async fn responses_of_runnable_tasks_share_a_frame() {
     let (mut networks, mut members) = (Vec::new(), Members::new());
     for id in 1..=2 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        members.insert(MachineId(id), listener.local_addr().unwrap().to_string());
+        members.insert(NodeId(id), listener.local_addr().unwrap().to_string());
         networks.push(Network::start(&identity(1, id), listener, Arc::new(Plain)));
     }
     networks[1].space(9).serve(Arc::new(Staggered));
     networks[0].set_members(members);
     let (client, traffic) = (networks[0].space(9), networks[1].traffic());
     let frames = || traffic.frames.load(std::sync::atomic::Ordering::Relaxed);
-    let until = tokio::time::Instant::now() + PATIENCE;
+    let until = tokio::time::Instant::now() + TIMEOUT;
     // An attempt fails if the connection is not up yet, or if a keepalive adds a frame.
     loop {
         let before = frames();
-        let calls = (0..30).map(|number| client.call(MachineId(2), vec![number].into()));
+        let calls = (0..30).map(|number| client.call(NodeId(2), vec![number].into()));
         if join_all(calls).await.iter().all(Result::is_ok) && frames() - before == 1 {
             break;
         }

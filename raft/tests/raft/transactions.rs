@@ -14,7 +14,7 @@ use rotabase_raft::{Node, Outcome, Request, WriteError};
 use crate::accounts::{Accounts, Command};
 use crate::cluster::Cluster;
 use crate::history::{check, current_entries, entries, happened};
-use crate::world::{DEADLINE, deposit, execute, one_in_each_shard, open_alone, open_as};
+use crate::world::{DEADLINE, deposit, execute, one_in_each_shard, open_as, open_single_node};
 
 /// The tag of the statement under test. Setup statements use other tags.
 const TAG: u64 = 7777;
@@ -162,13 +162,13 @@ fn is_read(request: &Request<Accounts>) -> bool {
 async fn transfers_preserve_the_total_through_power_cuts() {
     const ACCOUNTS: u32 = 12;
     let mut log = MemoryLog::new(4);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     execute(&node, (0..ACCOUNTS).map(|id| deposit(id, 100, 0)).collect()).await.unwrap();
     log = log.crash();
     node.shutdown().await;
     let mut tag = 1;
     for round in 0..12_usize {
-        let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
         wait_until_resolved(&node).await;
         log.hold_after(60 + round * 7);
         let mut clients = Vec::new();
@@ -203,7 +203,7 @@ async fn transfers_preserve_the_total_through_power_cuts() {
         tag += 10_000;
         log = log.crash();
         tokio::spawn(async move { node.shutdown().await });
-        let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
         wait_until_resolved(&node).await;
         let entries = current_entries(&node).await;
         check(&entries);
@@ -222,7 +222,7 @@ async fn transfers_preserve_the_total_through_power_cuts() {
 #[tokio::test]
 async fn refusal_in_one_shard_logs_nothing_in_others() {
     let log = MemoryLog::new(2);
-    let node = open_alone(MemoryStore::new(log)).await;
+    let node = open_single_node(MemoryStore::new(log)).await;
     let accounts = one_in_each_shard(&node, 2);
     let requests = vec![deposit(accounts[0], 5, TAG), deposit(accounts[1], -5, TAG)];
     let error = execute(&node, requests).await.unwrap_err();
@@ -236,7 +236,7 @@ async fn refusal_in_one_shard_logs_nothing_in_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn aborted_large_statement_leaves_no_events_or_reservations() {
     let log = MemoryLog::new(2);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     let accounts = one_in_each_shard(&node, 2);
     for refused in [true, false] {
         let mut write = node.begin(Metadata::default());
@@ -276,7 +276,7 @@ async fn aborted_large_statement_leaves_no_events_or_reservations() {
 #[tokio::test(flavor = "multi_thread")]
 async fn commit_continues_after_the_caller_times_out() {
     let log = MemoryLog::new(2);
-    let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
     let accounts = one_in_each_shard(&node, 2);
     log.hold();
     let mut write = node.begin(Metadata::default());

@@ -8,20 +8,20 @@ use futures::future::BoxFuture;
 use rotabase_engine::record::seal;
 use rotabase_raft::net::handshake::{PROTOCOL_VERSION, Versions};
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use uuid::Uuid;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Returns a range of supported protocol versions.
-const fn speaks(oldest: u16, newest: u16) -> Versions {
+const fn supports(oldest: u16, newest: u16) -> Versions {
     Versions { oldest, newest }
 }
 
 async fn eventually(what: &str, holds: impl Fn() -> bool) {
-    let until = tokio::time::Instant::now() + PATIENCE;
+    let until = tokio::time::Instant::now() + TIMEOUT;
     while !holds() {
         assert!(tokio::time::Instant::now() < until, "not: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -29,30 +29,30 @@ async fn eventually(what: &str, holds: impl Fn() -> bool) {
 }
 
 /// A set of nodes with configurable protocol versions, numbered from 1.
-struct Machines {
+struct Nodes {
     addresses: Members,
     networks: Vec<Network>,
 }
 
-impl Machines {
+impl Nodes {
     async fn start(programs: &[Versions]) -> Self {
         let mut listeners = Vec::new();
         let mut addresses = Members::new();
         for (id, _) in (1..).zip(programs) {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            addresses.insert(MachineId(id), listener.local_addr().unwrap().to_string());
+            addresses.insert(NodeId(id), listener.local_addr().unwrap().to_string());
             listeners.push(listener);
         }
-        let mut machines = Self { addresses, networks: Vec::new() };
+        let mut nodes = Self { addresses, networks: Vec::new() };
         for ((id, listener), program) in (1..).zip(listeners).zip(programs) {
-            machines.networks.push(machines.open(*program, id, listener));
+            nodes.networks.push(nodes.open(*program, id, listener));
         }
-        machines
+        nodes
     }
 
     fn open(&self, program: Versions, id: u32, listener: TcpListener) -> Network {
         let cluster = Uuid::from_u128(1);
-        let identity = Identity { cluster, shards: 1, machine: MachineId(id) };
+        let identity = Identity { cluster, shards: 1, node_id: NodeId(id) };
         let network = Network::start_with_versions(program, &identity, listener, Arc::new(Plain));
         network.set_members(self.addresses.clone());
         network
@@ -62,20 +62,20 @@ impl Machines {
     async fn upgrade(&mut self, id: u32, program: Versions) {
         let at = usize::try_from(id).unwrap() - 1;
         self.networks[at].stop().await;
-        let listener = TcpListener::bind(&self.addresses[&MachineId(id)]).await.unwrap();
+        let listener = TcpListener::bind(&self.addresses[&NodeId(id)]).await.unwrap();
         self.networks[at] = self.open(program, id, listener);
     }
 
     /// Waits until all nodes are connected to each other.
     async fn meet(&self) {
-        let others = |id: u32| self.addresses.keys().filter(move |it| **it != MachineId(id));
+        let others = |id: u32| self.addresses.keys().filter(move |it| **it != NodeId(id));
         let reaches = |(id, network): (u32, &Network)| others(id).all(|it| network.reaches(*it));
         eventually("all are connected", || (1..).zip(&self.networks).all(reaches)).await;
     }
 
     /// Waits until each of these nodes reports `level` as the common protocol version.
-    async fn agree(machines: &[Network], level: u16) {
-        let agree = || machines.iter().all(|machine| machine.level() == level);
+    async fn agree(networks: &[Network], level: u16) {
+        let agree = || networks.iter().all(|network| network.level() == level);
         eventually(&format!("all speak version {level}"), agree).await;
     }
 
@@ -88,62 +88,60 @@ impl Machines {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn protocol_level_rises_once_all_nodes_are_upgraded() {
-    let (released, next) = (speaks(4, 4), speaks(4, 5));
-    let mut machines = Machines::start(&[released; 3]).await;
+    let (released, next) = (supports(4, 4), supports(4, 5));
+    let mut nodes = Nodes::start(&[released; 3]).await;
     for id in 1..=3 {
-        machines.upgrade(id, next).await;
-        machines.meet().await;
-        Machines::agree(&machines.networks, if id == 3 { 5 } else { 4 }).await;
+        nodes.upgrade(id, next).await;
+        nodes.meet().await;
+        Nodes::agree(&nodes.networks, if id == 3 { 5 } else { 4 }).await;
     }
     // A node that is down counts with its last version.
     for (next_program, level) in [(released, 5), (next, 4)] {
-        machines.networks[2].stop().await;
-        eventually("it is missed", || {
-            machines.networks[..2].iter().all(|it| !it.reaches(MachineId(3)))
-        })
-        .await;
-        assert_eq!(machines.networks[0].level(), level);
-        machines.upgrade(3, next_program).await;
-        machines.meet().await;
+        nodes.networks[2].stop().await;
+        eventually("it is missed", || nodes.networks[..2].iter().all(|it| !it.reaches(NodeId(3))))
+            .await;
+        assert_eq!(nodes.networks[0].level(), level);
+        nodes.upgrade(3, next_program).await;
+        nodes.meet().await;
     }
-    machines.upgrade(3, speaks(5, 6)).await;
-    Machines::agree(&machines.networks, 5).await;
-    machines.stop().await;
+    nodes.upgrade(3, supports(5, 6)).await;
+    Nodes::agree(&nodes.networks, 5).await;
+    nodes.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_without_a_common_version_do_not_connect() {
-    let machines = Machines::start(&[speaks(4, 5), speaks(6, 7)]).await;
+    let nodes = Nodes::start(&[supports(4, 5), supports(6, 7)]).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
-    assert!(!machines.networks[0].reaches(MachineId(2)));
-    assert!(!machines.networks[1].reaches(MachineId(1)));
-    machines.stop().await;
+    assert!(!nodes.networks[0].reaches(NodeId(2)));
+    assert!(!nodes.networks[1].reaches(NodeId(1)));
+    nodes.stop().await;
 }
 
 #[derive(Debug)]
 struct Echo;
 
 impl AdminHandler for Echo {
-    fn answer(&self, question: Bytes, _: u16) -> BoxFuture<'static, Bytes> {
-        Box::pin(async move { question })
+    fn respond(&self, request: Bytes, _: u16) -> BoxFuture<'static, Bytes> {
+        Box::pin(async move { request })
     }
 }
 
 #[tokio::test]
 async fn guest_request_works_across_protocol_versions() {
-    let machines = Machines::start(&[speaks(PROTOCOL_VERSION - 1, PROTOCOL_VERSION + 1)]).await;
-    machines.networks[0].set_admin_handler(Arc::new(Echo));
-    let address = &machines.addresses[&MachineId(1)];
-    let answer = ask_as_guest(address, &Plain, b"hello", PATIENCE).await.unwrap();
+    let nodes = Nodes::start(&[supports(PROTOCOL_VERSION - 1, PROTOCOL_VERSION + 1)]).await;
+    nodes.networks[0].set_admin_handler(Arc::new(Echo));
+    let address = &nodes.addresses[&NodeId(1)];
+    let answer = ask_as_guest(address, &Plain, b"hello", TIMEOUT).await.unwrap();
     assert_eq!(answer, Bytes::from_static(b"hello"));
-    machines.stop().await;
+    nodes.stop().await;
 }
 
 /// Later releases parse the first release's version rejection, so its bytes must not change.
 #[tokio::test]
 async fn version_rejection_matches_the_first_release() {
-    let machines = Machines::start(&[speaks(4, 4)]).await;
-    let mut socket = TcpStream::connect(&machines.addresses[&MachineId(1)]).await.unwrap();
+    let nodes = Nodes::start(&[supports(4, 4)]).await;
+    let mut socket = TcpStream::connect(&nodes.addresses[&NodeId(1)]).await.unwrap();
     let mut greeting = b"whatever a later version says".to_vec();
     seal(&[], &mut greeting);
     socket.write_all(b"rotabase\x00\x05").await.unwrap();
@@ -155,5 +153,5 @@ async fn version_rejection_matches_the_first_release() {
     // The server disconnects after the rejection.
     socket.read_to_end(&mut heard).await.unwrap();
     assert_eq!(heard[4..], refusal, "{}", String::from_utf8_lossy(&heard));
-    machines.stop().await;
+    nodes.stop().await;
 }

@@ -8,7 +8,7 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_raft::router::Router;
 use rotabase_raft::storage::aggregate_source::Store;
-use rotabase_raft::type_config::{Machine, MachineId};
+use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{Environment, Node, NodeConfig, Outcome, Request, WriteError};
 
 use crate::accounts::{Accounts, Command};
@@ -48,38 +48,38 @@ impl Random for Seeded {
     }
 }
 
-pub(crate) fn machine(id: u32) -> Machine {
-    Machine { id: MachineId(id), address: format!("machine{id}") }
+pub(crate) fn node_address(id: u32) -> NodeAddress {
+    NodeAddress { id: NodeId(id), address: format!("machine{id}") }
 }
 
-pub(crate) async fn open_alone(store: Arc<dyn Store<Accounts>>) -> Node<Accounts> {
+pub(crate) async fn open_single_node(store: Arc<dyn Store<Accounts>>) -> Node<Accounts> {
     open(1, 1, store, &Router::new()).await
 }
 
 pub(crate) async fn open(
     id: u32,
-    machines: u32,
+    node_count: u32,
     store: Arc<dyn Store<Accounts>>,
     router: &Arc<Router>,
 ) -> Node<Accounts> {
-    open_as(id, machines, false, store, router).await
+    open_as(id, node_count, false, store, router).await
 }
 
 /// Opens a node. `networked` makes it use openraft even without peers.
 pub(crate) async fn open_as(
     id: u32,
-    machines: u32,
+    node_count: u32,
     networked: bool,
     store: Arc<dyn Store<Accounts>>,
     router: &Arc<Router>,
 ) -> Node<Accounts> {
     let config = NodeConfig {
-        machine: machine(id),
-        voters: (1..=machines).map(machine).collect(),
+        node_address: node_address(id),
+        voters: (1..=node_count).map(node_address).collect(),
         networked,
         ..NodeConfig::default()
     };
-    let transport = router.attach(MachineId(id));
+    let transport = router.attach(NodeId(id));
     let random = Arc::new(Seeded::new(u64::from(id)));
     Node::open(
         config,

@@ -22,7 +22,7 @@ use rotabase_raft::net::handshake::{PROTOCOL_VERSION, Versions};
 use rotabase_raft::net::{Identity, Network, Plain};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 use rotabase_raft::transport::CallFailure;
-use rotabase_raft::type_config::{Machine, MachineId};
+use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeType, stores_shard};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -61,9 +61,9 @@ async fn eventually(what: &str, condition: impl Fn() -> bool) {
 
 impl Member {
     async fn bootstrap(versions: Versions) -> Self {
-        let machine = MachineId(1);
+        let node_id = NodeId(1);
         let admission =
-            Admission { cluster: CLUSTER, shards: SHARDS, machine, members: Vec::new(), level: 0 };
+            Admission { cluster: CLUSTER, shards: SHARDS, node_id, members: Vec::new(), level: 0 };
         Self::open(listen().await.0, admission, NodeType::Full, versions).await
     }
 
@@ -80,18 +80,18 @@ impl Member {
         node_type: NodeType,
         versions: Versions,
     ) -> Self {
-        let id = admission.machine;
+        let id = admission.node_id;
         let directory = tempfile::tempdir().unwrap();
         let create = Some(log::Identity { cluster: CLUSTER, shards: SHARDS });
         let options = LogOptions { create, ..LogOptions::default() };
         let store = DirectoryStore::open(directory.path(), &options, Box::new(|_| ())).unwrap();
         store.claim_as(id, node_type).await.unwrap();
-        let machine = Machine { id, address: listener.local_addr().unwrap().to_string() };
-        let identity = Identity { cluster: CLUSTER, shards: SHARDS, machine: id };
+        let node_address = NodeAddress { id, address: listener.local_addr().unwrap().to_string() };
+        let identity = Identity { cluster: CLUSTER, shards: SHARDS, node_id: id };
         let network = Network::start_with_versions(versions, &identity, listener, Arc::new(Plain));
         let options = ClusterOptions {
             clock_offset_max: rotabase_raft::node::CLOCK_OFFSET_DEFAULT,
-            machine,
+            node_address,
             members: admission.members.into_iter().collect(),
             timing: Timing::Fast,
         };
@@ -114,12 +114,12 @@ impl Member {
         Self { cluster, node, store, directory }
     }
 
-    fn id(&self) -> MachineId {
-        self.cluster.machine().id
+    fn id(&self) -> NodeId {
+        self.cluster.node_address().id
     }
 
     fn address(&self) -> &str {
-        &self.cluster.machine().address
+        &self.cluster.node_address().address
     }
 
     /// Sends an admin request until it is not rejected for a missing leader or a concurrent change.
@@ -356,11 +356,11 @@ fn cluster_state_admits_24_nodes_and_keeps_their_types() {
     run(Command::Admit(member(1))).unwrap();
     (2..=24).try_for_each(|token| run(Command::AdmitWriteNode(member(token)))).unwrap();
     assert_eq!(run(Command::Admit(member(25))), Err(Refusal::Full));
-    assert_eq!(run(Command::Remove(MachineId(1))), Err(Refusal::LastFullNode(MachineId(1))));
-    run(Command::Remove(MachineId(24))).unwrap();
+    assert_eq!(run(Command::Remove(NodeId(1))), Err(Refusal::LastFullNode(NodeId(1))));
+    run(Command::Remove(NodeId(24))).unwrap();
     run(Command::Admit(member(25))).unwrap();
-    run(Command::Remove(MachineId(1))).unwrap();
-    assert_eq!(state.full_nodes().map(|(id, _)| id).collect::<Vec<_>>(), [MachineId(25)]);
+    run(Command::Remove(NodeId(1))).unwrap();
+    assert_eq!(state.full_nodes().map(|(id, _)| id).collect::<Vec<_>>(), [NodeId(25)]);
     let mut encoded = Vec::new();
     Control::encode_state(&state, &mut encoded);
     assert_eq!(Control::decode_state(&ClusterId, &encoded).unwrap(), state);

@@ -9,14 +9,14 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{AggregateId, AirportCode, Schedule};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Outcome, Request, WriteError};
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use crate::counting::add_one;
 use crate::history::{Answer, History, RecordedStatement};
-use crate::machine::{Machine, MachineClock, Process, Role, wait_for};
+use crate::host::{Host, HostClock, Process, Role, wait_for};
 use crate::planning::{Undoable, aggregates};
 use crate::random::SeededRandom;
 use crate::tasks::Tasks;
@@ -34,12 +34,12 @@ const TIMEOUT: Duration = Duration::from_secs(9);
 pub(crate) struct World {
     pub(crate) tasks: Arc<Tasks>,
     /// Whether the database is single-node.
-    pub(crate) is_lone: bool,
+    pub(crate) is_single_node: bool,
     /// Whether the cluster has write nodes.
     pub(crate) has_write_nodes: bool,
     /// The number of replicas that write nodes have deleted.
     pub(crate) deleted_replicas: AtomicUsize,
-    pub(crate) machines: Mutex<Vec<Arc<Machine>>>,
+    pub(crate) hosts: Mutex<Vec<Arc<Host>>>,
     pub(crate) workload: Workload,
     pub(crate) history: Arc<History>,
     /// The recent changes that clients may undo.
@@ -53,31 +53,31 @@ pub(crate) struct World {
 
 impl World {
     /// Returns the machines that have not been retired.
-    pub(crate) fn machines(&self) -> Vec<Arc<Machine>> {
-        let machines = self.machines.lock().expect("nothing panics while it holds them");
-        machines.iter().filter(|machine| !machine.is_gone()).cloned().collect()
+    pub(crate) fn hosts(&self) -> Vec<Arc<Host>> {
+        let hosts = self.hosts.lock().expect("nothing panics while it holds them");
+        hosts.iter().filter(|host| !host.is_gone()).cloned().collect()
     }
 
-    pub(crate) fn clock_of(&self, id: MachineId) -> Arc<MachineClock> {
-        let machines = self.all_machines();
-        let machine = machines.iter().find(|machine| machine.id == id);
-        Arc::clone(&machine.expect("one of the world").clock)
+    pub(crate) fn clock_of(&self, id: NodeId) -> Arc<HostClock> {
+        let hosts = self.all_hosts();
+        let host = hosts.iter().find(|host| host.id == id);
+        Arc::clone(&host.expect("one of the world").clock)
     }
 
     /// Returns all machines, including retired ones.
-    pub(crate) fn all_machines(&self) -> Vec<Arc<Machine>> {
-        self.machines.lock().expect("nothing panics while it holds them").clone()
+    pub(crate) fn all_hosts(&self) -> Vec<Arc<Host>> {
+        self.hosts.lock().expect("nothing panics while it holds them").clone()
     }
 
-    pub(crate) fn add(&self, machine: Arc<Machine>) {
-        self.machines.lock().expect("nothing panics while it holds them").push(machine);
+    pub(crate) fn add(&self, host: Arc<Host>) {
+        self.hosts.lock().expect("nothing panics while it holds them").push(host);
     }
 
     /// Returns the serving processes with the given role.
     pub(crate) fn processes(&self, role: Role) -> Vec<Process> {
-        let machines = self.machines();
-        let machines = machines.iter().filter(|machine| machine.role == role);
-        machines.filter_map(|machine| machine.process()).collect()
+        let hosts = self.hosts();
+        let hosts = hosts.iter().filter(|host| host.role == role);
+        hosts.filter_map(|host| host.process()).collect()
     }
 
     /// Returns the serving processes of the full nodes and the write nodes.
@@ -89,8 +89,8 @@ impl World {
     pub(crate) fn check_limits(&self, process: &Process) {
         for memory in process.node.memory_report() {
             if memory.is_over_limit() {
-                let machine = process.life.machine;
-                self.history.wrong(format!("machine {machine} holds too much: {memory:?}"));
+                let node_id = process.life.node_id;
+                self.history.wrong(format!("node {node_id} holds too much: {memory:?}"));
             }
         }
     }
@@ -335,7 +335,7 @@ async fn ask_on(world: &World, random: &SeededRandom) {
             }
             continue;
         }
-        if world.is_lone && random.chance(600) {
+        if world.is_single_node && random.chance(600) {
             if random.chance(600) {
                 written.merge(&world.send_series(random, &process).await);
                 continue;
@@ -396,13 +396,13 @@ async fn read_own(
                 Ok(seen) if seen.0 >= *version => {}
                 seen => world.history.wrong(format!(
                     "version {version} of {aggregate} was stored, and {seen:?} is read on machine {}",
-                    process.life.machine
+                    process.life.node_id
                 )),
             }
         }
     }
     if let Some(half) = world.workload.half(&process.projections().snapshot()) {
-        world.history.wrong(format!("machine {}: {half}", process.life.machine));
+        world.history.wrong(format!("node {}: {half}", process.life.node_id));
     }
 }
 
@@ -416,7 +416,7 @@ pub(crate) async fn read_strongly(world: &World, process: &Process) {
     {
         world.history.wrong(format!(
             "a strong read on machine {} sees up to {barrier:?}, but {acknowledged:?} was acknowledged",
-            process.life.machine
+            process.life.node_id
         ));
     }
 }

@@ -19,12 +19,12 @@ use uuid::Uuid;
 use crate::clients::World;
 use crate::following::{Message, follow, next};
 use crate::history::{CommittedEvent, happened};
-use crate::machine::{CLUSTER, Machine, Process, Role, SHARDS, Site};
+use crate::host::{CLUSTER, Host, Process, Role, SHARDS, Site};
 use crate::network_conditions::Conditions;
 use crate::oracles::entries;
 use crate::random::SeededRandom;
 use crate::survivor::Survivor;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 
 /// The time limit for a restored or recovered database to start serving.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -78,9 +78,9 @@ async fn take(
 ) -> Result<(), BackupError> {
     let mut writer =
         BackupWriter::open(copies.place.clone(), &CLUSTER.to_string(), SHARDS, &[]).await?;
-    let client = MachineId(u32::MAX);
+    let client = NodeId(u32::MAX);
     let mut arriving = follow(world, conditions, source, client, &writer.resume(), true);
-    let clock = world.clock_of(source.life.machine);
+    let clock = world.clock_of(source.life.node_id);
     let mut wanted: Option<(i64, bool, Positions)> = None;
     while let Some(message) = next(&mut arriving).await {
         if let Message::Rows(shard, rows) = message {
@@ -110,16 +110,15 @@ pub(crate) async fn check(
     site: &Site,
     random: &SeededRandom,
 ) -> usize {
-    let machines = world.machines();
-    let complete: Vec<_> =
-        machines.iter().filter(|machine| machine.role != Role::WriteNode).collect();
-    let sound = complete.iter().find_map(|machine| {
-        let process = machine.process()?;
+    let hosts = world.hosts();
+    let complete: Vec<_> = hosts.iter().filter(|host| host.role != Role::WriteNode).collect();
+    let sound = complete.iter().find_map(|host| {
+        let process = host.process()?;
         Some(happened(&entries(&*process.node.feed()).ok()?))
     });
     let Some(all) = sound else { return 0 };
-    for machine in &machines {
-        machine.kill(false, |unsynced| unsynced);
+    for host in &hosts {
+        host.kill(false, |unsynced| unsynced);
     }
     let left = *random.pick(&complete);
     match of_disk(left, site, random).await {
@@ -151,13 +150,13 @@ pub(crate) fn same(events: &[CommittedEvent]) -> BTreeSet<Event> {
 }
 
 async fn of_disk(
-    left: &Arc<Machine>,
+    left: &Arc<Host>,
     site: &Site,
     random: &SeededRandom,
 ) -> Result<Vec<CommittedEvent>, String> {
-    let machine = Machine::alone(Some(left), site, random.split());
-    machine.convert_to_single_node(|_| Box::pin(async { Ok(()) })).await?;
-    serve(&machine).await
+    let host = Host::alone(Some(left), site, random.split());
+    host.convert_to_single_node(|_| Box::pin(async { Ok(()) })).await?;
+    serve(&host).await
 }
 
 async fn check_copy(
@@ -190,9 +189,9 @@ pub(crate) async fn restore(
     site: &Site,
     random: &SeededRandom,
 ) -> Result<Vec<CommittedEvent>, String> {
-    let machine = Machine::alone(None, site, random.split());
+    let host = Host::alone(None, site, random.split());
     let wanted = RestoreTarget { until, latest_time: None };
-    let restored = machine.convert_to_single_node(|store| {
+    let restored = host.convert_to_single_node(|store| {
         Box::pin(async move {
             let restored = copy.restore(&wanted, |shard, rows| {
                 let append = || WriteTask::Append { shard, rows, done: Box::new(|_| ()) };
@@ -202,7 +201,7 @@ pub(crate) async fn restore(
         })
     });
     restored.await?;
-    serve(&machine).await
+    serve(&host).await
 }
 
 fn compare(
@@ -244,25 +243,25 @@ fn compare(
 }
 
 /// Boots a single node, and returns its events.
-async fn serve(machine: &Arc<Machine>) -> Result<Vec<CommittedEvent>, String> {
-    let events = entries(&*serving(machine).await?.node.feed()).map(|entries| happened(&entries));
-    machine.kill(false, |unsynced| unsynced);
+async fn serve(host: &Arc<Host>) -> Result<Vec<CommittedEvent>, String> {
+    let events = entries(&*serving(host).await?.node.feed()).map(|entries| happened(&entries));
+    host.kill(false, |unsynced| unsynced);
     events
 }
 
 /// Boots a single node, and waits until it has resolved all in-doubt transactions and answers reads.
-pub(crate) async fn serving(machine: &Arc<Machine>) -> Result<Process, String> {
-    machine.boot();
+pub(crate) async fn serving(host: &Arc<Host>) -> Result<Process, String> {
+    host.boot();
     let until = tokio::time::Instant::now() + TIMEOUT;
     loop {
-        if let Some(process) = machine.process()
+        if let Some(process) = host.process()
             && process.node.status().iter().all(|shard| shard.leading)
             && process.node.open_prepares() == 0
             && process.projections().reached(&process.node.applied())
         {
             return Ok(process);
         }
-        if let Some(failure) = machine.take_failure() {
+        if let Some(failure) = host.take_failure() {
             return Err(failure);
         }
         if tokio::time::Instant::now() > until {

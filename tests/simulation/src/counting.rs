@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::clients::{DEADLINE, failed, metadata};
 use crate::history::Answer;
-use crate::machine::{Process, wait_for};
+use crate::host::{Process, wait_for};
 
 /// Increments an airport's ground time, as `SET minimum_ground_time = minimum_ground_time + ...` does.
 pub(crate) async fn add_one(process: Process, counter: AirportCode, transaction: Uuid) -> Answer {

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use rotabase_engine::db::DiskFaults;
 use rotabase_engine::position::ShardId;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 
 use crate::clients::World;
-use crate::machine::{Machine, Process, Role, SHARDS};
+use crate::host::{Host, Process, Role, SHARDS};
 use crate::network_conditions::Conditions;
 use crate::operator::{AdminOperation, Operator};
 use crate::random::SeededRandom;
@@ -150,9 +150,9 @@ pub(crate) struct FaultInjector {
     /// The number of injected faults of each kind.
     counts: BTreeMap<Fault, u32>,
     /// The machine with a flipped bit. There is at most one, so that a quorum stays intact.
-    damaged: Option<MachineId>,
+    corrupt: Option<NodeId>,
     /// The machine whose clock is off by years. There is at most one, so that the majority has the right time.
-    out_of_time: Option<Arc<Machine>>,
+    out_of_time: Option<Arc<Host>>,
 }
 
 impl FaultInjector {
@@ -162,22 +162,22 @@ impl FaultInjector {
         operator: Arc<Operator>,
         random: SeededRandom,
     ) -> Self {
-        let (counts, damaged, out_of_time) = (BTreeMap::new(), None, None);
-        Self { world, conditions, operator, random, counts, damaged, out_of_time }
+        let (counts, corrupt, out_of_time) = (BTreeMap::new(), None, None);
+        Self { world, conditions, operator, random, counts, corrupt, out_of_time }
     }
 
     pub(crate) fn counts(&self) -> &BTreeMap<Fault, u32> {
         &self.counts
     }
 
-    pub(crate) fn damaged(&self) -> Option<MachineId> {
-        self.damaged
+    pub(crate) fn corrupt(&self) -> Option<NodeId> {
+        self.corrupt
     }
 
     /// Injects `steps` faults in sequence.
     pub(crate) async fn make(&mut self, steps: u32) {
         let mut kinds = Fault::ALL.to_vec();
-        if self.world.is_lone {
+        if self.world.is_single_node {
             kinds.retain(|fault| fault.spares_lone_nodes());
         }
         while kinds.len() > KINDS {
@@ -203,77 +203,77 @@ impl FaultInjector {
     }
 
     fn set_clock_right(&mut self) {
-        if let Some(machine) = self.out_of_time.take() {
-            machine.clock.jump(0);
+        if let Some(host) = self.out_of_time.take() {
+            host.clock.jump(0);
         }
     }
 
-    fn machine(&self) -> Arc<Machine> {
-        let machines = self.world.machines();
+    fn host(&self) -> Arc<Host> {
+        let hosts = self.world.hosts();
         // Prefer the single node over its read replicas, which have fewer failure modes.
-        if self.world.is_lone && self.random.chance(600) {
-            return Arc::clone(&machines[0]);
+        if self.world.is_single_node && self.random.chance(600) {
+            return Arc::clone(&hosts[0]);
         }
-        Arc::clone(self.random.pick(&machines))
+        Arc::clone(self.random.pick(&hosts))
     }
 
     /// Injects a fault. Returns false if the current state does not allow it.
     async fn bring(&mut self, fault: Fault) -> bool {
         let random = &self.random;
-        let machine = self.machine();
+        let host = self.host();
         match fault {
             Fault::Loss => self.conditions.lose(*random.pick(&[0, 20, 150])),
             Fault::Duplication => self.conditions.double(*random.pick(&[0, 100, 400])),
             Fault::Delay => self.conditions.delay(*random.pick(&[0, 50, 300])),
             Fault::OneWayPartition => {
-                let other = self.machine();
-                self.conditions.cut(machine.id, other.id);
+                let other = self.host();
+                self.conditions.cut(host.id, other.id);
                 self.heal_later().await;
             }
             Fault::Partition => {
-                for other in &self.world.machines() {
-                    self.conditions.cut(machine.id, other.id);
-                    self.conditions.cut(other.id, machine.id);
+                for other in &self.world.hosts() {
+                    self.conditions.cut(host.id, other.id);
+                    self.conditions.cut(other.id, host.id);
                 }
                 self.heal_later().await;
             }
             Fault::Pause => {
-                self.world.tasks.pause(machine.id);
+                self.world.tasks.pause(host.id);
                 tokio::time::sleep(random.milliseconds(50, 1500)).await;
-                self.world.tasks.resume(machine.id);
+                self.world.tasks.resume(host.id);
             }
             Fault::ClockJump => {
                 let seconds = i64::try_from(random.below(7200)).expect("small") - 3600;
-                machine.clock.jump(seconds * 1_000_000);
+                host.clock.jump(seconds * 1_000_000);
             }
-            Fault::ClockYears => self.shift_by_years(machine).await,
+            Fault::ClockYears => self.shift_by_years(host).await,
             Fault::JoinWhileDown | Fault::ClockWhileDown => {
-                return self.while_down(&machine, fault).await;
+                return self.while_down(&host, fault).await;
             }
-            Fault::LeaderCrash => self.crash_leader(&machine).await,
-            Fault::Crash => self.crash(&machine, false).await,
-            Fault::TornWrite => self.crash(&machine, true).await,
+            Fault::LeaderCrash => self.crash_leader(&host).await,
+            Fault::Crash => self.crash(&host, false).await,
+            Fault::TornWrite => self.crash(&host, true).await,
             Fault::PowerCut => self.cut_power().await,
-            Fault::SlowDisk => machine.slow_down(*random.pick(&[0, 30, 400])),
-            Fault::SyncError => machine.disk.fail(DiskFaults { syncs: 1, ..DiskFaults::default() }),
+            Fault::SlowDisk => host.slow_down(*random.pick(&[0, 30, 400])),
+            Fault::SyncError => host.disk.fail(DiskFaults { syncs: 1, ..DiskFaults::default() }),
             Fault::WriteError => {
-                machine.disk.fail(DiskFaults { writes: 1, ..DiskFaults::default() });
+                host.disk.fail(DiskFaults { writes: 1, ..DiskFaults::default() });
             }
-            Fault::ReadError => machine.disk.fail(DiskFaults { reads: 1, ..DiskFaults::default() }),
-            Fault::BitFlip => return self.flip_bit(&machine),
-            Fault::Flush => machine.flush_often(*random.pick(&[0, 100, 500])),
-            Fault::Transfer => self.transfer(&machine).await,
+            Fault::ReadError => host.disk.fail(DiskFaults { reads: 1, ..DiskFaults::default() }),
+            Fault::BitFlip => return self.flip_bit(&host),
+            Fault::Flush => host.flush_often(*random.pick(&[0, 100, 500])),
+            Fault::Transfer => self.transfer(&host).await,
             Fault::Join => return self.operator.begin(AdminOperation::Join),
             Fault::Drain => return self.operator.begin(AdminOperation::Drain),
             Fault::MoveShard => return self.operator.begin(AdminOperation::Move),
             // Removing a member is safe only while no other member is corrupt.
             Fault::Remove => {
-                return self.damaged.is_none() && self.operator.begin(AdminOperation::Remove);
+                return self.corrupt.is_none() && self.operator.begin(AdminOperation::Remove);
             }
-            Fault::DiskLoss => return self.lose_disk(machine),
+            Fault::DiskLoss => return self.lose_disk(host),
             Fault::CrashDuringMove => return self.crash_during_move().await,
             Fault::FullNodeLoss => {
-                return self.damaged.is_none()
+                return self.corrupt.is_none()
                     && self.operator.is_settled()
                     && self.operator.lose_full_nodes();
             }
@@ -282,10 +282,10 @@ impl FaultInjector {
     }
 
     /// Sets a clock off by years for a random time, and then usually corrects it.
-    async fn shift_by_years(&mut self, machine: Arc<Machine>) {
+    async fn shift_by_years(&mut self, host: Arc<Host>) {
         self.set_clock_right();
-        machine.clock.jump(*self.random.pick(&[-3, -1, 2, 20]) * 365 * 86_400_000_000);
-        self.out_of_time = Some(machine);
+        host.clock.jump(*self.random.pick(&[-3, -1, 2, 20]) * 365 * 86_400_000_000);
+        self.out_of_time = Some(host);
         tokio::time::sleep(self.random.milliseconds(20, 3000)).await;
         if self.random.chance(700) {
             self.set_clock_right();
@@ -293,12 +293,12 @@ impl FaultInjector {
     }
 
     /// Starts a join or shifts a clock while `down` is stopped. Returns false if no join can start.
-    async fn while_down(&mut self, down: &Arc<Machine>, fault: Fault) -> bool {
+    async fn while_down(&mut self, down: &Arc<Host>, fault: Fault) -> bool {
         down.kill(false, |unsynced| self.random.index(unsynced + 1));
         let is_injected =
             fault == Fault::ClockWhileDown || self.operator.begin(AdminOperation::Join);
         match fault {
-            Fault::ClockWhileDown => self.shift_by_years(self.machine()).await,
+            Fault::ClockWhileDown => self.shift_by_years(self.host()).await,
             _ => tokio::time::sleep(self.random.milliseconds(20, 2000)).await,
         }
         down.boot();
@@ -306,22 +306,22 @@ impl FaultInjector {
     }
 
     /// Slows a machine's disk until it has applied entries that it has not synced, and then restarts it without them.
-    async fn crash_leader(&self, machine: &Arc<Machine>) {
+    async fn crash_leader(&self, host: &Arc<Host>) {
         let has_unsynced_commits = |process: Process| {
             let synced = |shard| process.store.log_store().marks(shard).durable;
             let mut led = process.node.status().into_iter().filter(|status| status.leading);
             led.any(|status| Some(status.applied) > synced(status.shard))
         };
-        machine.slow_down(400);
+        host.slow_down(400);
         for _ in 0..AMBUSH_MILLISECONDS {
-            if machine.process().is_some_and(has_unsynced_commits) {
+            if host.process().is_some_and(has_unsynced_commits) {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
-        machine.kill(false, |_| 0);
-        machine.slow_down(0);
-        machine.boot();
+        host.kill(false, |_| 0);
+        host.slow_down(0);
+        host.boot();
     }
 
     /// Waits for a random time, then usually heals all partitions.
@@ -332,38 +332,37 @@ impl FaultInjector {
         }
     }
 
-    async fn crash(&self, machine: &Arc<Machine>, torn: bool) {
-        self.wait_until_vulnerable(machine).await;
+    async fn crash(&self, host: &Arc<Host>, torn: bool) {
+        self.wait_until_vulnerable(host).await;
         let all = self.random.chance(300);
-        machine.kill(torn, |unsynced| if all { unsynced } else { self.random.index(unsynced + 1) });
+        host.kill(torn, |unsynced| if all { unsynced } else { self.random.index(unsynced + 1) });
         // Sometimes restart before the other nodes notice the crash.
         let away = if self.random.chance(500) { 20 } else { 1500 };
         tokio::time::sleep(self.random.milliseconds(1, away)).await;
-        machine.boot();
+        host.boot();
     }
 
     /// Starts a move, and crashes the first write node whose shards change. Returns false if none changes in time.
     async fn crash_during_move(&self) -> bool {
-        let stored =
-            |machine: &Machine| machine.process().map(|process| process.node.stored_shards());
-        let machines = self.world.machines().into_iter().filter(|it| it.role == Role::WriteNode);
-        let before: Vec<_> = machines.map(|machine| (stored(&machine), machine)).collect();
+        let stored = |host: &Host| host.process().map(|process| process.node.stored_shards());
+        let hosts = self.world.hosts().into_iter().filter(|it| it.role == Role::WriteNode);
+        let before: Vec<_> = hosts.map(|host| (stored(&host), host)).collect();
         self.operator.begin(AdminOperation::Move);
         // A move first opens a replica and later deletes another. Wait for one of the two.
         let waits_for_deletion = self.random.chance(500);
-        let has_changed = |(before, machine): &&(Option<Vec<ShardId>>, Arc<Machine>)| {
+        let has_changed = |(before, host): &&(Option<Vec<ShardId>>, Arc<Host>)| {
             let counts =
-                before.as_ref().zip(stored(machine)).map(|(before, now)| (before.len(), now.len()));
+                before.as_ref().zip(stored(host)).map(|(before, now)| (before.len(), now.len()));
             counts.is_some_and(
                 |(before, now)| if waits_for_deletion { now < before } else { now > before },
             )
         };
         for _ in 0..MOVE_AMBUSH_MILLISECONDS {
-            if let Some((_, machine)) = before.iter().find(has_changed) {
+            if let Some((_, host)) = before.iter().find(has_changed) {
                 tokio::time::sleep(self.random.milliseconds(0, 6)).await;
-                machine.kill(self.random.chance(300), |unsynced| self.random.index(unsynced + 1));
+                host.kill(self.random.chance(300), |unsynced| self.random.index(unsynced + 1));
                 tokio::time::sleep(self.random.milliseconds(1, 1000)).await;
-                machine.boot();
+                host.boot();
                 return true;
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -372,61 +371,61 @@ impl FaultInjector {
     }
 
     async fn cut_power(&self) {
-        self.wait_until_vulnerable(&self.machine()).await;
-        for machine in &self.world.machines() {
-            machine.kill(false, |unsynced| self.random.index(unsynced + 1));
+        self.wait_until_vulnerable(&self.host()).await;
+        for host in &self.world.hosts() {
+            host.kill(false, |unsynced| self.random.index(unsynced + 1));
         }
         tokio::time::sleep(self.random.milliseconds(10, 300)).await;
-        for machine in &self.world.machines() {
-            machine.boot();
+        for host in &self.world.hosts() {
+            host.boot();
         }
     }
 
     /// Usually waits until the machine has unsynced writes or an open prepare.
-    async fn wait_until_vulnerable(&self, machine: &Arc<Machine>) {
+    async fn wait_until_vulnerable(&self, host: &Arc<Host>) {
         if self.random.chance(400) {
             return;
         }
         let within_transaction = self.random.chance(600);
         for _ in 0..AMBUSH_MILLISECONDS {
-            if machine.is_vulnerable(within_transaction) {
+            if host.is_vulnerable(within_transaction) {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
 
-    fn flip_bit(&mut self, machine: &Arc<Machine>) -> bool {
-        let may = match self.damaged {
-            Some(damaged) => damaged == machine.id,
+    fn flip_bit(&mut self, host: &Arc<Host>) -> bool {
+        let may = match self.corrupt {
+            Some(corrupt) => corrupt == host.id,
             None => self.operator.is_settled(),
         };
         // A corrupt full node may be the only source of the read replicas and the oracles.
-        let is_spared = self.world.has_write_nodes && machine.role == Role::Member;
-        let flipped = may && !is_spared && machine.flip_bit(self.random.index(usize::MAX >> 1));
+        let is_spared = self.world.has_write_nodes && host.role == Role::Member;
+        let flipped = may && !is_spared && host.flip_bit(self.random.index(usize::MAX >> 1));
         if flipped {
-            self.damaged = Some(machine.id);
+            self.corrupt = Some(host.id);
         }
         flipped
     }
 
-    fn lose_disk(&mut self, machine: Arc<Machine>) -> bool {
+    fn lose_disk(&mut self, host: Arc<Host>) -> bool {
         // Lose the corrupt disk if there is one, because two bad disks would destroy the quorum.
-        let damaged = self.world.machines().into_iter().find(|it| self.damaged == Some(it.id));
-        let machine = damaged.unwrap_or(machine);
-        let lost = self.operator.is_settled() && self.operator.lose(&machine);
-        if lost && self.damaged == Some(machine.id) {
-            self.damaged = None;
+        let corrupt = self.world.hosts().into_iter().find(|it| self.corrupt == Some(it.id));
+        let host = corrupt.unwrap_or(host);
+        let lost = self.operator.is_settled() && self.operator.lose(&host);
+        if lost && self.corrupt == Some(host.id) {
+            self.corrupt = None;
         }
         lost
     }
 
-    async fn transfer(&self, machine: &Arc<Machine>) {
-        let Some(process) = machine.process().filter(|_| machine.role.is_member()) else {
+    async fn transfer(&self, host: &Arc<Host>) {
+        let Some(process) = host.process().filter(|_| host.role.is_member()) else {
             return;
         };
         let shard = ShardId(u16::try_from(self.random.below(u64::from(SHARDS))).expect("small"));
-        let to = self.machine().id;
+        let to = self.host().id;
         let node = process.node.clone();
         let transfer = async move { node.transfer_leader(shard, to).await.is_ok() };
         self.world.ask(&process, transfer).await;
@@ -435,20 +434,20 @@ impl FaultInjector {
 
 /// Restarts machines whose process has failed or reports a shard error.
 pub(crate) fn restart_failed(world: &Arc<World>) {
-    for machine in &world.machines() {
-        machine.take_wrong().into_iter().for_each(|wrong| world.history.wrong(wrong));
-        let broken = machine.take_failure();
+    for host in &world.hosts() {
+        host.take_wrong().into_iter().for_each(|wrong| world.history.wrong(wrong));
+        let broken = host.take_failure();
         if let Some(why) = broken {
             world.tasks.note(why.clone());
-            machine.note_failure(why);
+            host.note_failure(why);
             // Keep unsynced writes, because only the process ended, not the machine.
-            machine.kill(false, |unsynced| unsynced);
-            let (machine, world) = (Arc::clone(machine), Arc::clone(world));
+            host.kill(false, |unsynced| unsynced);
+            let (host, world) = (Arc::clone(host), Arc::clone(world));
             let tasks = Arc::clone(&world.tasks);
             let restart = async move {
                 tokio::time::sleep(RESTART).await;
-                if !machine.is_up() {
-                    machine.boot();
+                if !host.is_up() {
+                    host.boot();
                 }
             };
             tasks.start(None, Box::pin(restart));

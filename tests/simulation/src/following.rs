@@ -12,13 +12,13 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_raft::simulated::NetworkConditions as _;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::clients::World;
 use crate::history::{CommittedEvent, happened};
-use crate::machine::{Machine, Process, Role};
+use crate::host::{Host, Process, Role};
 use crate::network_conditions::Conditions;
 use crate::random::SeededRandom;
 
@@ -43,7 +43,7 @@ pub(super) fn follow(
     world: &World,
     conditions: &Arc<Conditions>,
     source: &Process,
-    to: MachineId,
+    to: NodeId,
     positions: &Positions,
     rows: bool,
 ) -> Arriving {
@@ -75,7 +75,7 @@ pub(super) fn follow(
                 }
             };
             // A lost message breaks the connection.
-            let fate = conditions.fate(process.life.machine, to);
+            let fate = conditions.fate(process.life.node_id, to);
             let Some(delay) = fate.first() else { return };
             last = last.max(Instant::now() + *delay);
             if sender.send((last, message)).await.is_err() {
@@ -97,22 +97,22 @@ pub(super) async fn next(arriving: &mut Arriving) -> Option<Message> {
 pub(crate) async fn feed_replica(
     world: Arc<World>,
     conditions: Arc<Conditions>,
-    machine: Arc<Machine>,
+    host: Arc<Host>,
     random: SeededRandom,
 ) {
     loop {
         tokio::time::sleep(random.milliseconds(5, 60)).await;
-        let Some(process) = machine.process() else { continue };
+        let Some(process) = host.process() else { continue };
         let mut sources = world.processes(Role::Member);
         let replicas = world.processes(Role::Replica);
         // Follow only replicas with a lower id, which prevents cycles.
-        sources.extend(replicas.into_iter().filter(|it| it.life.machine < machine.id));
+        sources.extend(replicas.into_iter().filter(|it| it.life.node_id < host.id));
         if sources.is_empty() {
             continue;
         }
         let source = random.pick(&sources);
         let newest = process.node.resume();
-        let mut arriving = follow(&world, &conditions, source, machine.id, &newest, true);
+        let mut arriving = follow(&world, &conditions, source, host.id, &newest, true);
         let messages = random.below(400);
         let copying = async move {
             for _ in 0..messages {
@@ -128,7 +128,7 @@ pub(crate) async fn feed_replica(
             }
         };
         // Run the task as part of the replica's process, so that it ends with it.
-        let Some(process) = machine.process() else { continue };
+        let Some(process) = host.process() else { continue };
         let (ended, end) = tokio::sync::oneshot::channel::<()>();
         let task = async move {
             copying.await;
@@ -213,7 +213,7 @@ pub(crate) async fn subscriber(
         }
         let source = random.pick(&sources);
         let positions = shown.positions();
-        let client = MachineId(u32::MAX);
+        let client = NodeId(u32::MAX);
         let mut arriving = follow(&world, &conditions, source, client, &positions, false);
         for _ in 0..random.below(60) {
             match next(&mut arriving).await {

@@ -28,7 +28,7 @@ mod counting;
 mod faults;
 mod following;
 mod history;
-mod machine;
+mod host;
 mod network_conditions;
 mod operator;
 mod oracles;
@@ -53,7 +53,7 @@ use rotabase_engine::planted;
 use rotabase_raft::cluster::BOOTSTRAP_NODE;
 use rotabase_raft::net::Members;
 use rotabase_raft::simulated::SimulatedNetwork;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 
 pub use contention::CONTENTION_BUGS;
 pub use faults::Fault;
@@ -65,7 +65,7 @@ use copies::Backups;
 use faults::{FaultInjector, restart_failed};
 use following::{ReceivedEvents, feed_replica, subscriber};
 use history::Answer;
-use machine::{Machine, Role, Site};
+use host::{Host, Role, Site};
 use network_conditions::Conditions;
 use operator::Operator;
 use planning::Undoable;
@@ -272,23 +272,23 @@ impl Simulation {
         let random = SeededRandom::new(options.seed);
         let conditions = Conditions::new(Arc::clone(&tasks), random.split());
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&conditions));
-        let is_lone = options.is_single_node();
+        let is_single_node = options.is_single_node();
         let site = Site {
             tasks: Arc::clone(&tasks),
             network,
             conditions: Arc::clone(&conditions),
             home,
-            is_lone,
+            is_single_node,
         };
-        let machine = |id, role| Machine::new((id, role), Members::new(), &site, random.split());
-        let mut machines = vec![machine(BOOTSTRAP_NODE, Role::Member)];
-        machines.extend((100..100 + REPLICAS).map(|id| machine(MachineId(id), Role::Replica)));
+        let host = |id, role| Host::new((id, role), Members::new(), &site, random.split());
+        let mut hosts = vec![host(BOOTSTRAP_NODE, Role::Member)];
+        hosts.extend((100..100 + REPLICAS).map(|id| host(NodeId(id), Role::Replica)));
         let world = Arc::new(World {
             tasks: Arc::clone(&tasks),
-            is_lone,
+            is_single_node,
             has_write_nodes: options.write_nodes,
             deleted_replicas: AtomicUsize::new(0),
-            machines: Mutex::new(machines),
+            hosts: Mutex::new(hosts),
             workload: Workload::new(),
             history: Arc::default(),
             undoable: Undoable::default(),
@@ -313,13 +313,13 @@ impl Simulation {
             injector.make(self.options.steps).await;
             faults.clone_from(injector.counts());
             batched = self.batched();
-            dropped = self.end(injector.damaged()).await.unwrap_or(0);
+            dropped = self.end(injector.corrupt()).await.unwrap_or(0);
         }
         let (trace, steps) = self.tasks.trace();
         let history = &self.world.history;
-        let restarts = self.world.all_machines().into_iter().flat_map(|machine| {
-            let id = machine.id;
-            machine.failures().into_iter().map(move |why| format!("machine {id}: {why}"))
+        let restarts = self.world.all_hosts().into_iter().flat_map(|host| {
+            let id = host.id;
+            host.failures().into_iter().map(move |why| format!("node {id}: {why}"))
         });
         Report {
             wrong: history.take_wrong(),
@@ -347,16 +347,16 @@ impl Simulation {
 
     /// Boots all machines and loads the initial schedule. Returns whether that succeeded.
     async fn found(&self) -> bool {
-        for machine in self.world.machines() {
-            machine.boot();
-            if machine.role == Role::Replica {
+        for host in self.world.hosts() {
+            host.boot();
+            if host.role == Role::Replica {
                 let (world, conditions) = (Arc::clone(&self.world), Arc::clone(&self.conditions));
-                let task = feed_replica(world, conditions, machine, self.random.split());
+                let task = feed_replica(world, conditions, host, self.random.split());
                 self.tasks.start(None, Box::pin(task));
             }
         }
         let members = if self.options.write_nodes { MEMBERS_WITH_WRITE_NODES } else { MEMBERS };
-        if !self.world.is_lone
+        if !self.world.is_single_node
             && tokio::time::timeout(CONVERGENCE, self.operator.grow(members)).await.is_err()
         {
             self.world.history.wrong("the cluster does not start".to_owned());
@@ -403,14 +403,14 @@ impl Simulation {
 
     /// Stops all faults, waits for the nodes to recover and converge, and runs the oracles. Returns the value of
     /// [`Report::dropped`] if it gets that far.
-    async fn end(&mut self, damaged: Option<MachineId>) -> Option<usize> {
+    async fn end(&mut self, corrupt: Option<NodeId>) -> Option<usize> {
         self.conditions.clear();
-        for machine in &self.world.machines() {
-            self.tasks.resume(machine.id);
-            machine.slow_down(0);
-            machine.flush_often(0);
-            machine.disk.fail(DiskFaults::default());
-            machine.boot();
+        for host in &self.world.hosts() {
+            self.tasks.resume(host.id);
+            host.slow_down(0);
+            host.flush_often(0);
+            host.disk.fail(DiskFaults::default());
+            host.boot();
         }
         if self.world.history.has_wrong() {
             return None;
@@ -422,20 +422,20 @@ impl Simulation {
         for statement in self.world.workload.everything() {
             self.serve(statement, until).await;
         }
-        if !self.converge(damaged, until).await {
+        if !self.converge(corrupt, until).await {
             return None;
         }
-        if self.options.contention && damaged.is_none() {
+        if self.options.contention && corrupt.is_none() {
             contention::check_deadlock_detection(&self.world, &self.random).await;
-            if !self.converge(damaged, self.tasks.elapsed() + CONVERGENCE).await {
+            if !self.converge(corrupt, self.tasks.elapsed() + CONVERGENCE).await {
                 return None;
             }
         }
-        if let Some(damaged) = damaged {
-            self.restart_node(damaged).await;
+        if let Some(corrupt) = corrupt {
+            self.restart_node(corrupt).await;
         }
-        oracles::check(&self.world, &self.shown, damaged);
-        if damaged.is_some() || self.world.history.has_wrong() {
+        oracles::check(&self.world, &self.shown, corrupt);
+        if corrupt.is_some() || self.world.history.has_wrong() {
             return None;
         }
         let copies = (&*self.copies, &*self.survivor);
@@ -443,8 +443,8 @@ impl Simulation {
     }
 
     /// Waits until all nodes agree. Returns false, and reports the difference, if they still disagree at `until`.
-    async fn converge(&self, damaged: Option<MachineId>, until: Duration) -> bool {
-        while let Some(apart) = self.apart(damaged) {
+    async fn converge(&self, corrupt: Option<NodeId>, until: Duration) -> bool {
+        while let Some(apart) = self.apart(corrupt) {
             if self.tasks.elapsed() > until {
                 self.world.history.wrong(format!("the nodes do not agree: {apart}"));
                 return false;
@@ -455,7 +455,7 @@ impl Simulation {
     }
 
     /// Returns the reason why the nodes have not converged yet, if any.
-    fn apart(&self, damaged: Option<MachineId>) -> Option<String> {
+    fn apart(&self, corrupt: Option<NodeId>) -> Option<String> {
         restart_failed(&self.world);
         self.operator.retire_removed();
         let clients = self.world.clients.load(Ordering::Relaxed);
@@ -465,14 +465,14 @@ impl Simulation {
         if self.operator.is_busy() {
             return Some("the operator waits".to_owned());
         }
-        oracles::apart(&self.world, damaged)
+        oracles::apart(&self.world, corrupt)
     }
 
     /// Restarts a machine to empty its caches, so that it must read from disk.
-    async fn restart_node(&self, machine: MachineId) {
-        for machine in self.world.machines().iter().filter(|it| it.id == machine) {
-            machine.kill(false, |unsynced| unsynced);
-            machine.boot();
+    async fn restart_node(&self, node_id: NodeId) {
+        for host in self.world.hosts().iter().filter(|it| it.id == node_id) {
+            host.kill(false, |unsynced| unsynced);
+            host.boot();
         }
         tokio::time::sleep(Duration::from_secs(2)).await;
     }
@@ -487,7 +487,7 @@ impl Simulation {
                 let asked = self.world.execute(&self.random, process, statement.clone());
                 match asked.await {
                     Answer::Stored { .. } => return,
-                    answer => last = Some((process.life.machine, answer)),
+                    answer => last = Some((process.life.node_id, answer)),
                 }
             }
             if self.tasks.elapsed() > until {

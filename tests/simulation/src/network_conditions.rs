@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rotabase_engine::position::ShardId;
 use rotabase_raft::simulated::NetworkConditions;
-use rotabase_raft::type_config::{MachineId, ReplicaId};
+use rotabase_raft::type_config::{NodeId, ReplicaId};
 
 use crate::random::SeededRandom;
 use crate::tasks::Tasks;
@@ -29,7 +29,7 @@ struct MessageFates {
     doubled: u64,
     late: u64,
     /// The directed links that drop all messages, as (sender, receiver).
-    cut: BTreeSet<(MachineId, MachineId)>,
+    cut: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl Conditions {
@@ -53,7 +53,7 @@ impl Conditions {
         self.state().late = of_thousand;
     }
 
-    pub(crate) fn cut(&self, from: MachineId, to: MachineId) {
+    pub(crate) fn cut(&self, from: NodeId, to: NodeId) {
         self.state().cut.insert((from, to));
     }
 
@@ -75,7 +75,7 @@ impl Conditions {
 }
 
 impl NetworkConditions for Conditions {
-    fn fate(&self, from: MachineId, to: MachineId) -> Vec<Duration> {
+    fn fate(&self, from: NodeId, to: NodeId) -> Vec<Duration> {
         let state = self.state();
         if state.cut.contains(&(from, to)) || self.random.chance(state.lost) {
             return Vec::new();
@@ -94,12 +94,12 @@ impl NetworkConditions for Conditions {
         copies
     }
 
-    fn is_open(&self, from: MachineId, to: MachineId) -> bool {
+    fn is_open(&self, from: NodeId, to: NodeId) -> bool {
         !self.state().cut.contains(&(from, to))
     }
 
-    fn start(&self, machine: MachineId, task: BoxFuture<'static, ()>) {
-        self.tasks.start_on(machine, task);
+    fn start(&self, node_id: NodeId, task: BoxFuture<'static, ()>) {
+        self.tasks.start_on(node_id, task);
     }
 
     fn promised(&self, replica: ReplicaId, (node, shard): (u8, ShardId), term: u64) {

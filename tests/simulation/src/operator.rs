@@ -12,10 +12,10 @@ use rotabase_raft::cluster::voter_placement::{Placement, Voters};
 use rotabase_raft::cluster::{
     AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterStatus,
 };
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 
 use crate::clients::World;
-use crate::machine::{Machine, Process, Role, Site, address};
+use crate::host::{Host, Process, Role, Site, address};
 use crate::random::SeededRandom;
 
 /// The number of members at which the operator stops adding more.
@@ -89,8 +89,8 @@ impl Operator {
     }
 
     /// Retires a member whose disk is lost and starts to replace it. Returns false if that is not possible now.
-    pub(crate) fn lose(self: &Arc<Self>, machine: &Arc<Machine>) -> bool {
-        !self.is_busy() && machine.role.is_member() && self.replace(std::slice::from_ref(machine))
+    pub(crate) fn lose(self: &Arc<Self>, host: &Arc<Host>) -> bool {
+        !self.is_busy() && host.role.is_member() && self.replace(std::slice::from_ref(host))
     }
 
     /// Retires all full nodes and starts to replace them with one. Returns false unless the write nodes alone form a quorum
@@ -106,12 +106,12 @@ impl Operator {
     }
 
     /// Retires machines of one role, and starts to remove them and to add a new one.
-    fn replace(self: &Arc<Self>, machines: &[Arc<Machine>]) -> bool {
-        for machine in machines {
-            machine.retire();
+    fn replace(self: &Arc<Self>, hosts: &[Arc<Host>]) -> bool {
+        for host in hosts {
+            host.retire();
         }
-        let (operator, role) = (Arc::clone(self), machines[0].role);
-        let lost: Vec<MachineId> = machines.iter().map(|machine| machine.id).collect();
+        let (operator, role) = (Arc::clone(self), hosts[0].role);
+        let lost: Vec<NodeId> = hosts.iter().map(|host| host.id).collect();
         // The last full node, and a voter beside write nodes, can be removed only after its replacement has joined.
         let joins_first = self.world.has_write_nodes || self.random.chance(500);
         self.start(async move {
@@ -119,8 +119,8 @@ impl Operator {
                 tokio::time::sleep(operator.random.milliseconds(0, 2000)).await;
                 operator.join(role).await;
             }
-            for machine in lost {
-                while !operator.remove(machine).await {}
+            for node_id in lost {
+                while !operator.remove(node_id).await {}
             }
             if !joins_first {
                 operator.join(role).await;
@@ -128,8 +128,8 @@ impl Operator {
         })
     }
 
-    fn full_nodes(&self) -> Vec<Arc<Machine>> {
-        self.world.machines().into_iter().filter(|machine| machine.role == Role::Member).collect()
+    fn full_nodes(&self) -> Vec<Arc<Host>> {
+        self.world.hosts().into_iter().filter(|host| host.role == Role::Member).collect()
     }
 
     fn start(self: &Arc<Self>, work: impl Future<Output = ()> + Send + 'static) -> bool {
@@ -154,8 +154,8 @@ impl Operator {
     /// Whether every shard would keep its quorum after losing any one machine: all members are up, agree on the
     /// placement, and each shard has enough voters.
     pub(crate) fn is_settled(&self) -> bool {
-        let machines = self.world.machines();
-        let members = machines.iter().filter(|machine| machine.role.is_member()).count();
+        let hosts = self.world.hosts();
+        let members = hosts.iter().filter(|host| host.role.is_member()).count();
         let status = self.statuses();
         let same = |it: &ClusterStatus| {
             it.is_settled() && it.placement == status[0].placement && it.members.len() == members
@@ -181,19 +181,19 @@ impl Operator {
         let Some(status) = self.statuses().into_iter().find(|it| !it.members.is_empty()) else {
             return;
         };
-        let members: Vec<MachineId> = status.members.iter().map(|member| member.machine).collect();
+        let members: Vec<NodeId> = status.members.iter().map(|member| member.node_id).collect();
         let drained = status.members.iter().find(|member| member.draining);
-        let draining = drained.map(|member| member.machine);
-        let machine = *self.random.pick(&members);
+        let draining = drained.map(|member| member.node_id);
+        let node_id = *self.random.pick(&members);
         let has_write_nodes = self.world.has_write_nodes;
         let members_max = if has_write_nodes { MEMBERS_MAX_WITH_WRITE_NODES } else { MEMBERS_MAX };
         match act {
             AdminOperation::Join if members.len() >= members_max => {}
-            AdminOperation::Remove if members.len() > VOTERS => self.let_go(machine).await,
+            AdminOperation::Remove if members.len() > VOTERS => self.let_go(node_id).await,
             AdminOperation::Drain if members.len() > VOTERS => {
-                let question = draining.map_or(AdminRequest::Drain(machine), AdminRequest::Restore);
+                let request = draining.map_or(AdminRequest::Drain(node_id), AdminRequest::Restore);
                 // Ignore a rejection, which means that the cluster changed meanwhile.
-                self.ask(&question).await;
+                self.ask(&request).await;
             }
             AdminOperation::Move if members.len() > VOTERS => self.move_shard(&status).await,
             // The other operations need more members, so add one.
@@ -206,9 +206,9 @@ impl Operator {
         let shards = &status.placement.shards;
         let at = self.random.index(shards.len());
         let Some(voters) = shards.get(at) else { return };
-        let others = status.members.iter().map(|member| member.machine);
-        let others: Vec<MachineId> = others.filter(|machine| !voters.contains(machine)).collect();
-        let voters: Vec<MachineId> = voters.iter().copied().collect();
+        let others = status.members.iter().map(|member| member.node_id);
+        let others: Vec<NodeId> = others.filter(|node_id| !voters.contains(node_id)).collect();
+        let voters: Vec<NodeId> = voters.iter().copied().collect();
         if others.is_empty() || voters.is_empty() {
             return;
         }
@@ -221,10 +221,10 @@ impl Operator {
     async fn join(&self, role: Role) {
         let node_type = if role == Role::WriteNode { NodeType::Write } else { NodeType::Full };
         let token = self.random.below(u64::MAX);
-        let machine = loop {
-            let question =
-                AdminRequest::JoinAs { address: address(MachineId(0)).address, token, node_type };
-            match self.ask(&question).await {
+        let host = loop {
+            let request =
+                AdminRequest::JoinAs { address: address(NodeId(0)).address, token, node_type };
+            match self.ask(&request).await {
                 Some(Ok(AdminResponse::Admitted(admission))) => {
                     break self.admitted(admission, role);
                 }
@@ -232,30 +232,30 @@ impl Operator {
                 _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         };
-        machine.boot();
-        self.world.add(machine);
+        host.boot();
+        self.world.add(host);
     }
 
-    fn admitted(&self, admission: Admission, role: Role) -> Arc<Machine> {
-        let Admission { machine, members, .. } = admission;
+    fn admitted(&self, admission: Admission, role: Role) -> Arc<Host> {
+        let Admission { node_id, members, .. } = admission;
         let members = members.into_iter().collect();
-        Machine::new((machine, role), members, &self.site, self.random.split())
+        Host::new((node_id, role), members, &self.site, self.random.split())
     }
 
     /// Tries to remove a member, and on success retires its machine after a random delay.
-    async fn let_go(&self, machine: MachineId) {
+    async fn let_go(&self, node_id: NodeId) {
         for _ in 0..ATTEMPTS {
-            if self.remove(machine).await {
+            if self.remove(node_id).await {
                 tokio::time::sleep(self.random.milliseconds(0, 2000)).await;
-                self.retire(machine);
+                self.retire(node_id);
                 return;
             }
         }
     }
 
     /// Sends one request to remove a member. Returns whether the member is known to be removed.
-    async fn remove(&self, machine: MachineId) -> bool {
-        match self.ask(&AdminRequest::Remove(machine)).await {
+    async fn remove(&self, node_id: NodeId) -> bool {
+        match self.ask(&AdminRequest::Remove(node_id)).await {
             Some(Ok(_)) => true,
             Some(Err(refusal)) if refusal.contains("not a member") => true,
             Some(Err(_)) | None => {
@@ -265,9 +265,9 @@ impl Operator {
         }
     }
 
-    fn retire(&self, machine: MachineId) {
-        for gone in self.world.machines().iter().filter(|it| it.id == machine) {
-            self.world.tasks.note(format!("machine {machine} is stopped for good"));
+    fn retire(&self, node_id: NodeId) {
+        for gone in self.world.hosts().iter().filter(|it| it.id == node_id) {
+            self.world.tasks.note(format!("node {node_id} is stopped for good"));
             gone.retire();
         }
     }
@@ -277,31 +277,31 @@ impl Operator {
         let processes = self.world.member_processes();
         let clusters = processes.iter().filter_map(|process| process.cluster.as_ref());
         let states: Vec<_> = clusters.map(Cluster::state).collect();
-        for machine in processes.iter().map(|process| process.life.machine) {
+        for node_id in processes.iter().map(|process| process.life.node_id) {
             let left = |state: &Arc<ClusterState>| {
-                state.last >= machine && !state.members.contains_key(&machine)
+                state.last >= node_id && !state.members.contains_key(&node_id)
             };
             if states.iter().any(left) {
-                self.retire(machine);
+                self.retire(node_id);
             }
         }
     }
 
     /// Sends an admin request to a random member. Returns `None` if there is no response.
-    async fn ask(&self, question: &AdminRequest) -> Option<Result<AdminResponse, String>> {
+    async fn ask(&self, request: &AdminRequest) -> Option<Result<AdminResponse, String>> {
         let members = self.members();
         if members.is_empty() {
             tokio::time::sleep(Duration::from_millis(100)).await;
             return None;
         }
         let process = self.random.pick(&members);
-        let (network, machine) = (Arc::clone(&self.site.network), process.life.machine);
-        let asked = question.clone();
-        let asking = async move { network.ask_as_guest(machine, &asked).await };
+        let (network, host) = (Arc::clone(&self.site.network), process.life.node_id);
+        let asked = request.clone();
+        let asking = async move { network.ask_as_guest(host, &asked).await };
         let asking = self.world.ask(process, asking);
         let answer = tokio::time::timeout(TIMEOUT, asking).await.ok().flatten();
         let outcome = answer.as_ref().map(|answer| answer.as_ref().map(|_| ()));
-        self.world.tasks.note(format!("{question:?} to node {machine}: {outcome:?}"));
+        self.world.tasks.note(format!("{request:?} to node {host}: {outcome:?}"));
         answer
     }
 }

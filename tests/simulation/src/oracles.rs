@@ -14,68 +14,68 @@ use rotabase_queries::projection::{
     PROJECTION_VERSION, ProjectionOptions, Projections, Retention, verify,
 };
 use rotabase_raft::cluster::control::ClusterState;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 
 use crate::clients::World;
 use crate::contention;
 use crate::counting::lost;
 use crate::following::ReceivedEvents;
 use crate::history::happened;
-use crate::machine::{Machine, Process, Role, SHARDS};
+use crate::host::{Host, Process, Role, SHARDS};
 use crate::write_nodes;
 
 /// Returns the reason why the machines have not converged, if any. The corrupt machine is exempt, because it may be
 /// unable to serve.
-pub(crate) fn apart(world: &World, damaged: Option<MachineId>) -> Option<String> {
-    let machines = world.machines();
-    let sound = |machine: &&Arc<Machine>| damaged != Some(machine.id);
+pub(crate) fn apart(world: &World, corrupt: Option<NodeId>) -> Option<String> {
+    let hosts = world.hosts();
+    let sound = |host: &&Arc<Host>| corrupt != Some(host.id);
     let mut newest: Option<Vec<LogIndex>> = None;
     let mut state: Option<Arc<ClusterState>> = None;
-    for machine in machines.iter().filter(sound) {
-        let id = machine.id;
-        let Some(process) = machine.process() else { return Some(format!("machine {id} is down")) };
+    for host in hosts.iter().filter(sound) {
+        let id = host.id;
+        let Some(process) = host.process() else { return Some(format!("node {id} is down")) };
         let status = process.node.status();
         let applied: Vec<LogIndex> = status.iter().map(|status| status.applied).collect();
         if newest.get_or_insert_with(|| applied.clone()) != &applied {
             let written = process.node.newest();
             return Some(format!(
-                "machine {id} has {written:?} and has applied {applied:?}, another {newest:?}"
+                "node {id} has {written:?} and has applied {applied:?}, another {newest:?}"
             ));
         }
-        if machine.role.is_member()
+        if host.role.is_member()
             && let Some(status) =
                 status.iter().find(|it| it.leader.is_none() || it.last_index != it.applied)
         {
-            return Some(format!("machine {id}: {status:?}"));
+            return Some(format!("node {id}: {status:?}"));
         }
         if let Some(cluster) = &process.cluster {
             let known = cluster.state();
             if *state.get_or_insert_with(|| Arc::clone(&known)) != known {
                 let system = cluster.status().system;
                 return Some(format!(
-                    "machine {id} knows another cluster: {known:?}, not {state:?}; {system:?}"
+                    "node {id} knows another cluster: {known:?}, not {state:?}; {system:?}"
                 ));
             }
-            if damaged.is_none() && !cluster.status().is_settled() {
-                return Some(format!("machine {id} is not settled: {:?}", cluster.status()));
+            if corrupt.is_none() && !cluster.status().is_settled() {
+                return Some(format!("node {id} is not settled: {:?}", cluster.status()));
             }
         }
         if let Some(unfinished) = process.node.unfinished().first() {
-            return Some(format!("machine {id} holds {unfinished}"));
+            return Some(format!("node {id} holds {unfinished}"));
         }
-        if machine.role == Role::WriteNode {
-            if let Some(shard) = write_nodes::misplaced(&process).filter(|_| damaged.is_none()) {
+        if host.role == Role::WriteNode {
+            if let Some(shard) = write_nodes::misplaced(&process).filter(|_| corrupt.is_none()) {
                 return Some(format!(
-                    "machine {id} has not followed the move of shard {shard}: {status:?}"
+                    "node {id} has not followed the move of shard {shard}: {status:?}"
                 ));
             }
         } else if !process.projections().reached(&process.node.applied()) {
             return Some(format!("the projections of machine {id} are behind"));
         }
     }
-    let members = machines.iter().filter(|machine| machine.role.is_member());
-    let members: Vec<MachineId> = members.map(|machine| machine.id).collect();
-    let known: Vec<MachineId> = state?.members.keys().copied().collect();
+    let members = hosts.iter().filter(|host| host.role.is_member());
+    let members: Vec<NodeId> = members.map(|host| host.id).collect();
+    let known: Vec<NodeId> = state?.members.keys().copied().collect();
     (members != known).then(|| format!("there are {members:?}, and members are {known:?}"))
 }
 
@@ -84,23 +84,23 @@ type StoredRows = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// Compares the machines' logs and projections with each other, the client history, the subscribers and a fresh
 /// rebuild.
-pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Option<MachineId>) {
+pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], corrupt: Option<NodeId>) {
     let history = &world.history;
-    let mut first: Option<(MachineId, Vec<CommittedEntry>, StoredRows)> = None;
+    let mut first: Option<(NodeId, Vec<CommittedEntry>, StoredRows)> = None;
     let mut system: Option<Vec<CommittedEntry>> = None;
-    let machines = world.machines();
-    for machine in machines.iter().filter(|machine| damaged != Some(machine.id)) {
-        let (id, Some(process)) = (machine.id, machine.process()) else { continue };
+    let hosts = world.hosts();
+    for host in hosts.iter().filter(|host| corrupt != Some(host.id)) {
+        let (id, Some(process)) = (host.id, host.process()) else { continue };
         if let Some(cluster) = &process.cluster {
             match self::entries(&*cluster.feed()) {
                 Ok(told) if *system.get_or_insert_with(|| told.clone()) == told => {}
-                Ok(_) => history.wrong(format!("machine {id} reports different cluster events")),
-                Err(error) => history.wrong(format!("machine {id} cannot read them: {error}")),
+                Ok(_) => history.wrong(format!("node {id} reports different cluster events")),
+                Err(error) => history.wrong(format!("node {id} cannot read them: {error}")),
             }
         }
-        if machine.role == Role::WriteNode {
+        if host.role == Role::WriteNode {
             for full in world.processes(Role::Member) {
-                write_nodes::check(world, machine, &process, &full);
+                write_nodes::check(world, host, &process, &full);
             }
             check_log(world, &process);
             continue;
@@ -108,14 +108,14 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
         let entries = match entries(&*process.node.feed()) {
             Ok(entries) => entries,
             Err(error) => {
-                history.wrong(format!("machine {id} cannot read its log: {error}"));
+                history.wrong(format!("node {id} cannot read its log: {error}"));
                 continue;
             }
         };
         if let Err(error) = process.projections().flush() {
-            history.wrong(format!("machine {id} cannot flush its projections: {error}"));
+            history.wrong(format!("node {id} cannot flush its projections: {error}"));
         }
-        let rows = rows(&machine.disk);
+        let rows = rows(&host.disk);
         match &first {
             None => first = Some((id, entries, rows)),
             Some((other, expected, expected_rows)) => {
@@ -132,8 +132,8 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
         check_alone(world, &process);
     }
     let Some((id, entries, rows)) = first else { return };
-    for machine in machines.iter().filter(|machine| damaged == Some(machine.id)) {
-        check_damaged(world, machine, &entries);
+    for host in hosts.iter().filter(|host| corrupt == Some(host.id)) {
+        check_damaged(world, host, &entries);
     }
     let events = happened(&entries);
     history.check(&events);
@@ -148,10 +148,10 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Optio
 }
 
 /// Checks that rebuilding the projections from a machine's log yields `rows`.
-fn check_rebuild(world: &World, id: MachineId, rows: &StoredRows) {
-    let (history, machines) = (&world.history, world.machines());
-    let source = machines.iter().find(|machine| machine.id == id);
-    if let Some(process) = source.and_then(|machine| machine.process()) {
+fn check_rebuild(world: &World, id: NodeId, rows: &StoredRows) {
+    let (history, hosts) = (&world.history, world.hosts());
+    let source = hosts.iter().find(|host| host.id == id);
+    if let Some(process) = source.and_then(|host| host.process()) {
         match rebuild_projections(process.node.feed()) {
             Ok(folded) if folded == *rows => {}
             Ok(folded) => {
@@ -165,7 +165,7 @@ fn check_rebuild(world: &World, id: MachineId, rows: &StoredRows) {
 
 /// Checks the internal consistency of one machine's log and projections.
 fn check_alone(world: &World, process: &Process) {
-    let (history, id) = (&world.history, process.life.machine);
+    let (history, id) = (&world.history, process.life.node_id);
     match verify(&process.projections().snapshot()) {
         Ok(report) if report.is_clean() => {}
         Ok(report) => {
@@ -174,19 +174,19 @@ fn check_alone(world: &World, process: &Process) {
         Err(error) => history.wrong(format!("the projections of machine {id}: {error}")),
     }
     if let Some(lost) = lost(&process.projections().snapshot(), world.workload.counter) {
-        history.wrong(format!("machine {id}: {lost}"));
+        history.wrong(format!("node {id}: {lost}"));
     }
     contention::check(world, process);
     let lists = &world.workload.lists;
     if let Err(why) = world.transactions.check(lists, &process.projections().snapshot()) {
-        history.wrong(format!("machine {id}, transactions: {why}"));
+        history.wrong(format!("node {id}, transactions: {why}"));
     }
     check_log(world, process);
 }
 
 /// Closes a machine's log and verifies it against its index and snapshots.
 fn check_log(world: &World, process: &Process) {
-    let (history, id) = (&world.history, process.life.machine);
+    let (history, id) = (&world.history, process.life.node_id);
     process.store.writer().shutdown();
     match verify_log::<Schedule>(process.store.log_store(), 5) {
         Ok(report) if report.is_sound() => {}
@@ -198,10 +198,10 @@ fn check_log(world: &World, process: &Process) {
 }
 
 /// Checks that a corrupt machine serves no wrong entry, and that verification detects the corruption.
-fn check_damaged(world: &World, machine: &Machine, entries: &[CommittedEntry]) {
-    let (history, id) = (&world.history, machine.id);
+fn check_damaged(world: &World, host: &Host, entries: &[CommittedEntry]) {
+    let (history, id) = (&world.history, host.id);
     // A machine that fails to start has detected the corruption.
-    let Some(process) = machine.process() else { return };
+    let Some(process) = host.process() else { return };
     let feed = process.node.feed();
     for shard in (0..SHARDS).map(ShardId) {
         let (mut after, mut told) = (LogIndex(0), Vec::new());
@@ -215,7 +215,7 @@ fn check_damaged(world: &World, machine: &Machine, entries: &[CommittedEntry]) {
             ));
         }
     }
-    if !machine.is_damaged() {
+    if !host.is_corrupt() {
         return;
     }
     process.store.writer().shutdown();

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use crate::clients::{DEADLINE, World};
 use crate::copies::{restore, same, serving};
 use crate::history::{CommittedEvent, happened};
-use crate::machine::{CLUSTER, Machine, Process, Role, SHARDS, Site};
+use crate::host::{CLUSTER, Host, Process, Role, SHARDS, Site};
 use crate::oracles::entries;
 use crate::random::SeededRandom;
 
@@ -30,7 +30,7 @@ const LATER_ROTATIONS: u128 = 24;
 /// A copy of one node's log.
 #[derive(Debug)]
 struct LogCopy {
-    machine: Arc<Machine>,
+    host: Arc<Host>,
     /// The positions that were both committed and written.
     committed: Positions,
     is_torn: bool,
@@ -50,17 +50,16 @@ impl Survivor {
     ) {
         while !world.stop.load(Ordering::Relaxed) {
             tokio::time::sleep(random.milliseconds(5, 60)).await;
-            let machine = Arc::clone(random.pick(&world.machines()));
-            let Some(process) = machine.process().filter(|_| machine.role != Role::WriteNode)
-            else {
+            let host = Arc::clone(random.pick(&world.hosts()));
+            let Some(process) = host.process().filter(|_| host.role != Role::WriteNode) else {
                 continue;
             };
             let is_torn = process.projections().status().open_transactions > 0;
             let mut copy = self.0.lock().expect("nothing panics while it holds the copy");
             let replaces = |old: &LogCopy| is_torn && (!old.is_torn || random.chance(100));
-            if copy.as_ref().is_none_or(replaces) && !machine.is_damaged() {
-                let machine = Machine::alone(Some(&machine), &site, random.split());
-                *copy = Some(LogCopy { machine, committed: committed(&process), is_torn });
+            if copy.as_ref().is_none_or(replaces) && !host.is_corrupt() {
+                let host = Host::alone(Some(&host), &site, random.split());
+                *copy = Some(LogCopy { host, committed: committed(&process), is_torn });
             }
         }
     }
@@ -73,9 +72,9 @@ impl Survivor {
         random: &SeededRandom,
     ) -> Result<usize, String> {
         let copy = self.0.lock().expect("nothing panics while it holds the copy").take();
-        let Some(LogCopy { machine, committed, .. }) = copy else { return Ok(0) };
-        let dropped = machine.convert_to_single_node(|_| Box::pin(async { Ok(()) })).await?;
-        let process = serving(&machine).await?;
+        let Some(LogCopy { host, committed, .. }) = copy else { return Ok(0) };
+        let dropped = host.convert_to_single_node(|_| Box::pin(async { Ok(()) })).await?;
+        let process = serving(&host).await?;
         write_later(&process).await?;
         let events = whole_events(&process)?;
         let reported: BTreeSet<Option<Uuid>> = dropped.iter().map(|it| it.id).collect();
@@ -90,7 +89,7 @@ impl Survivor {
         process.store.writer().shutdown();
         let report =
             verify::<Schedule>(process.store.log_store(), 5).map_err(|it| it.to_string())?;
-        machine.kill(false, |unsynced| unsynced);
+        host.kill(false, |unsynced| unsynced);
         if !report.is_sound() {
             return Err(format!("its log: {:?}", report.first_problems));
         }
@@ -118,7 +117,7 @@ async fn write_later(process: &Process) -> Result<(), String> {
     let requests = (0..LATER_ROTATIONS).map(create).collect();
     let stored = process.node.execute(requests, Metadata::default(), DEADLINE).await;
     let positions = stored.map_err(|error| format!("it rejects a write: {error}"))?.positions;
-    let is_read = crate::machine::wait_for(process, &positions, DEADLINE).await;
+    let is_read = crate::host::wait_for(process, &positions, DEADLINE).await;
     is_read.then_some(()).ok_or_else(|| "a read does not see a later write".to_owned())
 }
 

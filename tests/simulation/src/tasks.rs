@@ -16,13 +16,13 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use rotabase_raft::runtime::{self, TaskControl, TaskPermit};
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 use tokio::time::Instant;
 
 /// One run of a machine's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Incarnation {
-    pub(crate) machine: MachineId,
+    pub(crate) node_id: NodeId,
     number: u64,
 }
 
@@ -39,9 +39,9 @@ struct TasksState {
     next_task: u64,
     tasks: BTreeMap<u64, Task>,
     ready: BTreeSet<u64>,
-    lives: BTreeMap<MachineId, u64>,
+    lives: BTreeMap<NodeId, u64>,
     alive: BTreeSet<Incarnation>,
-    paused: BTreeSet<MachineId>,
+    paused: BTreeSet<NodeId>,
     waker: Option<Waker>,
     opened: Option<Instant>,
     trace: DefaultHasher,
@@ -53,7 +53,7 @@ struct TasksState {
 struct Task {
     life: Option<Incarnation>,
     waker: Option<Waker>,
-    may_go_on: bool,
+    may_continue: bool,
 }
 
 impl fmt::Debug for Tasks {
@@ -92,7 +92,7 @@ impl Tasks {
             let may = |task: &u64| {
                 let life = state.tasks.get(task).and_then(|task| task.life);
                 life.is_none_or(|life| {
-                    state.alive.contains(&life) && !state.paused.contains(&life.machine)
+                    state.alive.contains(&life) && !state.paused.contains(&life.node_id)
                 })
             };
             let (ready, kept): (BTreeSet<u64>, BTreeSet<u64>) =
@@ -108,7 +108,7 @@ impl Tasks {
             state.ready = kept.into_iter().filter(is_alive).collect();
             for id in ready {
                 let Some(task) = state.tasks.get_mut(&id) else { continue };
-                task.may_go_on = true;
+                task.may_continue = true;
                 released.extend(task.waker.take());
                 state.steps += 1;
                 id.hash(&mut state.trace);
@@ -149,11 +149,11 @@ impl Tasks {
     }
 
     /// Registers a new run of a machine's process.
-    pub(crate) fn begin_life(&self, machine: MachineId) -> Incarnation {
+    pub(crate) fn begin_life(&self, node_id: NodeId) -> Incarnation {
         let mut state = self.state();
-        let number = state.lives.entry(machine).or_default();
+        let number = state.lives.entry(node_id).or_default();
         *number += 1;
-        let life = Incarnation { machine, number: *number };
+        let life = Incarnation { node_id, number: *number };
         state.alive.insert(life);
         life
     }
@@ -162,20 +162,20 @@ impl Tasks {
     pub(crate) fn end_life(&self, life: Incarnation) {
         let mut state = self.state();
         state.alive.remove(&life);
-        state.paused.remove(&life.machine);
+        state.paused.remove(&life.node_id);
     }
 
     pub(crate) fn is_alive(&self, life: Incarnation) -> bool {
         self.state().alive.contains(&life)
     }
 
-    pub(crate) fn pause(&self, machine: MachineId) {
-        self.state().paused.insert(machine);
+    pub(crate) fn pause(&self, node_id: NodeId) {
+        self.state().paused.insert(node_id);
     }
 
-    pub(crate) fn resume(&self, machine: MachineId) {
+    pub(crate) fn resume(&self, node_id: NodeId) {
         let mut state = self.state();
-        state.paused.remove(&machine);
+        state.paused.remove(&node_id);
         if let Some(waker) = state.waker.take() {
             waker.wake();
         }
@@ -189,11 +189,11 @@ impl Tasks {
     }
 
     /// Spawns a task in a machine's current life. Does nothing if the machine is down.
-    pub(crate) fn start_on(&self, machine: MachineId, task: BoxFuture<'static, ()>) {
+    pub(crate) fn start_on(&self, node_id: NodeId, task: BoxFuture<'static, ()>) {
         let life = {
             let state = self.state();
-            let number = state.lives.get(&machine).copied().unwrap_or_default();
-            Some(Incarnation { machine, number }).filter(|life| state.alive.contains(life))
+            let number = state.lives.get(&node_id).copied().unwrap_or_default();
+            Some(Incarnation { node_id, number }).filter(|life| state.alive.contains(life))
         };
         if life.is_some() {
             self.start(life, task);
@@ -210,7 +210,7 @@ impl TaskControl for TaskOrder {
         let id = state.next_task;
         state.next_task += 1;
         let life = state.current;
-        state.tasks.insert(id, Task { life, waker: None, may_go_on: false });
+        state.tasks.insert(id, Task { life, waker: None, may_continue: false });
         drop(state);
         Box::new(OrderedTask { tasks: Arc::clone(&self.0), id, before: None })
     }
@@ -226,7 +226,7 @@ impl TaskPermit for OrderedTask {
     fn enter(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let mut state = self.tasks.state();
         let task = state.tasks.get_mut(&self.id).expect("it is there until it is dropped");
-        if std::mem::replace(&mut task.may_go_on, false) {
+        if std::mem::replace(&mut task.may_continue, false) {
             let life = task.life;
             self.before = std::mem::replace(&mut state.current, life);
             return Poll::Ready(());

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use crate::clients::{DEADLINE, failed, metadata};
 use crate::history::Answer;
-use crate::machine::{Process, wait_for};
+use crate::host::{Process, wait_for};
 use crate::random::SeededRandom;
 use rotabase_tests::isolation::{End, ForbiddenCycles, History, Operation, Transaction, Value};
 

@@ -13,7 +13,7 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_raft::placement::shard_of;
 use uuid::Uuid;
 
-use crate::machine::SHARDS;
+use crate::host::SHARDS;
 use crate::planning::move_line;
 use crate::random::SeededRandom;
 

@@ -9,10 +9,10 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_raft::stores_shard;
-use rotabase_raft::type_config::{MachineId, ReplicaId};
+use rotabase_raft::type_config::{NodeId, ReplicaId};
 
 use crate::clients::{World, read_strongly};
-use crate::machine::{LOG, Machine, Process, Role, SHARDS};
+use crate::host::{Host, LOG, Process, Role, SHARDS};
 use crate::random::SeededRandom;
 
 /// The interval at which the replicas of the write nodes are observed.
@@ -45,23 +45,23 @@ pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
 
 /// Checks until the simulation stops that no write node opens a replica again after it has deleted it.
 pub(crate) async fn watch_replicas(world: Arc<World>) {
-    let mut last_open: BTreeMap<(MachineId, ShardId), ReplicaId> = BTreeMap::new();
+    let mut last_open: BTreeMap<(NodeId, ShardId), ReplicaId> = BTreeMap::new();
     let mut deleted: BTreeSet<(ShardId, ReplicaId)> = BTreeSet::new();
     while !world.stop.load(Ordering::Relaxed) {
         tokio::time::sleep(WATCH_INTERVAL).await;
         for process in world.processes(Role::WriteNode) {
-            let machine = process.life.machine;
+            let node_id = process.life.node_id;
             for shard in (0..SHARDS).map(ShardId) {
                 if let Some(replica) = process.node.replica_id(shard) {
                     if deleted.remove(&(shard, replica)) {
-                        world.history.wrong(format!("machine {machine} opened the deleted replica {replica} of shard {shard} again"));
+                        world.history.wrong(format!("node {node_id} opened the deleted replica {replica} of shard {shard} again"));
                     }
-                    last_open.insert((machine, shard), replica);
-                } else if last_open.contains_key(&(machine, shard))
+                    last_open.insert((node_id, shard), replica);
+                } else if last_open.contains_key(&(node_id, shard))
                     && stores_shard(process.store.log_store(), shard).is_ok_and(|stores| !stores)
                 {
                     deleted.extend(
-                        last_open.remove(&(machine, shard)).map(|replica| (shard, replica)),
+                        last_open.remove(&(node_id, shard)).map(|replica| (shard, replica)),
                     );
                     world.deleted_replicas.fetch_add(1, Ordering::Relaxed);
                 }
@@ -73,7 +73,7 @@ pub(crate) async fn watch_replicas(world: Arc<World>) {
 /// Returns a shard that a write node stores without a vote, or lacks despite one.
 pub(crate) fn misplaced(process: &Process) -> Option<ShardId> {
     let misplaced = process.node.status().into_iter().find(|status| {
-        let votes = status.voters.contains(&process.life.machine);
+        let votes = status.voters.contains(&process.life.node_id);
         let has_rows = process.store.log_store().last(status.shard).is_some();
         status.stored != votes || has_rows != votes
     });
@@ -81,24 +81,24 @@ pub(crate) fn misplaced(process: &Process) -> Option<ShardId> {
 }
 
 /// Checks that a write node has the same log as `full` in the shards that it stores, and no row of any other shard.
-pub(crate) fn check(world: &World, machine: &Machine, process: &Process, full: &Process) {
-    let id = machine.id;
+pub(crate) fn check(world: &World, host: &Host, process: &Process, full: &Process) {
+    let id = host.id;
     for shard in (0..SHARDS).map(ShardId) {
         if process.node.stores(shard) {
             match (log_of(process, shard), log_of(full, shard)) {
                 (Ok(rows), Ok(expected)) if rows == expected => {}
                 _ => world.history.wrong(format!(
-                    "machine {id} has another log of shard {shard} than machine {}",
-                    full.life.machine
+                    "node {id} has another log of shard {shard} than machine {}",
+                    full.life.node_id
                 )),
             }
             continue;
         }
         for family in ["log", "index", "snapshots"] {
-            let rows = machine.disk.rows(LOG, family);
+            let rows = host.disk.rows(LOG, family);
             if rows.iter().any(|(key, _)| key.starts_with(&shard.0.to_be_bytes())) {
                 world.history.wrong(format!(
-                    "machine {id} keeps {family} rows of shard {shard}, which it does not store"
+                    "node {id} keeps {family} rows of shard {shard}, which it does not store"
                 ));
             }
         }

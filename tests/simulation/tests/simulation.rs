@@ -158,7 +158,7 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::NumberGivenTwice, 3),
     (Bug::StaleTaken, 22),
     (Bug::CommittedWhenGiven, 8),
-    (Bug::SeriesOvertakes, 67),
+    (Bug::PipelinedStatementOvertakes, 67),
     (Bug::RowLocksIgnored, 7),
     (Bug::RowLocksNotRetaken, 4),
     (Bug::DeadlockUndetected, 7),

@@ -225,12 +225,12 @@ impl Draft {
         if self.schedule.get(Table::Airplanes, registration).is_none() {
             return 0;
         }
-        let flown = self.schedule.rotations_of(registration);
-        if !flown.contains(rotation) {
-            if flown.len() > 1 {
+        let assigned = self.schedule.rotations_of(registration);
+        if !assigned.contains(rotation) {
+            if assigned.len() > 1 {
                 self.errors.insert("55000");
             }
-            for old in flown {
+            for old in assigned {
                 self.unassign(registration, old);
             }
             self.assign(registration, rotation);
@@ -266,11 +266,11 @@ impl Draft {
         let before = self.schedule.clone();
         for row in rows {
             let (registration, rotation) = (&row[&Registration], &row[&RotationId]);
-            let flown = before.rotations_of(registration);
-            if flown.contains(rotation) {
+            let assigned = before.rotations_of(registration);
+            if assigned.contains(rotation) {
                 continue;
             }
-            for older in flown {
+            for older in assigned {
                 let assignment =
                     Table::AirplaneRotations.row([registration.clone(), older.clone()]);
                 let spans = before.span(&older).zip(before.span(rotation));

@@ -48,7 +48,7 @@ fn insert(rotations: &[u8]) -> String {
     format!("INSERT INTO airplane_rotations (registration, rotation_id) VALUES {rows}")
 }
 
-const FLOWN: &str =
+const ASSIGNMENTS: &str =
     "SELECT registration, rotation, first_departure IS NOT NULL FROM airplane_rotations
     ORDER BY registration, rotation";
 
@@ -80,7 +80,7 @@ async fn airplane_rotations_supports_dml_and_constraints() {
     let error = talk.refused(&both("R2"), "23503").await;
     assert!(error.detail().unwrap().contains("(id, name)"), "{error:?}");
     talk.run(&both("R3")).await;
-    assert_eq!(talk.rows(FLOWN).await, ["D-AIZA|R1|t", "D-AIZA|R2|t", "D-AIZB|R3|t"]);
+    assert_eq!(talk.rows(ASSIGNMENTS).await, ["D-AIZA|R1|t", "D-AIZA|R2|t", "D-AIZB|R3|t"]);
 
     // Missing, ambiguous and duplicate references are rejected.
     let insert_values = |values: &str| format!("INSERT INTO airplane_rotations VALUES {values}");
@@ -125,9 +125,9 @@ async fn airplane_rotations_supports_dml_and_constraints() {
     assert_eq!(talk.rows(deleted).await, ["R3"]);
     talk.run(&format!("DELETE FROM rotations WHERE id = '{}'", id(2))).await;
     talk.run("DELETE FROM airplanes WHERE registration = 'D-AIZB'").await;
-    assert_eq!(talk.rows(FLOWN).await, ["D-AIZA|R1|t"]);
+    assert_eq!(talk.rows(ASSIGNMENTS).await, ["D-AIZA|R1|t"]);
     talk.run("TRUNCATE airplane_rotations").await;
-    assert_eq!(talk.rows(FLOWN).await, [""; 0]);
+    assert_eq!(talk.rows(ASSIGNMENTS).await, [""; 0]);
     talk.run(&insert(&[1])).await;
     talk.run("TRUNCATE rotations, legs, airplanes").await;
     assert_eq!(talk.one("SELECT count(*) FROM airplane_rotations").await, "0");
@@ -194,8 +194,8 @@ async fn conflicting_assignments_are_violations_not_errors() {
     // R4 overlaps the end of the first rotation and the start of the second.
     talk.run(&rotation(4, NOVEMBER, &[("HAM", "HAM", 17, 26)])).await;
     talk.run(&insert(&[1, 2, 4])).await;
-    let clashes = ["airplane|1|100|400|D-AIZA", "airplane|4|400|200|D-AIZA"];
-    assert_eq!(talk.rows(VIOLATIONS).await, clashes, "rotations that overlap have no step");
+    let conflicts = ["airplane|1|100|400|D-AIZA", "airplane|4|400|200|D-AIZA"];
+    assert_eq!(talk.rows(VIOLATIONS).await, conflicts, "rotations that overlap have no step");
     let detail =
         "SELECT detail FROM schedule_violations WHERE kind = 'airplane' ORDER BY 1 LIMIT 1";
     assert_eq!(
@@ -232,9 +232,9 @@ async fn airplane_shows_current_else_next_else_last_rotation() {
     talk.run_all(&start).await;
     assert_eq!(talk.one(shown).await, "");
     let before: String = talk.one("SELECT clock_timestamp()").await;
-    for (more, flown) in [(4, "4"), (1, "1"), (3, "3"), (2, "2")] {
+    for (more, assigned) in [(4, "4"), (1, "1"), (3, "3"), (2, "2")] {
         talk.run(&insert(&[more])).await;
-        assert_eq!(talk.one(shown).await, flown);
+        assert_eq!(talk.one(shown).await, assigned);
     }
     // Only the current rotation matches `rotation_id`, in a filter and in a join.
     for (number, found) in [(1, ""), (2, "D-AIZA"), (3, ""), (4, "")] {
@@ -267,11 +267,11 @@ async fn airplane_shows_current_else_next_else_last_rotation() {
     }
     // With a single rotation, UPDATE replaces it.
     talk.run("DELETE FROM airplane_rotations WHERE rotation <> 'R3'").await;
-    for (to, flown) in
+    for (to, assigned) in
         [(format!("'{}'", id(5)), "5"), ("NULL".to_owned(), ""), (format!("'{}'", id(1)), "1")]
     {
         talk.run(&set(&to)).await;
-        assert_eq!(talk.one(shown).await, flown);
+        assert_eq!(talk.one(shown).await, assigned);
     }
 }
 
@@ -283,10 +283,10 @@ async fn copy_adds_assignments_and_replaces_overlapping_ones() {
     assert_eq!(load("registration,rotation\nD-AIZA,R1\nD-AIZA,r 2\nd-aizb,R3\n").await, 3);
     assert_eq!(load(&format!("rotation_id,registration\n{},D-AIZA\n", id(3))).await, 1);
     let all = ["D-AIZA|R1|t", "D-AIZA|R2|t", "D-AIZA|R3|t", "D-AIZB|R3|t"];
-    assert_eq!(talk.rows(FLOWN).await, all);
+    assert_eq!(talk.rows(ASSIGNMENTS).await, all);
     // Loading the same row again changes nothing.
     assert_eq!(load("registration,rotation\nD-AIZA,R1\n").await, 1);
-    assert_eq!(talk.rows(FLOWN).await, all);
+    assert_eq!(talk.rows(ASSIGNMENTS).await, all);
 
     // A loaded rotation replaces one that it overlaps by at least half. R1 lasts 18 hours: R5 overlaps 8 of them, and
     // R6 overlaps 9.
@@ -304,19 +304,19 @@ async fn copy_adds_assignments_and_replaces_overlapping_ones() {
         notice.contains("\"R6\"") && notice.contains("\"R1\"") && notice.contains("D-AIZA"),
         "{notice}"
     );
-    let flown = "SELECT string_agg(rotation, ' ' ORDER BY rotation) FROM airplane_rotations WHERE registration = 'D-AIZA'";
-    assert_eq!(talk.one(flown).await, "R2 R3 R5 R6");
+    let assigned = "SELECT string_agg(rotation, ' ' ORDER BY rotation) FROM airplane_rotations WHERE registration = 'D-AIZA'";
+    assert_eq!(talk.one(assigned).await, "R2 R3 R5 R6");
     // Rotations in the same file do not replace each other.
     talk.run("DELETE FROM airplane_rotations").await;
     assert_eq!(told("D-AIZA,R1\nD-AIZA,R6"), "");
     assert_eq!(told("D-AIZA,R6\nD-AIZA,R1\nD-AIZA,R5"), "");
-    assert_eq!(talk.one(flown).await, "R1 R5 R6");
+    assert_eq!(talk.one(assigned).await, "R1 R5 R6");
     // A load with an error stores nothing.
     let error = talk.copy(copy, "registration,rotation\nD-AIZA,R2\nD-AIZA,R9\n").await.unwrap_err();
     let error = error.as_db_error().unwrap();
     assert_eq!(error.code().code(), "23503");
     assert_eq!(error.where_(), Some("COPY airplane_rotations, line 3"));
-    assert_eq!(talk.one(flown).await, "R1 R5 R6");
+    assert_eq!(talk.one(assigned).await, "R1 R5 R6");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -325,7 +325,7 @@ async fn assignments_round_trip_through_copy() {
     talk.run(&insert(&[1, 2, 3])).await;
     talk.run("INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-AIZB', 'R1')")
         .await;
-    let flown = talk.rows(FLOWN).await;
+    let assigned = talk.rows(ASSIGNMENTS).await;
     let violations = talk.rows(VIOLATIONS).await;
     let directory = tempfile::tempdir().unwrap();
     for format in ["text", "csv, header", "binary"] {
@@ -340,10 +340,10 @@ async fn assignments_round_trip_through_copy() {
             let _ =
                 writeln!(script, "\\copy {table} from '{}' with (format {format})", file(table));
         }
-        let _ = writeln!(script, "{FLOWN};\n\\echo --\n{VIOLATIONS};\nROLLBACK;");
+        let _ = writeln!(script, "{ASSIGNMENTS};\n\\echo --\n{VIOLATIONS};\nROLLBACK;");
         let out = server.psql_with(&["-v", "ON_ERROR_STOP=1", "-qAt"], &script).expect_success();
         let (rows, found) = out.split_once("--\n").unwrap();
-        assert_eq!(rows.lines().collect::<Vec<_>>(), flown, "{format}");
+        assert_eq!(rows.lines().collect::<Vec<_>>(), assigned, "{format}");
         assert_eq!(found.lines().collect::<Vec<_>>(), violations, "{format}");
     }
     // COPY with a WHERE clause.
@@ -351,7 +351,7 @@ async fn assignments_round_trip_through_copy() {
     let copy = "COPY airplane_rotations FROM STDIN (FORMAT csv) WHERE rotation = 'R1' OR registration = 'D-AIZB'";
     let rows = format!("D-AIZA,{}\nD-AIZA,R2\nD-AIZB,R2\n", id(1));
     assert_eq!(talk.copy(copy, &rows).await.unwrap(), 2);
-    assert_eq!(talk.rows(FLOWN).await, ["D-AIZA|R1|t", "D-AIZB|R2|t"]);
+    assert_eq!(talk.rows(ASSIGNMENTS).await, ["D-AIZA|R1|t", "D-AIZB|R2|t"]);
 }
 
 /// The notice of an SSIM reload counts violations between an airplane's rotations too.
@@ -423,8 +423,8 @@ async fn concurrent_assignments_to_one_airplane_are_not_lost() {
         talk.run(&format!("BEGIN; {mine}")).await;
         other.run(&format!("BEGIN; {theirs}; COMMIT")).await;
         talk.run("COMMIT").await;
-        let flown = "SELECT string_agg(rotation, ' ' ORDER BY rotation) FROM airplane_rotations";
-        assert_eq!(talk.one(flown).await, both);
+        let assigned = "SELECT string_agg(rotation, ' ' ORDER BY rotation) FROM airplane_rotations";
+        assert_eq!(talk.one(assigned).await, both);
     }
     talk.run(&format!("BEGIN; {}", insert(&[1]))).await;
     other.run(&insert(&[1])).await;

@@ -191,9 +191,9 @@ async fn assigning_conflicts_with_concurrent_changes_that_would_add_violations()
         "UPDATE legs SET departure_airport = 'HAM' WHERE flight_number = 2",
     ] {
         client.run(CLEAR).await;
-        let flown = TestLeg::new(1, ["MUC", "FRA"], [0, 60]).in_rotation("flown");
+        let assigned = TestLeg::new(1, ["MUC", "FRA"], [0, 60]).in_rotation("flown");
         let open = TestLeg::new(2, ["FRA", "MUC"], [120, 180]).in_rotation("open");
-        insert(&client, &[flown, open]).await;
+        insert(&client, &[assigned, open]).await;
         client
             .run_all(&[
                 "INSERT INTO airports (code) VALUES ('FRA')",

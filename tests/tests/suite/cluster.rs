@@ -77,7 +77,7 @@ fn roles_and_views_are_the_same_on_all_nodes() {
 }
 
 /// The time that a node waits for a new leader before it rejects a statement.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
@@ -98,7 +98,7 @@ async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
         let (unknown, refused) = (told.unknown.len(), told.refused.len());
         println!("node {victim} killed: {gap:?} at most, {unknown} unknown, {refused} refused");
         // Failover takes about a second on an idle host. No write may be rejected before the timeout.
-        let waited = gap >= PATIENCE;
+        let waited = gap >= TIMEOUT;
         assert!(refused == 0 || waited, "refused after {gap:?}: {:?}", told.reasons());
         assert!(gap < DEADLINE / 2, "writes stood still for {gap:?}");
     }

@@ -97,10 +97,10 @@ fn corrupt_projections_are_rebuilt() {
     assert!(server.terminate().success());
     let generations = std::fs::read_dir(data.join("projections")).expect("it is there");
     let directories = generations.map(|it| it.expect("an entry").path()).filter(|it| it.is_dir());
-    let damaged: Vec<PathBuf> =
+    let corrupt: Vec<PathBuf> =
         directories.filter_map(|it| tables(&it).into_iter().next()).collect();
-    assert!(!damaged.is_empty());
-    for path in &damaged {
+    assert!(!corrupt.is_empty());
+    for path in &corrupt {
         corruption(path);
     }
     let server = Server::start_on(&data, &[]);

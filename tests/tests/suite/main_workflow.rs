@@ -59,12 +59,12 @@ fn violations_appear_are_fixed_and_survive_a_kill() {
     load_tour(&server);
     assert_eq!(violations(&server), "continuity|2\ndesignator|2\nground_time|2\n");
 
-    let mended = server.psql(
+    let repaired = server.psql(
         "UPDATE legs SET departure_time = departure_time + interval '30 minutes', \
          arrival_time = arrival_time + interval '30 minutes' WHERE carrier = 'RB' AND flight_number = 145 \
          AND departure_airport = 'DEL' AND day_of_origin = '2026-11-02';",
     );
-    assert_eq!(mended.expect_success(), "UPDATE 1\n");
+    assert_eq!(repaired.expect_success(), "UPDATE 1\n");
     assert_eq!(violations(&server), "continuity|2\ndesignator|2\nground_time|1\n");
 
     let before = everything(&server);

@@ -24,7 +24,7 @@ fn later(minutes: i32, condition: &str) -> String {
 }
 
 /// Returns the flight numbers of a rotation in departure order.
-async fn flown(talk: &TestClient, rotation: &str) -> String {
+async fn assigned(talk: &TestClient, rotation: &str) -> String {
     let legs = format!(
         "SELECT string_agg(flight_number::text, ' ' ORDER BY departure_time) FROM legs WHERE rotation_id = '{rotation}'"
     );
@@ -46,7 +46,7 @@ async fn rotation_shifts_regardless_of_row_order() {
     one.run(&later(-40, &of_line)).await;
     one.run_all(&["BEGIN", &later(70, &of_line), SWAP, &later(-30, &of_line)]).await;
     assert_eq!(one.one(first).await, "2026-03-01 00:20:00");
-    assert_eq!(flown(&one, R1).await, "2 1 3 4 5 6 7 8 9 10 11 12");
+    assert_eq!(assigned(&one, R1).await, "2 1 3 4 5 6 7 8 9 10 11 12");
     // Another session may add a leg to the rotation concurrently.
     other.run(&leg(Some(R1), 50, 40, "FRA", "MUC")).await;
     one.run("COMMIT").await;
@@ -67,10 +67,10 @@ async fn one_update_swaps_legs_between_rotations() {
          WHERE rotation_id IN ('{R1}', '{R2}') AND departure_time >= '2026-03-01 03:00Z'"
     );
     one.run(&swap).await;
-    assert_eq!(flown(&one, R1).await, "1 2 3 104 105 106");
-    assert_eq!(flown(&one, R2).await, "101 102 103 4 5 6");
+    assert_eq!(assigned(&one, R1).await, "1 2 3 104 105 106");
+    assert_eq!(assigned(&one, R2).await, "101 102 103 4 5 6");
     one.run_all(&["BEGIN", &swap, "COMMIT"]).await;
-    assert_eq!(flown(&one, R1).await, "1 2 3 4 5 6");
+    assert_eq!(assigned(&one, R1).await, "1 2 3 4 5 6");
     // The highest returned version is the rotation's final version.
     let returned = one.rows(&format!("{swap} RETURNING rotation_id, version")).await;
     assert_eq!(returned.len(), 6);
@@ -90,7 +90,7 @@ async fn two_legs_swap_their_times_and_keep_one_history() {
     let before = one.one("SELECT id, revision FROM legs WHERE flight_number = 1").await;
     let (id, _) = before.split_once('|').unwrap();
     one.run(SWAP).await;
-    assert_eq!(flown(&one, R1).await, "2 1 3");
+    assert_eq!(assigned(&one, R1).await, "2 1 3");
     assert_eq!(
         one.one("SELECT id, revision FROM legs WHERE flight_number = 1").await,
         format!("{id}|2")
@@ -110,7 +110,7 @@ async fn two_legs_swap_their_times_and_keep_one_history() {
     }
     // Swapping also works repeatedly within a transaction.
     one.run_all(&["BEGIN", SWAP, SWAP, SWAP, "COMMIT"]).await;
-    assert_eq!(flown(&one, R1).await, "1 2 3");
+    assert_eq!(assigned(&one, R1).await, "1 2 3");
 }
 
 #[tokio::test]
@@ -127,10 +127,10 @@ async fn overlap_error_shows_the_new_times() {
         "{detail}"
     );
     one.refused(&later(30, "flight_number IN (1, 2)"), "23P01").await;
-    assert_eq!(flown(&one, R1).await, "1 2 3 4");
+    assert_eq!(assigned(&one, R1).await, "1 2 3 4");
     one.run("UPDATE legs SET day_of_origin = day_of_origin + 1, flight_number = flight_number + 20, suffix = 'X' \
         WHERE flight_number < 100").await;
-    assert_eq!(flown(&one, R1).await, "21 22 23 24");
+    assert_eq!(assigned(&one, R1).await, "21 22 23 24");
 }
 
 #[tokio::test]

@@ -117,7 +117,7 @@ async fn pipelined_read_sees_earlier_writes() {
 }
 
 /// The number of statements that the client keeps in flight.
-const UNDER_WAY: usize = 64;
+const IN_FLIGHT: usize = 64;
 
 #[test]
 fn kill_leaves_a_prefix_of_pipelined_statements() {
@@ -143,7 +143,7 @@ fn kill_leaves_a_prefix_of_pipelined_statements() {
             let (client, add, rotations) = (&client, &add, &rotations);
             let mut answers = futures::stream::iter(runs)
                 .map(|it| async move { run(client, &add[it.rotation], rotations, &it).await })
-                .buffered(UNDER_WAY);
+                .buffered(IN_FLIGHT);
             let mut acknowledged = 0;
             while let Some("1") = answers.next().await.as_deref() {
                 acknowledged += 1;

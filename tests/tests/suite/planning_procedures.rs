@@ -32,7 +32,7 @@ fn id(number: u32) -> String {
     format!("00000000-0000-4000-9000-{number:012}")
 }
 
-async fn flown() -> (Server, TestClient) {
+async fn assigned() -> (Server, TestClient) {
     let server = Server::start();
     let legs: String = LEGS
         .iter()
@@ -60,7 +60,7 @@ async fn delays(talk: &TestClient) -> Vec<i64> {
 
 #[tokio::test]
 async fn delay_propagates_only_as_ground_times_require() {
-    let (server, talk) = flown().await;
+    let (server, talk) = assigned().await;
     // The ground times are 60 minutes in MUC (25 required), 60 in FRA (30 required), and 50 before the next rotation.
     for (by, expected) in [
         ("35 minutes", [35, 0, 0, 0, 0]),
@@ -92,7 +92,7 @@ async fn delay_propagates_only_as_ground_times_require() {
 
 #[tokio::test]
 async fn planning_procedures_enforce_rules_and_privileges() {
-    let (_server, talk) = flown().await;
+    let (_server, talk) = assigned().await;
     let overlap =
         talk.refused(&format!("CALL delay_leg('{}', '-90 minutes')", id(2)), "23P01").await;
     assert!(overlap.detail().is_some_and(|it| it.contains("LH1/02NOV26 FRA-MUC")), "{overlap:?}");
@@ -204,7 +204,7 @@ async fn onward_flights_of_a_file_are_linked_first() {
 
 #[tokio::test]
 async fn open_rotations_are_assigned_to_available_airplanes() {
-    let (server, talk) = flown().await;
+    let (server, talk) = assigned().await;
     talk.run("DELETE FROM airplane_rotations WHERE rotation = 'R2'").await;
     talk.run("INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-AIZB', '744')").await;
     for (number, ty, airports, minutes) in [

@@ -392,6 +392,6 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     });
     let count = "SET rotabase.consistency = eventual; SELECT count(*) FROM rotations WHERE name LIKE 'new%';";
     assert_eq!(replica.psql_with(&["-At"], count).expect_success(), "SET\n0\n");
-    let anew = world.replica("anew", &[&primary]);
-    assert_eq!(shown(&anew), shown(&primary));
+    let rebuilt = world.replica("anew", &[&primary]);
+    assert_eq!(shown(&rebuilt), shown(&primary));
 }

@@ -307,9 +307,9 @@ fn fully_deleted_schedule_reloads_in_full() {
     // Some legs remain, so the deleted ones count as cancelled by planners and are not reloaded.
     server.psql(&copy).expect_success();
     assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "10\n");
-    let in_block =
+    let in_transaction =
         format!("BEGIN;\n\\copy ssim from '{}' with (overwrite)\nROLLBACK;\n", path.display());
-    let printed = server.psql(&in_block);
+    let printed = server.psql(&in_transaction);
     assert!(printed.err.contains("20 legs: 10 new, 0 re-timed"), "{}", printed.err);
     assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "10\n");
     let filed =

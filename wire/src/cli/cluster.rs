@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use rotabase_engine::position::ShardId;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ClusterStatus, ask};
 use rotabase_raft::net::Security;
-use rotabase_raft::type_config::MachineId;
+use rotabase_raft::type_config::NodeId;
 
 use super::error::CliError;
 use super::{print, runtime};
@@ -105,15 +105,15 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     let question = match arguments.command {
         ClusterCommand::Add => return print(&how_to_add(&peer)),
         ClusterCommand::Status => AdminRequest::Status,
-        ClusterCommand::Remove { node } => AdminRequest::Remove(MachineId(node)),
+        ClusterCommand::Remove { node } => AdminRequest::Remove(NodeId(node)),
         ClusterCommand::TransferLeader { shard, node } => {
-            AdminRequest::Transfer(ShardId(shard), MachineId(node))
+            AdminRequest::Transfer(ShardId(shard), NodeId(node))
         }
         ClusterCommand::Voters { voters } => AdminRequest::Voters(voters),
-        ClusterCommand::Drain { node, .. } => AdminRequest::Drain(MachineId(node)),
-        ClusterCommand::Undrain { node, .. } => AdminRequest::Restore(MachineId(node)),
+        ClusterCommand::Drain { node, .. } => AdminRequest::Drain(NodeId(node)),
+        ClusterCommand::Undrain { node, .. } => AdminRequest::Restore(NodeId(node)),
         ClusterCommand::MoveShard { shard, from, to, .. } => {
-            AdminRequest::Move { shard: ShardId(shard), from: MachineId(from), to: MachineId(to) }
+            AdminRequest::Move { shard: ShardId(shard), from: NodeId(from), to: NodeId(to) }
         }
     };
     let waits = match arguments.command {
@@ -179,30 +179,30 @@ fn how_to_add(peer: &str) -> String {
 fn describe(status: &ClusterStatus) -> Vec<String> {
     let mut lines = vec![format!(
         "cluster {}, {} voters per shard, as seen by node {}",
-        status.cluster, status.voters, status.machine
+        status.cluster, status.voters, status.node_id
     )];
     if status.removed {
-        lines.push(format!("node {} was removed from the cluster", status.machine));
+        lines.push(format!("node {} was removed from the cluster", status.node_id));
     }
     let header = ("node", "address", "state", "leads", "votes");
     let (node, address, state, leads, votes) = header;
     lines.push(format!("{node:>5}  {address:<24} {state:<13} {leads:>6} {votes:>6}  type"));
     for member in &status.members {
-        let leads = |leader: &rotabase_raft::type_config::Machine| leader.id == member.machine;
+        let leads = |leader: &rotabase_raft::type_config::NodeAddress| leader.id == member.node_id;
         let led =
             status.shards.iter().filter(|shard| shard.leader.as_ref().is_some_and(leads)).count();
-        let votes = status.shards.iter().filter(|it| it.voters.contains(&member.machine)).count();
+        let votes = status.shards.iter().filter(|it| it.voters.contains(&member.node_id)).count();
         let state = match (member.connected, member.draining) {
             (false, _) => "unreachable",
             (true, true) => "draining",
             (true, false) => "connected",
         };
-        let (node, address, node_type) = (member.machine, &member.address, member.node_type);
+        let (node, address, node_type) = (member.node_id, &member.address, member.node_type);
         lines
             .push(format!("{node:>5}  {address:<24} {state:<13} {led:>6} {votes:>6}  {node_type}"));
     }
-    let list = |machines: &Vec<MachineId>| {
-        let sorted: std::collections::BTreeSet<_> = machines.iter().collect();
+    let list = |node_ids: &Vec<NodeId>| {
+        let sorted: std::collections::BTreeSet<_> = node_ids.iter().collect();
         sorted.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     };
     let header = ("shard", "leader", "term", "last", "voters", "learners");

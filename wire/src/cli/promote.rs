@@ -48,7 +48,7 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
                 format!("\"{}\" belongs to a cluster member: use rotabase recover", data.display());
             return Err(CliError::Directory(message));
         }
-        SurvivorKind::Alone => return Err(already_a_database(&data)),
+        SurvivorKind::SingleNode => return Err(already_a_database(&data)),
     }
     let archive = required_archive(&data, &survivor, arguments.backup.as_deref())?;
     print_data_loss(&survivor, "the upstream node")?;
@@ -71,7 +71,7 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
                 format!("\"{}\" belongs to a read replica: use rotabase promote", data.display());
             return Err(CliError::Directory(message));
         }
-        SurvivorKind::Alone => return Err(already_a_database(&data)),
+        SurvivorKind::SingleNode => return Err(already_a_database(&data)),
     }
     let archive = required_archive(&data, &survivor, None)?;
     print_data_loss(&survivor, "other members")?;

@@ -35,7 +35,7 @@ impl<S: SessionApi> Connection<S> {
         if self.watches_each()
             || prepared.columns.is_some()
             || !self.link.input.has_more_than_sync()
-            || !self.session.takes_series(prepared)
+            || !self.session.can_pipeline(prepared)
         {
             return runs;
         }
@@ -117,7 +117,7 @@ impl<S: SessionApi> Connection<S> {
         let mut number = 0_usize;
         while !runs.is_empty() {
             let results = {
-                let executed = self.session.execute_series(prepared, &mut runs);
+                let executed = self.session.execute_pipelined(prepared, &mut runs);
                 self.link.drive(pin!(executed)).await
             };
             for result in results {

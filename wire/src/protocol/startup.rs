@@ -175,9 +175,9 @@ fn parse(version: u32, mut body: Body<'_>) -> Result<StartupPacket, SqlError> {
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     // 3.1 was never specified.
-    let spoken = if minor >= PROTOCOL_MINOR_NEWEST { PROTOCOL_MINOR_NEWEST } else { 0 };
+    let accepted = if minor >= PROTOCOL_MINOR_NEWEST { PROTOCOL_MINOR_NEWEST } else { 0 };
     let mut packet =
-        StartupPacket { minor: spoken, negotiate: minor != spoken, ..StartupPacket::default() };
+        StartupPacket { minor: accepted, negotiate: minor != accepted, ..StartupPacket::default() };
     loop {
         let name = body.text()?;
         if name.is_empty() {
@@ -286,11 +286,11 @@ mod tests {
 
     #[test]
     fn unsupported_minor_version_is_negotiated_down() {
-        for (asked, spoken, negotiated) in
+        for (asked, accepted, negotiated) in
             [(0, 0, false), (1, 0, true), (2, 2, false), (9999, 2, true)]
         {
             let packet = packet(asked, &["user", "anna"]).unwrap();
-            assert_eq!((packet.minor, packet.negotiate), (spoken, negotiated));
+            assert_eq!((packet.minor, packet.negotiate), (accepted, negotiated));
         }
         assert!(packet(0, &["user", "a", "_pq_.x", "1"]).unwrap().negotiate);
     }

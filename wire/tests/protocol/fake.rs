@@ -319,11 +319,11 @@ impl SessionApi for FakeSession {
         self.run(&prepared.statement, &parameters).await
     }
 
-    fn takes_series(&self, prepared: &Arc<Prepared<String>>) -> bool {
+    fn can_pipeline(&self, prepared: &Arc<Prepared<String>>) -> bool {
         prepared.statement.contains("series")
     }
 
-    async fn execute_series(
+    async fn execute_pipelined(
         &mut self,
         prepared: &Arc<Prepared<String>>,
         runs: &mut VecDeque<Vec<Datum>>,

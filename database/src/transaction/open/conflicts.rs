@@ -84,12 +84,12 @@ impl CommitRequest {
                 return Ok(Some(Conflict::Aggregate(*id)));
             }
             let since = newest.since(id, base, events.iter().copied().filter_map(Event::leg_id))?;
-            let is_flown = |event: &Event| {
+            let is_assignment = |event: &Event| {
                 matches!(event, Event::RotationAssigned { .. } | Event::RotationUnassigned { .. })
             };
             let one = events.into_iter().find(|it| {
                 is_overtaken([*it].into_iter(), &since, base)
-                    || (is_flown(it) && !self.adds_rotations && since.has_itself_changed(base))
+                    || (is_assignment(it) && !self.adds_rotations && since.has_itself_changed(base))
             });
             if let Some(event) = one {
                 let of_leg = event.leg_id().map(Conflict::Leg);

@@ -6,7 +6,7 @@ use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::exec::operators::scan::Source;
 use crate::plan::{Expr, references, walk};
-use crate::relation::Access;
+use crate::relation::AccessPath;
 
 use super::request::{Demand, Search};
 use super::rows::SearchRows;
@@ -84,7 +84,7 @@ impl DirectSearch {
     }
 
     /// Records that the plan has read `rows` stored rows from a range.
-    pub(crate) fn note_miss(&self, access: &Access, rows: usize, env: &Env<'_>) {
+    pub(crate) fn note_miss(&self, access: &AccessPath, rows: usize, env: &Env<'_>) {
         self.search.note_miss(access, rows, env);
     }
 }

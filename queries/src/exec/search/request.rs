@@ -12,7 +12,7 @@ use crate::plan::{Expr, walk};
 use crate::projection::packed::{
     KEY, Matches, Order, OrderKey, Predicate, Query, Scalar, Test, View,
 };
-use crate::relation::{Access, Bound, Relation};
+use crate::relation::{AccessPath, Bound, Relation};
 
 use super::legs::VERSION;
 use super::terms::{Term, compared, recognise};
@@ -106,7 +106,7 @@ impl Search {
     /// must read stored rows instead.
     pub(crate) fn query(
         &self,
-        accesses: &VecDeque<Access>,
+        accesses: &VecDeque<AccessPath>,
         demand: Demand,
         env: &Env<'_>,
     ) -> Option<Query> {
@@ -115,8 +115,10 @@ impl Search {
             predicates.push(term.predicate(env)?);
         }
         let (planned, backward) = match accesses.front() {
-            Some(Access::Index { index, backward, .. }) => (self.index_columns(*index), *backward),
-            Some(Access::Full) | None => (&[][..], false),
+            Some(AccessPath::Index { index, backward, .. }) => {
+                (self.index_columns(*index), *backward)
+            }
+            Some(AccessPath::Full) | None => (&[][..], false),
         };
         let planned = planned.iter().chain([&KEY]);
         let keys = self.sort.iter().copied().chain(planned.map(|it| OrderKey::new(*it, backward)));
@@ -142,7 +144,7 @@ impl Search {
     }
 
     /// Reports `rows` stored rows that were read from a range. Lookups gain too little to justify updating the table.
-    pub(super) fn note_miss(&self, access: &Access, rows: usize, env: &Env<'_>) {
+    pub(super) fn note_miss(&self, access: &AccessPath, rows: usize, env: &Env<'_>) {
         if !self.is_lookup(access) {
             self.relation.note_unpacked_read(&env.statement.context, rows + PROBE_ROWS);
         }
@@ -153,18 +155,18 @@ impl Search {
     }
 
     /// Converts the ranges of one index to predicates.
-    fn ranges(&self, accesses: &VecDeque<Access>) -> Option<Vec<Predicate>> {
+    fn ranges(&self, accesses: &VecDeque<AccessPath>) -> Option<Vec<Predicate>> {
         let Some(first) = accesses.front() else { return Some(vec![Predicate::Any(Vec::new())]) };
         let mut predicates = Vec::with_capacity(self.terms.len() + 3);
-        let Access::Index { index, prefix, lower, upper, .. } = first else {
+        let AccessPath::Index { index, prefix, lower, upper, .. } = first else {
             return Some(predicates);
         };
         let columns = self.index_columns(*index);
         // Several ranges are those of a key list. They differ only in the last value of their prefixes.
         for (position, (column, value)) in columns.iter().zip(prefix).enumerate() {
-            let key = |access: &Access| match access {
-                Access::Index { prefix, .. } => Scalar::of(prefix.get(position)?),
-                Access::Full => None,
+            let key = |access: &AccessPath| match access {
+                AccessPath::Index { prefix, .. } => Scalar::of(prefix.get(position)?),
+                AccessPath::Full => None,
             };
             let test = match accesses.len() {
                 1 => compared(Comparison::Equal, value)?,
@@ -188,8 +190,8 @@ impl Search {
     }
 
     /// Returns whether a range has a value for each index column, so that it finds about one row.
-    fn is_lookup(&self, access: &Access) -> bool {
-        matches!(access, Access::Index { index, prefix, .. } if prefix.len() == self.index_columns(*index).len())
+    fn is_lookup(&self, access: &AccessPath) -> bool {
+        matches!(access, AccessPath::Index { index, prefix, .. } if prefix.len() == self.index_columns(*index).len())
     }
 }
 
@@ -198,7 +200,7 @@ impl ViewSource {
     pub(crate) fn view(
         &mut self,
         search: &Search,
-        accesses: &VecDeque<Access>,
+        accesses: &VecDeque<AccessPath>,
         demand: Demand,
         env: &Env<'_>,
     ) -> Result<Option<Arc<View>>> {
@@ -211,7 +213,7 @@ impl ViewSource {
         let effort = match first {
             _ if demand.is_brief && search.is_lookup(first) => 0,
             _ if demand.is_brief => RANGE_EFFORT,
-            Access::Full if reads_all || search.is_filtered => usize::MAX,
+            AccessPath::Full if reads_all || search.is_filtered => usize::MAX,
             _ if search.is_lookup(first) => (missed - PROBE_ROWS) * EFFORT_PER_STORED_ROW,
             _ => RANGE_EFFORT + missed * EFFORT_PER_STORED_ROW,
         };
@@ -234,7 +236,7 @@ impl ViewSource {
     pub(crate) fn note_miss(
         &mut self,
         search: &Search,
-        access: &Access,
+        access: &AccessPath,
         rows: usize,
         env: &Env<'_>,
     ) {

@@ -7,7 +7,7 @@ use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::exec::{BATCH_ROWS, Batch};
 use crate::projection::packed::Matches;
-use crate::relation::Access;
+use crate::relation::AccessPath;
 use crate::types::Datum;
 
 use super::legs::LegReader;
@@ -28,7 +28,7 @@ impl SearchRows {
     pub(crate) fn start(
         &mut self,
         search: &Search,
-        accesses: &VecDeque<Access>,
+        accesses: &VecDeque<AccessPath>,
         demand: Demand,
         env: &Env<'_>,
     ) -> Result<bool> {

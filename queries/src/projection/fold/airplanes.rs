@@ -32,9 +32,9 @@ impl<R: WriteRows> Fold<R> {
         self.rows.put(Key::airplane(registration), &after.encode());
         let minimums = (before.minimum_ground_time, after.minimum_ground_time);
         if minimums.0 != minimums.1 {
-            for flown in assignments_of(&self.rows, registration)? {
+            for assigned in assignments_of(&self.rows, registration)? {
                 let (was, is) = (Some(minimums.0), Some(minimums.1));
-                self.set_rotation_airplane(flown.rotation, registration, was, is)?;
+                self.set_rotation_airplane(assigned.rotation, registration, was, is)?;
             }
             self.mark_airplane_due(registration);
         }
@@ -45,8 +45,8 @@ impl<R: WriteRows> Fold<R> {
         if self.airplane(registration)?.is_none() {
             return Ok(());
         }
-        for flown in assignments_of(&self.rows, registration)? {
-            self.unassign_rotation(registration, flown.rotation)?;
+        for assigned in assignments_of(&self.rows, registration)? {
+            self.unassign_rotation(registration, assigned.rotation)?;
         }
         self.rows.delete(Key::airplane(registration));
         self.count(Count::Airplanes, -1);
@@ -61,8 +61,8 @@ impl<R: WriteRows> Fold<R> {
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
         // `Fold::settle` fills in `ends` and `is_taken` later.
-        let flown = AssignedRotation { registration, rotation, ends: None, is_taken: false };
-        self.rows.put(flown.key(), &flown.encode());
+        let assigned = AssignedRotation { registration, rotation, ends: None, is_taken: false };
+        self.rows.put(assigned.key(), &assigned.encode());
         self.count(Count::AirplaneRotations, 1);
         self.mark_rotation_due(rotation);
         let minimum = Some(row.minimum_ground_time);

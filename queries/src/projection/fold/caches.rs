@@ -12,7 +12,7 @@ use super::{AirplaneCache, AssignmentCache, Fold, LegOrderCache};
 pub struct FoldCaches {
     airplanes: AirplaneCache,
     orders: LegOrderCache,
-    flown: AssignmentCache,
+    assignments: AssignmentCache,
     lookups: FxHashMap<RotationId, usize>,
 }
 
@@ -21,21 +21,21 @@ impl FoldCaches {
     pub fn bytes(&self) -> usize {
         const ROTATION_BYTES: usize = 96;
         let rotations = self.airplanes.by_rotation.len() + self.lookups.len();
-        self.orders.bytes() + self.flown.bytes() + rotations * ROTATION_BYTES
+        self.orders.bytes() + self.assignments.bytes() + rotations * ROTATION_BYTES
     }
 }
 
 impl<R: WriteRows> Fold<R> {
     /// Creates a fold that continues from the state in `rows`, which `caches` must match.
     pub(crate) fn resume(rows: R, caches: FoldCaches) -> Self {
-        let FoldCaches { airplanes, orders, flown, lookups } = caches;
-        Self { airplanes, orders, flown, lookups, ..Self::new(rows) }
+        let FoldCaches { airplanes, orders, assignments, lookups } = caches;
+        Self { airplanes, orders, assignments, lookups, ..Self::new(rows) }
     }
 
     /// Settles the fold, and returns its rows and the caches that match them.
     pub(crate) fn suspend(mut self) -> Result<(R, FoldCaches)> {
         self.settle()?;
-        let Self { rows, airplanes, orders, flown, lookups, .. } = self;
-        Ok((rows, FoldCaches { airplanes, orders, flown, lookups }))
+        let Self { rows, airplanes, orders, assignments, lookups, .. } = self;
+        Ok((rows, FoldCaches { airplanes, orders, assignments, lookups }))
     }
 }

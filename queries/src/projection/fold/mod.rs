@@ -15,10 +15,10 @@
 //! designator is checked against a stored count of its legs.
 
 mod airplanes;
+mod assignment_cache;
 mod bulk;
 pub(super) mod caches;
 pub(crate) mod designators;
-mod flown;
 mod legs;
 mod minimums;
 mod order;
@@ -40,7 +40,7 @@ use super::count::{COUNTS, Count};
 use super::key::Key;
 use super::row::{AirportRow, LegOwner, RotationRow, corrupted};
 use super::rows::{Result, WriteRows};
-use flown::AssignmentCache;
+use assignment_cache::AssignmentCache;
 use order::LegOrderCache;
 use steps::PendingRecomputation;
 
@@ -76,7 +76,7 @@ pub(crate) struct Fold<R> {
     airplanes: AirplaneCache,
     rotations: FxHashMap<RotationId, RotationRow>,
     orders: LegOrderCache,
-    flown: AssignmentCache,
+    assignments: AssignmentCache,
     remembers_orders: bool,
     // The number of neighbour lookups in each rotation whose legs are not cached.
     lookups: FxHashMap<RotationId, usize>,
@@ -97,7 +97,7 @@ impl<R: WriteRows> Fold<R> {
             airplanes: AirplaneCache::default(),
             rotations: FxHashMap::default(),
             orders: LegOrderCache::default(),
-            flown: AssignmentCache::default(),
+            assignments: AssignmentCache::default(),
             remembers_orders: false,
             lookups: FxHashMap::default(),
             departure_lookups: 0,

@@ -56,9 +56,9 @@ impl<R: WriteRows> Fold<R> {
         }
         self.change_airplane(registration, |row| *row = then)?;
         let mut missing: BTreeSet<RotationId> = rotations.into_iter().collect();
-        for flown in assignments_of(&self.rows, registration)? {
-            if !missing.remove(&flown.rotation) {
-                self.unassign_rotation(registration, flown.rotation)?;
+        for assigned in assignments_of(&self.rows, registration)? {
+            if !missing.remove(&assigned.rotation) {
+                self.unassign_rotation(registration, assigned.rotation)?;
             }
         }
         missing.into_iter().try_for_each(|rotation| self.assign_rotation(registration, rotation))

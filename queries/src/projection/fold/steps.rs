@@ -17,7 +17,7 @@ use super::super::key::{Key, table};
 use super::super::row::{RotationLeg, corrupted};
 use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
-use super::flown::{AirplaneSteps, ViolationChange};
+use super::assignment_cache::{AirplaneSteps, ViolationChange};
 
 /// The airplanes and rotations to recompute in the next [`Fold::settle`].
 #[derive(Debug, Default)]
@@ -47,7 +47,7 @@ impl<R: WriteRows> Fold<R> {
 
     /// Records that an assignment was deleted.
     pub(super) fn mark_unassigned(&mut self, registration: Registration, rotation: RotationId) {
-        self.flown.update(registration, rotation, None);
+        self.assignments.update(registration, rotation, None);
         self.due.airplanes.entry(registration).or_default();
         self.mark_rotation_due(rotation);
     }
@@ -101,9 +101,9 @@ impl<R: WriteRows> Fold<R> {
             };
             for (place, (registration, _)) in self.airplanes_of(rotation)?.into_iter().enumerate() {
                 let is_taken = place > 0;
-                let flown = AssignedRotation { registration, rotation, ends, is_taken };
-                self.rows.put(flown.key(), &flown.encode());
-                self.flown.update(registration, rotation, Some(flown));
+                let assigned = AssignedRotation { registration, rotation, ends, is_taken };
+                self.rows.put(assigned.key(), &assigned.encode());
+                self.assignments.update(registration, rotation, Some(assigned));
                 airplanes.entry(registration).or_default();
             }
         }
@@ -130,7 +130,7 @@ impl<R: WriteRows> Fold<R> {
     /// cached airplane is rechecked only around its changed assignments.
     fn settle_airplane(&mut self, registration: Registration, checks_all: bool) -> Result<()> {
         let list = Key::steps_of(registration);
-        let cached = self.flown.take(registration);
+        let cached = self.assignments.take(registration);
         let checks_all = checks_all || cached.is_none();
         let mut steps = match cached {
             Some(steps) => steps,
@@ -162,7 +162,7 @@ impl<R: WriteRows> Fold<R> {
                 }
             }
         }
-        self.flown.remember(registration, steps);
+        self.assignments.remember(registration, steps);
         Ok(())
     }
 }

@@ -44,8 +44,8 @@ pub(crate) fn verify(
     }
     for row in all(rows, table::AIRPLANES, AirplaneRow::decode)? {
         let registration = row.registration;
-        let flown = assignments_of(rows, registration)?;
-        let rotations = flown.iter().map(|it| it.rotation).collect();
+        let assigned = assignments_of(rows, registration)?;
+        let rotations = assigned.iter().map(|it| it.rotation).collect();
         let airplane = AirplaneWithRotations { row, rotations };
         others.insert(
             Subject::Airplane(registration),

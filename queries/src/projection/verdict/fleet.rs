@@ -123,9 +123,9 @@ impl Fleet {
                 changed.push(Subject::Airplane(registration));
             } else if let Some(row) = histories.snapshot.airplane(registration)? {
                 airplane.minimum = Timeline::constant(row.minimum_ground_time);
-                let flown = Range::prefix(Key::assignments_of(registration));
-                histories.scan(flown, AssignedRotation::decode, |flown| {
-                    airplane.assignments.insert(flown.rotation, Timeline::constant(true));
+                let assigned = Range::prefix(Key::assignments_of(registration));
+                histories.scan(assigned, AssignedRotation::decode, |assigned| {
+                    airplane.assignments.insert(assigned.rotation, Timeline::constant(true));
                     self.memory.grow(ASSIGNMENT_BYTES)
                 })?;
             }

@@ -243,9 +243,9 @@ impl Comparison<'_> {
         for registration in airplanes {
             self.change_view.histories.limits.check()?;
             for side in Side::BOTH {
-                let mut flown =
+                let mut assigned =
                     self.fleet.airplane(*registration).rotations(self.change_view.probe(side));
-                flown.try_for_each(|rotation| rotations.insert(rotation))?;
+                assigned.try_for_each(|rotation| rotations.insert(rotation))?;
             }
         }
         Ok(rotations.ids)
@@ -254,17 +254,17 @@ impl Comparison<'_> {
     fn check_airplane(&mut self, registration: Registration, side: Side) -> Result<()> {
         let (airplane, mut probe) =
             (self.fleet.airplane(registration), self.change_view.probe(side));
-        let flown = airplane.rotations(probe).map(|rotation| {
+        let assigned = airplane.rotations(probe).map(|rotation| {
             let ends = self.ends.get(&rotation).and_then(|ends| ends[side]);
             // `check_rotation` reports rotations that have several airplanes.
             AssignedRotation { registration, rotation, ends, is_taken: false }
         });
-        let flown: Vec<AssignedRotation> = flown.collect();
+        let assigned: Vec<AssignedRotation> = assigned.collect();
         let mut memory = self.change_view.histories.limits.reservation();
-        memory.grow(flown.len() * STEP_BYTES)?;
+        memory.grow(assigned.len() * STEP_BYTES)?;
         let minimum = probe.read(Some(&airplane.minimum));
         let mut airport = |code| Ok(Some(self.airports.minimum(code, &mut probe)));
-        for (key, value) in check_rotations(registration, minimum, flown, &mut airport)? {
+        for (key, value) in check_rotations(registration, minimum, assigned, &mut airport)? {
             let finding = Finding::decode(&key, &value)?;
             let departure = match finding {
                 Finding::Continuity(_) | Finding::GroundTime(_) => Fields(&key[17..]).int8()?,

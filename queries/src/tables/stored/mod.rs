@@ -24,7 +24,7 @@ use crate::column::{ColumnKind, ColumnSource};
 use crate::error::{Result, SqlError};
 use crate::exec::{BATCH_ROWS, ExecContext};
 use crate::readers::{PARALLEL_ROWS_MIN, readers};
-use crate::relation::{Access, Bound, Relation, RelationSchema, RowScan};
+use crate::relation::{AccessPath, Bound, Relation, RelationSchema, RowScan};
 use crate::statistics::TableStatistics;
 use crate::statistics::samples::{Decode, SampledTable, Samples};
 use crate::types::{Datum, Interval};
@@ -151,7 +151,7 @@ pub(crate) trait Projected: Debug + Send + Sync {
     fn scan(
         &self,
         snapshot: &Snapshot,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>>;
 
@@ -160,7 +160,7 @@ pub(crate) trait Projected: Debug + Send + Sync {
         &self,
         snapshot: &Snapshot,
         _: UtcTime,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         self.scan(snapshot, access, columns)
@@ -198,7 +198,7 @@ pub(crate) trait Projected: Debug + Send + Sync {
     fn note_unpacked_read(&self, _: &ExecContext, _rows: usize) {}
 
     /// See [`Relation::finds_more`].
-    fn finds_more(&self, _: &Snapshot, _access: &Access, _entries: u64) -> Result<bool> {
+    fn finds_more(&self, _: &Snapshot, _access: &AccessPath, _entries: u64) -> Result<bool> {
         Ok(false)
     }
 
@@ -232,7 +232,7 @@ impl<P: Projected> Relation for P {
     fn scan(
         &self,
         context: &ExecContext,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         Projected::scan_at(self, &context.snapshot, began(context), access, columns)
@@ -269,7 +269,7 @@ impl<P: Projected> Relation for P {
         Projected::note_unpacked_read(self, context, rows);
     }
 
-    fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
+    fn finds_more(&self, context: &ExecContext, access: &AccessPath, entries: u64) -> Result<bool> {
         Projected::finds_more(self, &context.snapshot, access, entries)
     }
 
@@ -311,7 +311,7 @@ impl<T: Table> Projected for TableRelation<T> {
     fn scan(
         &self,
         snapshot: &Snapshot,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let newest = UtcTime(snapshot.newest().microseconds());
@@ -322,7 +322,7 @@ impl<T: Table> Projected for TableRelation<T> {
         &self,
         snapshot: &Snapshot,
         instant: UtcTime,
-        access: &Access,
+        access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         if is_whole_table(access)
@@ -331,7 +331,7 @@ impl<T: Table> Projected for TableRelation<T> {
             return Ok(Box::new(scan));
         }
         let (layout, rest, direction) = match access {
-            Access::Full => {
+            AccessPath::Full => {
                 let layout = &T::indexes()[0];
                 let all = Range::prefix(Key::table(layout.table));
                 let large = self.estimates.get(T::COUNT) >= PARALLEL_ROWS_MIN;
@@ -341,7 +341,7 @@ impl<T: Table> Projected for TableRelation<T> {
                 };
                 (layout, rest, Direction::Forward)
             }
-            Access::Index { index, prefix, lower, upper, backward } => {
+            AccessPath::Index { index, prefix, lower, upper, backward } => {
                 let layout = &T::indexes()[*index];
                 let unique = self.schema.indexes[*index].unique;
                 let direction = if *backward { Direction::Backward } else { Direction::Forward };
@@ -411,8 +411,8 @@ impl<T: Table> Projected for TableRelation<T> {
         }
     }
 
-    fn finds_more(&self, snapshot: &Snapshot, access: &Access, entries: u64) -> Result<bool> {
-        let Access::Index { index, prefix, lower, upper, .. } = access else {
+    fn finds_more(&self, snapshot: &Snapshot, access: &AccessPath, entries: u64) -> Result<bool> {
+        let AccessPath::Index { index, prefix, lower, upper, .. } = access else {
             return Ok(snapshot.count(T::COUNT)? > entries);
         };
         let layout = &T::indexes()[*index];
@@ -452,10 +452,10 @@ impl<T: Table> Projected for TableRelation<T> {
 }
 
 /// Returns whether an access reads all rows, in ascending order of the primary key or in any order.
-fn is_whole_table(access: &Access) -> bool {
+fn is_whole_table(access: &AccessPath) -> bool {
     match access {
-        Access::Full => true,
-        Access::Index { index, prefix, lower, upper, backward } => {
+        AccessPath::Full => true,
+        AccessPath::Index { index, prefix, lower, upper, backward } => {
             let is_open = matches!((lower, upper), (Bound::Open, Bound::Open));
             *index == 0 && prefix.is_empty() && is_open && !backward
         }
@@ -499,7 +499,7 @@ impl<T: Table> RowScan for TableScan<T> {
             Rest::Range(range) => range,
             Rest::Whole(readers, range) if rows_max < BATCH_ROWS => {
                 let last = self.read_rows(&range, rows_max, out)?;
-                return Ok(self.go_on(range, last, |range| Rest::Whole(readers, range)));
+                return Ok(self.resume_after(range, last, |range| Rest::Whole(readers, range)));
             }
             Rest::Whole(readers, range) => return self.read_part(self.parts(readers, range), out),
             Rest::Parts(parts) => return self.read_part(parts, out),
@@ -508,7 +508,7 @@ impl<T: Table> RowScan for TableScan<T> {
             None => self.read_rows(&range, rows_max, out)?,
             Some(rows_of) => self.read_entries(&range, rows_max, rows_of, out)?,
         };
-        Ok(self.go_on(range, last, Rest::Range))
+        Ok(self.resume_after(range, last, Rest::Range))
     }
 }
 
@@ -521,7 +521,7 @@ impl<T: Table> TableScan<T> {
 
     /// Saves the part of `range` after the key `last` for the next call, and returns whether more rows may follow.
     /// `last` is `None` if the range is exhausted.
-    fn go_on(
+    fn resume_after(
         &mut self,
         mut range: Range,
         last: Option<Key>,
@@ -653,8 +653,8 @@ pub(super) struct Versions {
     depends_on_time: bool,
     known: FxHashMap<AggregateId, i64>,
     // The most recent airplane-to-rotation and rotation-to-airplane lookups.
-    flown: Option<(Registration, Option<RotationId>)>,
-    flown_by: Option<(RotationId, Option<Registration>)>,
+    last_rotation: Option<(Registration, Option<RotationId>)>,
+    last_airplane: Option<(RotationId, Option<Registration>)>,
 }
 
 impl Versions {
@@ -668,7 +668,14 @@ impl Versions {
     pub(super) fn at(snapshot: Snapshot, instant: UtcTime) -> Self {
         let instant = snapshot.as_of().map_or(instant, |as_of| UtcTime(as_of.microseconds()));
         let known = FxHashMap::default();
-        Self { snapshot, instant, depends_on_time: false, known, flown: None, flown_by: None }
+        Self {
+            snapshot,
+            instant,
+            depends_on_time: false,
+            known,
+            last_rotation: None,
+            last_airplane: None,
+        }
     }
 
     /// Returns the rotation that an airplane currently flies, or else its next one, or else its last one.
@@ -676,13 +683,13 @@ impl Versions {
         &mut self,
         registration: Registration,
     ) -> rows::Result<Option<RotationId>> {
-        if let Some((_, rotation)) = self.flown.filter(|known| known.0 == registration) {
+        if let Some((_, rotation)) = self.last_rotation.filter(|known| known.0 == registration) {
             return Ok(rotation);
         }
         let assignments = assignments_of(&CachedRows(&self.snapshot), registration)?;
         self.depends_on_time |= assignments.len() > 1;
         let rotation = at_instant(&assignments, self.instant);
-        self.flown = Some((registration, rotation));
+        self.last_rotation = Some((registration, rotation));
         Ok(rotation)
     }
 
@@ -694,11 +701,11 @@ impl Versions {
 
     /// Returns the lowest registration among the airplanes assigned to a rotation, or null if there is none.
     pub(super) fn airplane_of(&mut self, rotation: RotationId) -> rows::Result<Datum> {
-        let registration = match self.flown_by.filter(|known| known.0 == rotation) {
+        let registration = match self.last_airplane.filter(|known| known.0 == rotation) {
             Some((_, registration)) => registration,
             None => self.snapshot.first_airplane_of(rotation)?,
         };
-        self.flown_by = Some((rotation, registration));
+        self.last_airplane = Some((rotation, registration));
         Ok(registration.map_or(Datum::Null, |it| Datum::text(it.as_str())))
     }
 

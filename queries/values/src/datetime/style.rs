@@ -81,9 +81,9 @@ impl DateStyle {
                 word if word.starts_with("noneuro") => (None, Some(DateOrder::Mdy)),
                 word => return Err(format!("Unrecognized key word: \"{word}\".")),
             };
-            let clash = new_form.is_some_and(|new| form.is_some_and(|old| old != new))
+            let conflict = new_form.is_some_and(|new| form.is_some_and(|old| old != new))
                 || new_order.is_some_and(|new| order.is_some_and(|old| old != new));
-            if clash {
+            if conflict {
                 return Err("Conflicting \"datestyle\" specifications.".to_owned());
             }
             form = form.or(new_form);

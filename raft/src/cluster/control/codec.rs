@@ -6,22 +6,22 @@ use rotabase_engine::varint::{Reader, write_bytes};
 
 use super::{ClusterState, Command, Event, Member, Refusal};
 use crate::remote::codec::Codec;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
     let event_type = match event {
-        Event::MemberAdmitted(machine, member) => {
-            machine.put(out);
+        Event::MemberAdmitted(node_id, member) => {
+            node_id.put(out);
             member.put(out);
             1
         }
-        Event::MemberMoved(machine, address) => {
-            machine.put(out);
+        Event::MemberMoved(node_id, address) => {
+            node_id.put(out);
             address.put(out);
             2
         }
-        Event::MemberRemoved(machine) => {
-            machine.put(out);
+        Event::MemberRemoved(node_id) => {
+            node_id.put(out);
             3
         }
         Event::VotersWanted(voters) => {
@@ -36,12 +36,12 @@ pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
             shards.put(out);
             6
         }
-        Event::MemberDrained(machine) => {
-            machine.put(out);
+        Event::MemberDrained(node_id) => {
+            node_id.put(out);
             7
         }
-        Event::MemberRestored(machine) => {
-            machine.put(out);
+        Event::MemberRestored(node_id) => {
+            node_id.put(out);
             8
         }
         Event::VotersPlaced(placement) => {
@@ -53,8 +53,8 @@ pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
             voters.iter().copied().collect::<Vec<_>>().put(out);
             10
         }
-        Event::WriteNodeAdmitted(machine, member) => {
-            machine.put(out);
+        Event::WriteNodeAdmitted(node_id, member) => {
+            node_id.put(out);
             member.put(out);
             11
         }
@@ -80,7 +80,7 @@ pub(super) fn decode_event(kind: EventKind, payload: &[u8]) -> Result<Event, Dec
         (9, 1) => Event::VotersPlaced(Codec::get(&mut from)?),
         (10, 1) => {
             let shard = Codec::get(&mut from)?;
-            let voters = Vec::<MachineId>::get(&mut from)?;
+            let voters = Vec::<NodeId>::get(&mut from)?;
             Event::ShardPlaced(shard, voters.into_iter().collect())
         }
         (11, 1) => Event::WriteNodeAdmitted(Codec::get(&mut from)?, Codec::get(&mut from)?),
@@ -106,14 +106,14 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
             level.put(out);
             last.put(out);
         }
-        Command::Move(machine, address) => {
+        Command::Move(node_id, address) => {
             out.push(2);
-            machine.put(out);
+            node_id.put(out);
             address.put(out);
         }
-        Command::Remove(machine) => {
+        Command::Remove(node_id) => {
             out.push(3);
-            machine.put(out);
+            node_id.put(out);
         }
         Command::WantVoters(voters) => out.extend_from_slice(&[4, *voters]),
         Command::ReplaceCatalog(revision, catalog) => {
@@ -125,13 +125,13 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
             out.push(6);
             shards.put(out);
         }
-        Command::Drain(machine) => {
+        Command::Drain(node_id) => {
             out.push(7);
-            machine.put(out);
+            node_id.put(out);
         }
-        Command::Restore(machine) => {
+        Command::Restore(node_id) => {
             out.push(8);
-            machine.put(out);
+            node_id.put(out);
         }
         Command::MoveShard { shard, from, to } => {
             out.push(9);
@@ -172,39 +172,39 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
 
 pub(super) fn encode_refusal(refusal: &Refusal, out: &mut Vec<u8>) {
     match refusal {
-        Refusal::NoMember(machine) => {
+        Refusal::NoMember(node_id) => {
             out.push(1);
-            machine.put(out);
+            node_id.put(out);
         }
         Refusal::LastMember => out.push(2),
-        Refusal::LastFullNode(machine) => {
+        Refusal::LastFullNode(node_id) => {
             out.push(11);
-            machine.put(out);
+            node_id.put(out);
         }
         Refusal::Full => out.push(3),
         Refusal::Voters(voters) => out.extend_from_slice(&[4, *voters]),
         Refusal::CatalogChanged => out.push(5),
-        Refusal::TooFew(machine) => {
+        Refusal::TooFew(node_id) => {
             out.push(6);
-            machine.put(out);
+            node_id.put(out);
         }
-        Refusal::Draining(machine) => {
+        Refusal::Draining(node_id) => {
             out.push(7);
-            machine.put(out);
+            node_id.put(out);
         }
         Refusal::NoShard(shard) => {
             out.push(8);
             shard.put(out);
         }
-        Refusal::NoVote(shard, machine) => {
+        Refusal::NoVote(shard, node_id) => {
             out.push(9);
             shard.put(out);
-            machine.put(out);
+            node_id.put(out);
         }
-        Refusal::Votes(shard, machine) => {
+        Refusal::Votes(shard, node_id) => {
             out.push(10);
             shard.put(out);
-            machine.put(out);
+            node_id.put(out);
         }
     }
 }
@@ -251,7 +251,7 @@ pub(super) fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {
 
 pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
     let mut from = Reader::new("the cluster state", bytes);
-    let members = Vec::<(MachineId, Member)>::get(&mut from)?.into_iter().collect();
+    let members = Vec::<(NodeId, Member)>::get(&mut from)?.into_iter().collect();
     let (last, voters) = (Codec::get(&mut from)?, from.byte()?);
     let (catalog_revision, there) = (Codec::get(&mut from)?, bool::get(&mut from)?);
     let catalog = Bytes::copy_from_slice(from.bytes()?);
@@ -260,12 +260,12 @@ pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
         ClusterState { members, last, voters, catalog, catalog_revision, ..Default::default() };
     // States stored before voter placement existed end here.
     if from.remaining() > 0 {
-        state.draining = Vec::<MachineId>::get(&mut from)?.into_iter().collect();
+        state.draining = Vec::<NodeId>::get(&mut from)?.into_iter().collect();
         state.shards = Codec::get(&mut from)?;
         state.placement = Codec::get(&mut from)?;
     }
     if from.remaining() > 0 {
-        state.write_nodes = Vec::<MachineId>::get(&mut from)?.into_iter().collect();
+        state.write_nodes = Vec::<NodeId>::get(&mut from)?.into_iter().collect();
     }
     if from.remaining() > 0 {
         state.level = Codec::get(&mut from)?;

@@ -16,7 +16,7 @@ use rotabase_engine::position::ShardId;
 
 use super::voter_placement::{Placement, PlacementConstraints, Voters, voters_of};
 use crate::node_type::NodeType;
-use crate::replica::type_config::MachineId;
+use crate::replica::type_config::NodeId;
 
 /// The domain of the system shard.
 #[derive(Debug)]
@@ -51,15 +51,15 @@ pub struct Member {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterState {
     /// The current members, by id.
-    pub members: BTreeMap<MachineId, Member>,
+    pub members: BTreeMap<NodeId, Member>,
     /// The highest node id assigned so far. Ids are never reused.
-    pub last: MachineId,
+    pub last: NodeId,
     /// The configured number of voters per shard.
     pub voters: u8,
     /// The members that are excluded from voting.
-    pub draining: BTreeSet<MachineId>,
+    pub draining: BTreeSet<NodeId>,
     /// The members that are write nodes. All others are full nodes.
-    pub write_nodes: BTreeSet<MachineId>,
+    pub write_nodes: BTreeSet<NodeId>,
     /// The number of data shards, or 0 until it is recorded.
     pub shards: u16,
     /// The target voters of each shard.
@@ -76,7 +76,7 @@ impl Default for ClusterState {
     fn default() -> Self {
         Self {
             members: BTreeMap::new(),
-            last: MachineId(0),
+            last: NodeId(0),
             voters: VOTERS_DEFAULT,
             draining: BTreeSet::new(),
             write_nodes: BTreeSet::new(),
@@ -96,36 +96,36 @@ impl ClusterState {
     }
 
     /// Returns a member's type.
-    pub fn node_type(&self, machine: MachineId) -> NodeType {
-        if self.write_nodes.contains(&machine) { NodeType::Write } else { NodeType::Full }
+    pub fn node_type(&self, node_id: NodeId) -> NodeType {
+        if self.write_nodes.contains(&node_id) { NodeType::Write } else { NodeType::Full }
     }
 
     /// Iterates over the full nodes in ascending order of their ids.
-    pub fn full_nodes(&self) -> impl Iterator<Item = (MachineId, &Member)> {
+    pub fn full_nodes(&self) -> impl Iterator<Item = (NodeId, &Member)> {
         let members = self.members.iter().map(|(id, member)| (*id, member));
         members.filter(|(id, _)| !self.write_nodes.contains(id))
     }
 
     /// Returns whether the shards would have fewer voters without a member.
-    fn is_needed_as_voter(&self, machine: MachineId) -> bool {
+    fn is_needed_as_voter(&self, node_id: NodeId) -> bool {
         let eligible = self.eligible();
-        eligible.contains(&machine)
+        eligible.contains(&node_id)
             && voters_of(self.voters, eligible.len() - 1) < voters_of(self.voters, eligible.len())
     }
 
     /// Checks that a node is a member, that a full node would remain without it, and that no write node would lose its
     /// votes and therefore delete its logs.
-    pub(super) fn check_removal(&self, machine: MachineId) -> Result<(), Refusal> {
-        is_member(self, machine)?;
+    pub(super) fn check_removal(&self, node_id: NodeId) -> Result<(), Refusal> {
+        is_member(self, node_id)?;
         if self.members.len() == 1 {
             return Err(Refusal::LastMember);
         }
-        if self.full_nodes().all(|(id, _)| id == machine) {
-            return Err(Refusal::LastFullNode(machine));
+        if self.full_nodes().all(|(id, _)| id == node_id) {
+            return Err(Refusal::LastFullNode(node_id));
         }
-        let keeps_write_node = self.write_nodes.iter().any(|id| *id != machine);
-        if keeps_write_node && self.is_needed_as_voter(machine) {
-            return Err(Refusal::TooFew(machine));
+        let keeps_write_node = self.write_nodes.iter().any(|id| *id != node_id);
+        if keeps_write_node && self.is_needed_as_voter(node_id) {
+            return Err(Refusal::TooFew(node_id));
         }
         Ok(())
     }
@@ -147,43 +147,43 @@ pub enum Command {
     /// Like [`Command::Admit`], for a write node. All members must support write nodes.
     AdmitWriteNode(Member),
     /// Change a member's address.
-    Move(MachineId, String),
+    Move(NodeId, String),
     /// Remove a member permanently.
-    Remove(MachineId),
+    Remove(NodeId),
     /// Set the number of voters per shard.
     WantVoters(u8),
     /// Record the number of data shards, unless it is already set.
     CountShards(u16),
     /// Move all votes away from a member, so that it can be removed.
-    Drain(MachineId),
+    Drain(NodeId),
     /// Allow a drained member to vote again.
-    Restore(MachineId),
+    Restore(NodeId),
     /// Replace one voter of a shard with another member.
     MoveShard {
         /// The shard to change.
         shard: ShardId,
         /// The voter to replace.
-        from: MachineId,
+        from: NodeId,
         /// The new voter.
-        to: MachineId,
+        to: NodeId,
     },
     /// Replace the catalog, provided that it has the given revision.
     ReplaceCatalog(u64, Bytes),
     /// Raise the protocol level, unless a node was admitted after the one with the given id.
-    RaiseLevel(u16, MachineId),
+    RaiseLevel(u16, NodeId),
 }
 
 /// A change to the cluster state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A node became a member.
-    MemberAdmitted(MachineId, Member),
+    MemberAdmitted(NodeId, Member),
     /// A write node became a member.
-    WriteNodeAdmitted(MachineId, Member),
+    WriteNodeAdmitted(NodeId, Member),
     /// A member's address changed.
-    MemberMoved(MachineId, String),
+    MemberMoved(NodeId, String),
     /// A member was removed.
-    MemberRemoved(MachineId),
+    MemberRemoved(NodeId),
     /// The number of voters per shard was set.
     VotersWanted(u8),
     /// The catalog was replaced.
@@ -191,9 +191,9 @@ pub enum Event {
     /// The number of data shards was recorded.
     ShardsCounted(u16),
     /// A member was excluded from voting.
-    MemberDrained(MachineId),
+    MemberDrained(NodeId),
     /// A drained member became eligible to vote again.
-    MemberRestored(MachineId),
+    MemberRestored(NodeId),
     /// The target voters of all shards were set.
     VotersPlaced(Placement),
     /// The target voters of one shard were set.
@@ -207,13 +207,13 @@ pub enum Event {
 pub enum Refusal {
     /// There is no such member.
     #[error("node {0} is not a member of the cluster")]
-    NoMember(MachineId),
+    NoMember(NodeId),
     /// The last member cannot be removed.
     #[error("the last node of a cluster cannot be removed")]
     LastMember,
     /// The last full node cannot be removed, because write nodes serve no queries.
     #[error("cannot remove node {0}, which is the last full node: add another full node first")]
-    LastFullNode(MachineId),
+    LastFullNode(NodeId),
     /// The cluster has the maximum number of members.
     #[error("a cluster can have at most {MEMBERS_MAX} nodes")]
     Full,
@@ -227,19 +227,19 @@ pub enum Refusal {
     #[error(
         "removing or draining node {0} would leave too few nodes for the configured voters: let a replacement join first, or reduce the number of voters"
     )]
-    TooFew(MachineId),
+    TooFew(NodeId),
     /// The target node is being drained.
     #[error("node {0} is being drained")]
-    Draining(MachineId),
+    Draining(NodeId),
     /// There is no such shard.
     #[error("shard {0} does not exist")]
     NoShard(ShardId),
     /// The node to replace is not a voter of the shard.
     #[error("node {1} is not a voter in shard {0}")]
-    NoVote(ShardId, MachineId),
+    NoVote(ShardId, NodeId),
     /// The target node is already a voter of the shard.
     #[error("node {1} is already a voter in shard {0}")]
-    Votes(ShardId, MachineId),
+    Votes(ShardId, NodeId),
 }
 
 impl Domain for Control {
@@ -261,17 +261,17 @@ impl Domain for Control {
         let event = match command {
             Command::Admit(member) => admit(state, member, Event::MemberAdmitted)?,
             Command::AdmitWriteNode(member) => admit(state, member, Event::WriteNodeAdmitted)?,
-            Command::Move(machine, address) => {
-                let member = state.members.get(machine).ok_or(Refusal::NoMember(*machine))?;
+            Command::Move(node_id, address) => {
+                let member = state.members.get(node_id).ok_or(Refusal::NoMember(*node_id))?;
                 let moved = member.address != *address;
                 return Ok(moved
-                    .then(|| Event::MemberMoved(*machine, address.clone()))
+                    .then(|| Event::MemberMoved(*node_id, address.clone()))
                     .into_iter()
                     .collect());
             }
-            Command::Remove(machine) => {
-                state.check_removal(*machine)?;
-                Some(Event::MemberRemoved(*machine))
+            Command::Remove(node_id) => {
+                state.check_removal(*node_id)?;
+                Some(Event::MemberRemoved(*node_id))
             }
             Command::WantVoters(voters) if !matches!(voters, 1 | 3 | 5) => {
                 return Err(Refusal::Voters(*voters));
@@ -285,10 +285,10 @@ impl Domain for Control {
             Command::RaiseLevel(level, last) => {
                 (*level > state.level && *last == state.last).then_some(Event::LevelRaised(*level))
             }
-            Command::Drain(machine) => drain(state, *machine)?,
-            Command::Restore(machine) => {
-                is_member(state, *machine)?;
-                state.draining.contains(machine).then_some(Event::MemberRestored(*machine))
+            Command::Drain(node_id) => drain(state, *node_id)?,
+            Command::Restore(node_id) => {
+                is_member(state, *node_id)?;
+                state.draining.contains(node_id).then_some(Event::MemberRestored(*node_id))
             }
             Command::MoveShard { shard, from, to } => {
                 let voters = moved(state, *shard, *from, *to)?;
@@ -312,32 +312,32 @@ impl Domain for Control {
 
     fn evolve(state: &mut ClusterState, event: &Event) {
         match event {
-            Event::MemberAdmitted(machine, member) => {
-                state.last = state.last.max(*machine);
-                state.members.insert(*machine, member.clone());
+            Event::MemberAdmitted(node_id, member) => {
+                state.last = state.last.max(*node_id);
+                state.members.insert(*node_id, member.clone());
             }
-            Event::WriteNodeAdmitted(machine, member) => {
-                Self::evolve(state, &Event::MemberAdmitted(*machine, member.clone()));
-                state.write_nodes.insert(*machine);
+            Event::WriteNodeAdmitted(node_id, member) => {
+                Self::evolve(state, &Event::MemberAdmitted(*node_id, member.clone()));
+                state.write_nodes.insert(*node_id);
             }
-            Event::MemberMoved(machine, address) => {
-                if let Some(member) = state.members.get_mut(machine) {
+            Event::MemberMoved(node_id, address) => {
+                if let Some(member) = state.members.get_mut(node_id) {
                     member.address.clone_from(address);
                 }
             }
-            Event::MemberRemoved(machine) => {
-                state.members.remove(machine);
-                state.write_nodes.remove(machine);
-                state.draining.remove(machine);
+            Event::MemberRemoved(node_id) => {
+                state.members.remove(node_id);
+                state.write_nodes.remove(node_id);
+                state.draining.remove(node_id);
             }
             Event::VotersWanted(voters) => state.voters = *voters,
             Event::LevelRaised(level) => state.level = *level,
             Event::ShardsCounted(shards) => state.shards = *shards,
-            Event::MemberDrained(machine) => {
-                state.draining.insert(*machine);
+            Event::MemberDrained(node_id) => {
+                state.draining.insert(*node_id);
             }
-            Event::MemberRestored(machine) => {
-                state.draining.remove(machine);
+            Event::MemberRestored(node_id) => {
+                state.draining.remove(node_id);
             }
             Event::VotersPlaced(placement) => state.placement = placement.clone(),
             Event::ShardPlaced(shard, voters) => {
@@ -404,7 +404,7 @@ impl Domain for Control {
 fn admit(
     state: &ClusterState,
     member: &Member,
-    event: fn(MachineId, Member) -> Event,
+    event: fn(NodeId, Member) -> Event,
 ) -> Result<Option<Event>, Refusal> {
     if state.members.values().any(|it| it.token == member.token) {
         return Ok(None);
@@ -416,28 +416,28 @@ fn admit(
     if planted::has(Bug::NumberGivenTwice) {
         last = state.members.keys().copied().max().unwrap_or_default();
     }
-    Ok(Some(event(MachineId(last.0 + 1), member.clone())))
+    Ok(Some(event(NodeId(last.0 + 1), member.clone())))
 }
 
-fn is_member(state: &ClusterState, machine: MachineId) -> Result<(), Refusal> {
-    if state.members.contains_key(&machine) { Ok(()) } else { Err(Refusal::NoMember(machine)) }
+fn is_member(state: &ClusterState, node_id: NodeId) -> Result<(), Refusal> {
+    if state.members.contains_key(&node_id) { Ok(()) } else { Err(Refusal::NoMember(node_id)) }
 }
 
 /// Drains a member, unless that would reduce the number of voters per shard.
-fn drain(state: &ClusterState, machine: MachineId) -> Result<Option<Event>, Refusal> {
-    is_member(state, machine)?;
-    if state.is_needed_as_voter(machine) {
-        return Err(Refusal::TooFew(machine));
+fn drain(state: &ClusterState, node_id: NodeId) -> Result<Option<Event>, Refusal> {
+    is_member(state, node_id)?;
+    if state.is_needed_as_voter(node_id) {
+        return Err(Refusal::TooFew(node_id));
     }
-    Ok((!state.draining.contains(&machine)).then_some(Event::MemberDrained(machine)))
+    Ok((!state.draining.contains(&node_id)).then_some(Event::MemberDrained(node_id)))
 }
 
 /// Returns a shard's target voters with `from` replaced by `to`.
 fn moved(
     state: &ClusterState,
     shard: ShardId,
-    from: MachineId,
-    to: MachineId,
+    from: NodeId,
+    to: NodeId,
 ) -> Result<Voters, Refusal> {
     let mut voters = state.placement.of(shard).ok_or(Refusal::NoShard(shard))?.clone();
     is_member(state, to)?;

@@ -32,20 +32,20 @@ fn node_ids_are_not_reused_and_admission_is_idempotent() {
         Command::Admit(member(1)),
         Command::Admit(member(2)),
         Command::Admit(member(2)),
-        Command::Remove(MachineId(2)),
+        Command::Remove(NodeId(2)),
         Command::Admit(member(3)),
-        Command::Move(MachineId(1), "elsewhere:1".to_owned()),
+        Command::Move(NodeId(1), "elsewhere:1".to_owned()),
         Command::CountShards(4),
         Command::CountShards(9),
         Command::WantVoters(5),
-        Command::RaiseLevel(8, MachineId(3)),
-        Command::RaiseLevel(7, MachineId(3)),
-        Command::RaiseLevel(9, MachineId(2)),
+        Command::RaiseLevel(8, NodeId(3)),
+        Command::RaiseLevel(7, NodeId(3)),
+        Command::RaiseLevel(9, NodeId(2)),
         Command::ReplaceCatalog(0, Bytes::from_static(b"roles")),
     ]);
     assert_eq!((state.shards, state.placement.shards.len()), (4, 4));
-    assert_eq!(state.members.keys().copied().collect::<Vec<_>>(), [MachineId(1), MachineId(3)]);
-    assert_eq!(state.members[&MachineId(1)].address, "elsewhere:1");
+    assert_eq!(state.members.keys().copied().collect::<Vec<_>>(), [NodeId(1), NodeId(3)]);
+    assert_eq!(state.members[&NodeId(1)].address, "elsewhere:1");
     assert_eq!((state.voters, state.catalog_revision, state.level), (5, 1, 8));
 }
 
@@ -57,7 +57,7 @@ fn four_members() -> Vec<Command> {
 
 #[test]
 fn drained_member_has_no_votes_until_restored() {
-    let [one, two] = [1, 2].map(MachineId);
+    let [one, two] = [1, 2].map(NodeId);
     let drained = run(four_members().into_iter().chain([Command::Drain(two)]));
     assert_eq!(drained.placement.votes_of(two), 0);
     assert!(!drained.placement.system.contains(&two));
@@ -92,7 +92,7 @@ fn old_state_without_a_placement_decodes() {
     let mut bytes = Vec::new();
     Control::encode_state(&state, &mut bytes);
     let mut added = Vec::new();
-    Vec::<MachineId>::new().put(&mut added);
+    Vec::<NodeId>::new().put(&mut added);
     state.shards.put(&mut added);
     state.placement.put(&mut added);
     bytes.truncate(bytes.len() - added.len());
@@ -103,7 +103,7 @@ fn old_state_without_a_placement_decodes() {
 #[test]
 fn invalid_commands_are_refused() {
     let state = run([Command::Admit(member(1)), Command::CountShards(2)]);
-    let [one, seven] = [1, 7].map(MachineId);
+    let [one, seven] = [1, 7].map(NodeId);
     let shard = ShardId(0);
     for (command, refusal) in [
         (Command::Drain(one), Refusal::TooFew(one)),
@@ -115,8 +115,8 @@ fn invalid_commands_are_refused() {
         ),
         (Command::MoveShard { shard, from: one, to: one }, Refusal::Votes(shard, one)),
         (Command::MoveShard { shard, from: one, to: seven }, Refusal::NoMember(seven)),
-        (Command::Remove(MachineId(1)), Refusal::LastMember),
-        (Command::Remove(MachineId(7)), Refusal::NoMember(MachineId(7))),
+        (Command::Remove(NodeId(1)), Refusal::LastMember),
+        (Command::Remove(NodeId(7)), Refusal::NoMember(NodeId(7))),
         (Command::WantVoters(2), Refusal::Voters(2)),
         (Command::ReplaceCatalog(3, Bytes::new()), Refusal::CatalogChanged),
     ] {
@@ -126,16 +126,13 @@ fn invalid_commands_are_refused() {
         Control::encode_refusal(&refusal, &mut bytes);
         assert_eq!(Control::decode_refusal(&bytes), Ok(refusal));
     }
-    let state = run(four_members().into_iter().chain([Command::Drain(MachineId(4))]));
+    let state = run(four_members().into_iter().chain([Command::Drain(NodeId(4))]));
     for (command, refusal) in [
         (Command::Drain(one), Refusal::TooFew(one)),
+        (Command::MoveShard { shard, from: one, to: NodeId(4) }, Refusal::Draining(NodeId(4))),
         (
-            Command::MoveShard { shard, from: one, to: MachineId(4) },
-            Refusal::Draining(MachineId(4)),
-        ),
-        (
-            Command::MoveShard { shard, from: MachineId(9), to: MachineId(2) },
-            Refusal::Votes(shard, MachineId(2)),
+            Command::MoveShard { shard, from: NodeId(9), to: NodeId(2) },
+            Refusal::Votes(shard, NodeId(2)),
         ),
     ] {
         let refused = Control::decide(&ClusterId, &state, &command);

@@ -143,9 +143,9 @@ impl<D: Domain> Speculation<D> {
     ) -> Result<(Version, u32), DecideError<D>> {
         let id = &request.id;
         if let Some(drafted) = draft.states.get_mut(id) {
-            let answer = decide_drafted(drafted, request, metadata, entry, &mut self.encoded)?;
+            let response = decide_drafted(drafted, request, metadata, entry, &mut self.encoded)?;
             draft.bytes = drafted.count_bytes::<D>(draft.bytes);
-            return Ok(answer);
+            return Ok(response);
         }
         let source = self.source.as_mut().expect("the aggregate cache is present between loads");
         let (state, version) = current(&self.ahead, &mut **source, id)?;
@@ -157,11 +157,11 @@ impl<D: Domain> Speculation<D> {
         }
         push_all::<D>(id, version, &events, metadata, entry, &mut self.encoded)?;
         let mut drafted = Drafted::new(self.state_to_change(id)?, version);
-        let answer = drafted.evolve::<D>(&events);
+        let response = drafted.evolve::<D>(&events);
         draft.bytes = drafted.count_bytes::<D>(draft.bytes);
         draft.states.insert(id.clone(), drafted);
         draft.order.push(id.clone());
-        Ok(answer)
+        Ok(response)
     }
 
     /// Returns the initial draft state of an aggregate that the statement has not yet changed.

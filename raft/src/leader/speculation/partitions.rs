@@ -88,7 +88,7 @@ struct PartitionAggregate<D: Domain> {
 /// The results of a partition's requests.
 struct PartitionResult<D: Domain> {
     /// The index of each decided request, with the resulting version and the number of events.
-    answers: Vec<(usize, (Version, u32))>,
+    responses: Vec<(usize, (Version, u32))>,
     mismatches: Vec<usize>,
     refused: Option<(usize, D::Refusal)>,
 }
@@ -123,7 +123,7 @@ impl<D: Domain> Speculation<D> {
             if let Some(earlier) = ran.refused.filter(is_first) {
                 refused = Some(earlier);
             }
-            for (number, (version, emitted)) in ran.answers {
+            for (number, (version, emitted)) in ran.responses {
                 decided.versions[number] = version;
                 decided.emitted[number] = emitted;
             }
@@ -199,7 +199,7 @@ impl<D: Domain> Partition<'_, D> {
         metadata: &Metadata,
     ) -> Result<PartitionResult<D>, DecideError<D>> {
         let mut ran = PartitionResult {
-            answers: Vec::with_capacity(self.requests.len()),
+            responses: Vec::with_capacity(self.requests.len()),
             mismatches: Vec::new(),
             refused: None,
         };
@@ -216,7 +216,7 @@ impl<D: Domain> Partition<'_, D> {
                 continue;
             }
             match decide_drafted(drafted, request, metadata, self.entries, &mut encoded) {
-                Ok(answer) => ran.answers.push((number, answer)),
+                Ok(response) => ran.responses.push((number, response)),
                 Err(DecideError::Refused(_, refusal)) => ran.refused = Some((number, refusal)),
                 Err(error) => return Err(error),
             }
@@ -276,12 +276,12 @@ mod tests {
         let store = MemoryStore::new(MemoryLog::new(1));
         let mut speculation = Speculation::new(store.aggregates(ShardId(0)));
         let mut draft = Draft::default();
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for piece in pieces {
-            let answer = decide(&mut speculation, &mut draft, piece);
-            answers.push(answer.map_err(|error| format!("{error:?}")));
-            if answers.last().is_some_and(Result::is_err) {
-                return (answers, Vec::new(), Vec::new());
+            let response = decide(&mut speculation, &mut draft, piece);
+            responses.push(response.map_err(|error| format!("{error:?}")));
+            if responses.last().is_some_and(Result::is_err) {
+                return (responses, Vec::new(), Vec::new());
             }
         }
         let mut events = Vec::new();
@@ -299,7 +299,7 @@ mod tests {
         };
         let mut states: Vec<_> = draft.states.into_iter().map(state).collect();
         states.sort_by_key(|(id, ..)| *id);
-        (answers, events, states)
+        (responses, events, states)
     }
 
     #[test]
@@ -335,7 +335,7 @@ mod tests {
             let pieces: Vec<Vec<_>> = std::iter::once(created).chain(pieces).collect();
             let metadata = Metadata::default();
             let single = std::cell::RefCell::new(Entries::default());
-            let (answers, mut events, states) = run(
+            let (responses, mut events, states) = run(
                 &pieces,
                 |speculation, draft, piece| {
                     speculation.decide_all(draft, piece, &metadata, &mut *single.borrow_mut())
@@ -355,7 +355,7 @@ mod tests {
                 );
                 // The sort is stable, so each aggregate's events keep their log order.
                 in_partitions.1.sort_by_key(|(aggregate, ..)| *aggregate);
-                prop_assert_eq!(&in_partitions, &(answers.clone(), events.clone(), states.clone()));
+                prop_assert_eq!(&in_partitions, &(responses.clone(), events.clone(), states.clone()));
             }
         }
     }

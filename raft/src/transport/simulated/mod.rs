@@ -31,9 +31,10 @@ use crate::cluster::{AdminRequest, AdminResponse, ClusterNetwork};
 use crate::net::handshake::PROTOCOL_VERSION;
 use crate::net::{AdminHandler, Claim, Members, Traffic};
 use crate::remote::codec::{pack, unpack};
-use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
+use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
 use crate::transport::{
-    AppendAnswers, CallError, CallFailure, Replica, Route, Service, Session, Transport, unreachable,
+    AppendResponses, CallError, CallFailure, Replica, Route, Service, Session, Transport,
+    unreachable,
 };
 
 /// The time without a response after which a connection breaks.
@@ -42,13 +43,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The simulation's control over message delivery and the tasks that handle messages.
 pub trait NetworkConditions: Debug + Send + Sync + 'static {
     /// Returns the delay of each copy of a message. An empty list means that it is lost.
-    fn fate(&self, from: MachineId, to: MachineId) -> Vec<Duration>;
+    fn fate(&self, from: NodeId, to: NodeId) -> Vec<Duration>;
 
     /// Returns whether the link from `from` to `to` appears to be up.
-    fn is_open(&self, from: MachineId, to: MachineId) -> bool;
+    fn is_open(&self, from: NodeId, to: NodeId) -> bool;
 
-    /// Spawns a task that belongs to `machine`.
-    fn start(&self, machine: MachineId, task: BoxFuture<'static, ()>);
+    /// Spawns a task that belongs to `node_id`.
+    fn start(&self, node_id: NodeId, task: BoxFuture<'static, ()>);
 
     /// Reports that a replica granted a vote in `term`. `shard` includes the network space.
     fn promised(&self, replica: ReplicaId, shard: (u8, ShardId), term: u64);
@@ -63,9 +64,9 @@ pub struct SimulatedNetwork {
 
 #[derive(Default)]
 struct NetworkState {
-    machines: BTreeMap<MachineId, Attached>,
-    replicas: BTreeMap<(u8, ShardId, ReplicaId), (MachineId, Replica)>,
-    connections: BTreeMap<(MachineId, MachineId), Arc<Connection>>,
+    nodes: BTreeMap<NodeId, Attached>,
+    replicas: BTreeMap<(u8, ShardId, ReplicaId), (NodeId, Replica)>,
+    connections: BTreeMap<(NodeId, NodeId), Arc<Connection>>,
 }
 
 impl Debug for NetworkState {
@@ -84,7 +85,7 @@ struct Attached {
     guests: Option<Arc<dyn AdminHandler>>,
     members: Members,
     /// The highest assigned node id that this node knows of.
-    last: MachineId,
+    last: NodeId,
     removal_notice: watch::Sender<bool>,
     /// Becomes `true` when the node crashes.
     died: watch::Sender<bool>,
@@ -106,7 +107,7 @@ impl SimulatedNetwork {
     /// Attaches a node and returns its endpoint. `identity` is its cluster ID and number of data shards.
     pub fn attach(
         self: &Arc<Self>,
-        machine: MachineId,
+        node_id: NodeId,
         identity: (Uuid, u16),
     ) -> Arc<dyn ClusterNetwork> {
         let attached = Attached {
@@ -114,22 +115,22 @@ impl SimulatedNetwork {
             services: BTreeMap::new(),
             guests: None,
             members: Members::new(),
-            last: MachineId(0),
+            last: NodeId(0),
             removal_notice: watch::Sender::new(false),
             died: watch::Sender::new(false),
         };
-        self.state.lock().machines.insert(machine, attached);
-        Arc::new(Attachment { network: Arc::clone(self), machine, space: 0 })
+        self.state.lock().nodes.insert(node_id, attached);
+        Arc::new(Attachment { network: Arc::clone(self), node_id, space: 0 })
     }
 
     /// Detaches a crashed node. It can be attached again.
-    pub fn remove(&self, machine: MachineId) {
+    pub fn remove(&self, node_id: NodeId) {
         let died = {
             let mut state = self.state.lock();
-            state.replicas.retain(|_, (host, _)| *host != machine);
-            state.machines.remove(&machine)
+            state.replicas.retain(|_, (host, _)| *host != node_id);
+            state.nodes.remove(&node_id)
         };
-        self.break_connections(|from, to| from == machine || to == machine);
+        self.break_connections(|from, to| from == node_id || to == node_id);
         if let Some(attached) = died {
             attached.died.send_replace(true);
         }
@@ -138,21 +139,21 @@ impl SimulatedNetwork {
     /// Sends an admin request directly to a node. Call it from a task of that node.
     pub async fn ask_as_guest(
         &self,
-        machine: MachineId,
-        question: &AdminRequest,
+        node_id: NodeId,
+        request: &AdminRequest,
     ) -> Result<AdminResponse, String> {
-        let guests = self.with(machine, |attached| attached.guests.clone()).flatten();
+        let guests = self.with(node_id, |attached| attached.guests.clone()).flatten();
         let guests = guests.ok_or_else(|| "no response".to_owned())?;
-        let answer = guests.answer(pack(question), PROTOCOL_VERSION).await;
-        unpack::<Result<AdminResponse, String>>(&answer).map_err(|error| error.to_string())?
+        let response = guests.respond(pack(request), PROTOCOL_VERSION).await;
+        unpack::<Result<AdminResponse, String>>(&response).map_err(|error| error.to_string())?
     }
 
-    fn with<R>(&self, machine: MachineId, work: impl FnOnce(&mut Attached) -> R) -> Option<R> {
-        self.state.lock().machines.get_mut(&machine).map(work)
+    fn with<R>(&self, node_id: NodeId, work: impl FnOnce(&mut Attached) -> R) -> Option<R> {
+        self.state.lock().nodes.get_mut(&node_id).map(work)
     }
 
     /// Breaks the connections whose client and server satisfy `ends`.
-    fn break_connections(&self, ends: impl Fn(MachineId, MachineId) -> bool) {
+    fn break_connections(&self, ends: impl Fn(NodeId, NodeId) -> bool) {
         let ended = {
             let mut state = self.state.lock();
             let all = std::mem::take(&mut state.connections);
@@ -166,12 +167,12 @@ impl SimulatedNetwork {
         }
     }
 
-    fn break_connection(&self, from: MachineId, to: MachineId) {
+    fn break_connection(&self, from: NodeId, to: NodeId) {
         self.break_connections(|one, other| (one, other) == (from, to));
     }
 
-    fn replica(&self, (space, from): (u8, MachineId), route: &Route) -> Option<Replica> {
-        if !self.admits(from, route.machine.id) {
+    fn replica(&self, (space, from): (u8, NodeId), route: &Route) -> Option<Replica> {
+        if !self.admits(from, route.node_address.id) {
             return None;
         }
         let state = self.state.lock();
@@ -179,9 +180,9 @@ impl SimulatedNetwork {
     }
 
     /// Returns whether the member lists of two nodes allow a connection. Notifies a removed sender of its removal.
-    fn admits(&self, from: MachineId, to: MachineId) -> bool {
+    fn admits(&self, from: NodeId, to: NodeId) -> bool {
         let state = self.state.lock();
-        let (Some(here), Some(there)) = (state.machines.get(&from), state.machines.get(&to)) else {
+        let (Some(here), Some(there)) = (state.nodes.get(&from), state.nodes.get(&to)) else {
             return false;
         };
         let admitted = there.members.contains_key(&from) || there.last < to;
@@ -192,8 +193,8 @@ impl SimulatedNetwork {
     }
 
     /// Returns a watch that fires when the node's current run crashes.
-    fn life(&self, machine: MachineId) -> Option<watch::Receiver<bool>> {
-        self.with(machine, |attached| attached.died.subscribe())
+    fn life(&self, node_id: NodeId) -> Option<watch::Receiver<bool>> {
+        self.with(node_id, |attached| attached.died.subscribe())
     }
 }
 
@@ -201,18 +202,18 @@ impl SimulatedNetwork {
 #[derive(Clone, Debug)]
 struct Attachment {
     network: Arc<SimulatedNetwork>,
-    machine: MachineId,
+    node_id: NodeId,
     /// The network space, which selects the control node or the data node.
     space: u8,
 }
 
 impl Attachment {
-    fn fate(&self, to: MachineId) -> Vec<Duration> {
-        self.network.conditions.fate(self.machine, to)
+    fn fate(&self, to: NodeId) -> Vec<Duration> {
+        self.network.conditions.fate(self.node_id, to)
     }
 
     fn replica(&self, route: &Route) -> Option<Replica> {
-        self.network.replica((self.space, self.machine), route)
+        self.network.replica((self.space, self.node_id), route)
     }
 
     /// Sends a Raft RPC to a replica, subject to simulated delay, loss and duplication.
@@ -231,35 +232,35 @@ impl Attachment {
     {
         let here = self.clone();
         Box::pin(async move {
-            let (to, ttl) = (route.machine.id, option.soft_ttl());
-            let (reply, mut answers) = mpsc::channel(4);
+            let (to, ttl) = (route.node_address.id, option.soft_ttl());
+            let (reply, mut responses) = mpsc::channel(4);
             for delay in here.fate(to) {
                 let (there, reply) = (here.clone(), reply.clone());
                 let (route, request, ask) = (route.clone(), request.clone(), ask.clone());
                 let task = async move {
                     tokio::time::sleep(delay).await;
                     let Some(replica) = there.replica(&route) else { return };
-                    let answer = ask(replica, request).await;
-                    let answer = answer.map_err(|error| unreachable(&error.to_string()));
-                    let back = there.network.conditions.fate(to, there.machine);
+                    let response = ask(replica, request).await;
+                    let response = response.map_err(|error| unreachable(&error.to_string()));
+                    let back = there.network.conditions.fate(to, there.node_id);
                     if let Some(delay) = back.first() {
                         tokio::time::sleep(*delay).await;
                         // Only the first response is used.
-                        let _ = reply.try_send(answer);
+                        let _ = reply.try_send(response);
                     }
                 };
                 here.network.conditions.start(to, Box::pin(task));
             }
-            let answer = tokio::time::timeout(ttl, answers.recv()).await;
+            let response = tokio::time::timeout(ttl, responses.recv()).await;
             drop(reply);
-            answer.ok().flatten().unwrap_or_else(|| {
+            response.ok().flatten().unwrap_or_else(|| {
                 let (id, target) = (route.from, route.to);
                 Err(RPCError::Timeout(Timeout { action: what, id, target, timeout: ttl }))
             })
         })
     }
 
-    fn connection(&self, to: MachineId) -> Option<Arc<Connection>> {
+    fn connection(&self, to: NodeId) -> Option<Arc<Connection>> {
         let open = || {
             Arc::new(Connection {
                 sessions: Mutex::default(),
@@ -268,8 +269,8 @@ impl Attachment {
             })
         };
         let mut state = self.network.state.lock();
-        let service = state.machines.get(&to)?.services.get(&self.space)?.clone();
-        let connection = state.connections.entry((self.machine, to)).or_insert_with(open).clone();
+        let service = state.nodes.get(&to)?.services.get(&self.space)?.clone();
+        let connection = state.connections.entry((self.node_id, to)).or_insert_with(open).clone();
         drop(state);
         let session = || Arc::from(service.open());
         connection.sessions.lock().entry(self.space).or_insert_with(session);
@@ -283,24 +284,24 @@ impl ClusterNetwork for Attachment {
     }
 
     fn set_members(&self, members: Members) {
-        let here = self.machine;
+        let here = self.node_id;
         let joining = self.network.with(here, |attached| {
             attached.members.clone_from(&members);
             attached.last < here
         });
-        let stays = |other: &MachineId| members.contains_key(other);
+        let stays = |other: &NodeId| members.contains_key(other);
         self.network.break_connections(|from, to| {
             (from == here && !stays(&to)) || (to == here && !stays(&from) && joining != Some(true))
         });
     }
 
-    fn admitted_up_to(&self, machine: MachineId) {
-        self.network.with(self.machine, |attached| attached.last = attached.last.max(machine));
+    fn admitted_up_to(&self, node_id: NodeId) {
+        self.network.with(self.node_id, |attached| attached.last = attached.last.max(node_id));
     }
 
     fn removal_notice(&self) -> watch::Receiver<bool> {
         let subscribe = |attached: &mut Attached| attached.removal_notice.subscribe();
-        self.network.with(self.machine, subscribe).expect("the requesting node is running")
+        self.network.with(self.node_id, subscribe).expect("the requesting node is running")
     }
 
     fn claim(&self) -> watch::Receiver<Option<Claim>> {
@@ -310,26 +311,26 @@ impl ClusterNetwork for Attachment {
 
     fn identity(&self) -> (Uuid, u16) {
         self.network
-            .with(self.machine, |attached| attached.identity)
+            .with(self.node_id, |attached| attached.identity)
             .expect("the requesting node is running")
     }
 
-    fn reaches(&self, machine: MachineId) -> bool {
-        Transport::reaches(self, machine)
+    fn reaches(&self, node_id: NodeId) -> bool {
+        Transport::reaches(self, node_id)
     }
 
-    fn ask(&self, machine: MachineId, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
-        let guests = self.network.with(machine, |attached| attached.guests.clone()).flatten();
-        let guests = guests.filter(|_| Transport::reaches(self, machine));
+    fn ask(&self, node_id: NodeId, request: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        let guests = self.network.with(node_id, |attached| attached.guests.clone()).flatten();
+        let guests = guests.filter(|_| Transport::reaches(self, node_id));
         let (there, back) =
-            (self.fate(machine), self.network.conditions.fate(machine, self.machine));
+            (self.fate(node_id), self.network.conditions.fate(node_id, self.node_id));
         let ways = there.first().copied().zip(back.first().copied());
         Box::pin(async move {
             let (there, back) = ways?;
             tokio::time::sleep(there).await;
-            let answer = guests?.answer(question, PROTOCOL_VERSION).await;
+            let response = guests?.respond(request, PROTOCOL_VERSION).await;
             tokio::time::sleep(back).await;
-            Some(answer)
+            Some(response)
         })
     }
 
@@ -338,18 +339,18 @@ impl ClusterNetwork for Attachment {
     }
 
     fn set_admin_handler(&self, guests: Arc<dyn AdminHandler>) {
-        self.network.with(self.machine, |attached| attached.guests = Some(guests));
+        self.network.with(self.node_id, |attached| attached.guests = Some(guests));
     }
 
     fn stop(&self) -> BoxFuture<'static, ()> {
-        let (network, machine) = (Arc::clone(&self.network), self.machine);
-        Box::pin(async move { network.remove(machine) })
+        let (network, node_id) = (Arc::clone(&self.network), self.node_id);
+        Box::pin(async move { network.remove(node_id) })
     }
 }
 
 impl Transport for Attachment {
     fn host(&self, shard: ShardId, replica: ReplicaId, raft: Replica) {
-        let hosted = (self.machine, raft);
+        let hosted = (self.node_id, raft);
         self.network.state.lock().replicas.insert((self.space, shard, replica), hosted);
     }
 
@@ -358,36 +359,36 @@ impl Transport for Attachment {
     }
 
     fn serve(&self, service: Arc<dyn Service>) {
-        self.network.with(self.machine, |attached| attached.services.insert(self.space, service));
+        self.network.with(self.node_id, |attached| attached.services.insert(self.space, service));
     }
 
-    fn reaches(&self, machine: MachineId) -> bool {
+    fn reaches(&self, node_id: NodeId) -> bool {
         let serves = |attached: &mut Attached| attached.services.contains_key(&self.space);
         let conditions = &self.network.conditions;
-        conditions.is_open(self.machine, machine)
-            && conditions.is_open(machine, self.machine)
-            && self.network.admits(self.machine, machine)
-            && self.network.with(machine, serves).unwrap_or(false)
+        conditions.is_open(self.node_id, node_id)
+            && conditions.is_open(node_id, self.node_id)
+            && self.network.admits(self.node_id, node_id)
+            && self.network.with(node_id, serves).unwrap_or(false)
     }
 
     fn call(
         &self,
-        machine: MachineId,
+        node_id: NodeId,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, CallFailure>> {
-        let connection = if Transport::reaches(self, machine) {
-            self.connection(machine)
+        let connection = if Transport::reaches(self, node_id) {
+            self.connection(node_id)
         } else {
             // A failed send breaks the connection, which releases the peer's session.
-            self.network.break_connection(self.machine, machine);
+            self.network.break_connection(self.node_id, node_id);
             None
         };
         let Some(connection) = connection else {
             return Box::pin(futures::future::ready(Err(CallFailure::Unsent)));
         };
-        let (reply, mut answer) = mpsc::channel(1);
+        let (reply, mut response) = mpsc::channel(1);
         let mut broken = connection.broken.subscribe();
-        let delay = self.fate(machine).into_iter().next();
+        let delay = self.fate(node_id).into_iter().next();
         let arrives = delay.map(|delay| {
             let mut last = connection.last_arrival.lock();
             // Make arrival times strictly increasing, which preserves the send order.
@@ -398,39 +399,39 @@ impl Transport for Attachment {
         let there = self.clone();
         let mut ended = connection.broken.subscribe();
         if let Some(arrives) = arrives {
-            let from = self.machine;
+            let from = self.node_id;
             let task = async move {
                 tokio::time::sleep_until(arrives).await;
                 // The weak reference lets a broken connection drop its session despite in-flight requests.
                 let session = session.and_then(|session| session.upgrade());
-                let Some(answer) = session.map(|session| session.call(request)) else { return };
+                let Some(response) = session.map(|session| session.call(request)) else { return };
                 let bytes = tokio::select! { biased;
-                    bytes = answer => bytes,
+                    bytes = response => bytes,
                     _ = ended.wait_for(|ended| *ended) => return,
                 };
-                match there.network.conditions.fate(machine, from).first() {
+                match there.network.conditions.fate(node_id, from).first() {
                     Some(delay) => {
                         tokio::time::sleep(*delay).await;
                         // The requester may have gone.
                         let _ = reply.try_send(bytes);
                     }
-                    None => there.network.break_connection(from, machine),
+                    None => there.network.break_connection(from, node_id),
                 }
             };
-            self.network.conditions.start(machine, Box::pin(task));
+            self.network.conditions.start(node_id, Box::pin(task));
         } else {
-            let from = self.machine;
+            let from = self.node_id;
             self.network.conditions.start(
                 from,
                 Box::pin(async move {
                     tokio::time::sleep(RESPONSE_TIMEOUT / 4).await;
-                    there.network.break_connection(from, machine);
+                    there.network.break_connection(from, node_id);
                 }),
             );
         }
         Box::pin(async move {
             tokio::select! { biased;
-                answer = answer.recv() => answer.ok_or(CallFailure::Lost),
+                response = response.recv() => response.ok_or(CallFailure::Lost),
                 _ = broken.wait_for(|broken| *broken) => Err(CallFailure::Lost),
             }
         })
@@ -453,7 +454,7 @@ impl Transport for Attachment {
         route: Route,
         requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
         _option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendAnswers<'static>, CallError>> {
+    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>> {
         Box::pin(self.clone().stream(route, requests))
     }
 
@@ -469,11 +470,11 @@ impl Transport for Attachment {
             let conditions = Arc::clone(&conditions);
             async move {
                 let term = request.vote.leader_id.term;
-                let answer = replica.vote(request).await?;
-                if answer.vote_granted {
+                let response = replica.vote(request).await?;
+                if response.vote_granted {
                     conditions.promised(to, shard, term);
                 }
-                Ok::<_, RaftError<TypeConfig>>(answer)
+                Ok::<_, RaftError<TypeConfig>>(response)
             }
         })
     }

@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::{Attachment, RESPONSE_TIMEOUT};
 use crate::replica::type_config::TypeConfig;
 use crate::runtime;
-use crate::transport::{AppendAnswers, CallError, Route, unreachable};
+use crate::transport::{AppendResponses, CallError, Route, unreachable};
 
 /// The maximum number of in-flight appends per stream.
 const STREAM_WINDOW: usize = 64;
@@ -23,24 +23,30 @@ impl Attachment {
         self,
         route: Route,
         requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-    ) -> Result<AppendAnswers<'static>, CallError> {
-        let to = route.machine.id;
+    ) -> Result<AppendResponses<'static>, CallError> {
+        let to = route.node_address.id;
         let receiver = self.network.life(to).ok_or_else(|| unreachable("not connected"))?;
         let (arriving, input) = mpsc::channel(STREAM_WINDOW);
-        let (output, answers) = mpsc::channel(STREAM_WINDOW);
+        let (output, responses) = mpsc::channel(STREAM_WINDOW);
         let sent = Arc::<Sent>::default();
         let (wanted, stopped) = oneshot::channel();
         let (pump, count) = (self.clone(), Arc::clone(&sent));
         runtime::spawn(pump.pump_while(route.clone(), requests, arriving, count, stopped));
         let appending = self.clone().append_all(route, input, output);
         self.network.conditions.start(to, Box::pin(appending));
-        let answers =
-            Answers { arriving: answers, receiver, sent, heard: 0, ended: false, _wanted: wanted };
-        let answers = stream::unfold(answers, |mut answers| async move {
-            let answer = answers.next().await?;
-            Some((answer, answers))
+        let responses = Responses {
+            arriving: responses,
+            receiver,
+            sent,
+            heard: 0,
+            ended: false,
+            _wanted: wanted,
+        };
+        let responses = stream::unfold(responses, |mut responses| async move {
+            let response = responses.next().await?;
+            Some((response, responses))
         });
-        Ok(Box::pin(answers))
+        Ok(Box::pin(responses))
     }
 
     /// Forwards a stream's requests in order until the sender drops its side. A request taken after that would be
@@ -68,7 +74,7 @@ impl Attachment {
     ) {
         let mut last = tokio::time::Instant::now();
         while let Some(request) = requests.next().await {
-            let mut copies = self.fate(route.machine.id).into_iter();
+            let mut copies = self.fate(route.node_address.id).into_iter();
             // A lost request ends the stream.
             let Some(delay) = copies.next() else { return };
             last = last.max(tokio::time::Instant::now() + delay);
@@ -82,7 +88,7 @@ impl Attachment {
                         let _ = replica.append_entries(again).await;
                     }
                 };
-                self.network.conditions.start(route.machine.id, Box::pin(task));
+                self.network.conditions.start(route.node_address.id, Box::pin(task));
             }
             sent.requests.fetch_add(1, Ordering::AcqRel);
             if arriving.send((last, request)).await.is_err() {
@@ -97,13 +103,13 @@ impl Attachment {
         self,
         route: Route,
         arriving: mpsc::Receiver<(tokio::time::Instant, AppendEntriesRequest<TypeConfig>)>,
-        answers: mpsc::Sender<(
+        responses: mpsc::Sender<(
             tokio::time::Instant,
             Result<StreamAppendResult<TypeConfig>, CallError>,
         )>,
     ) {
         let Some(replica) = self.replica(&route) else { return };
-        let (network, from, to) = (Arc::clone(&self.network), self.machine, route.machine.id);
+        let (network, from, to) = (Arc::clone(&self.network), self.node_id, route.node_address.id);
         let requests =
             stream::unfold((network, arriving), move |(network, mut arriving)| async move {
                 let (at, request) = arriving.recv().await?;
@@ -112,12 +118,12 @@ impl Attachment {
             });
         let mut given = std::pin::pin!(replica.stream_append(requests));
         let mut last = tokio::time::Instant::now();
-        while let Some(answer) = given.next().await {
-            let back = self.network.conditions.fate(route.machine.id, self.machine);
+        while let Some(response) = given.next().await {
+            let back = self.network.conditions.fate(route.node_address.id, self.node_id);
             let Some(delay) = back.first() else { return };
             last = last.max(tokio::time::Instant::now() + *delay);
-            let answer = answer.map_err(|error| unreachable(&error.to_string()));
-            if answers.send((last, answer)).await.is_err() {
+            let response = response.map_err(|error| unreachable(&error.to_string()));
+            if responses.send((last, response)).await.is_err() {
                 return;
             }
         }
@@ -133,7 +139,7 @@ struct Sent {
 }
 
 /// The sender's side of a stream.
-struct Answers {
+struct Responses {
     arriving:
         mpsc::Receiver<(tokio::time::Instant, Result<StreamAppendResult<TypeConfig>, CallError>)>,
     receiver: watch::Receiver<bool>,
@@ -144,15 +150,15 @@ struct Answers {
     _wanted: oneshot::Sender<()>,
 }
 
-impl Answers {
+impl Responses {
     async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, CallError>> {
         if self.ended {
             return None;
         }
         loop {
             let waits = self.heard < self.sent.requests.load(Ordering::Acquire);
-            let answer = tokio::select! { biased;
-                answer = self.arriving.recv() => answer,
+            let response = tokio::select! { biased;
+                response = self.arriving.recv() => response,
                 _ = self.receiver.changed() => None,
                 () = tokio::time::sleep(RESPONSE_TIMEOUT) => {
                     if !waits {
@@ -161,7 +167,7 @@ impl Answers {
                     None
                 }
             };
-            let Some((at, answer)) = answer else {
+            let Some((at, response)) = response else {
                 self.ended = true;
                 let all_heard = self.sent.all.load(Ordering::Acquire)
                     && self.heard == self.sent.requests.load(Ordering::Acquire);
@@ -169,8 +175,8 @@ impl Answers {
             };
             tokio::time::sleep_until(at).await;
             self.heard += 1;
-            self.ended = !matches!(answer, Ok(Ok(_)));
-            return Some(answer);
+            self.ended = !matches!(response, Ok(Ok(_)));
+            return Some(response);
         }
     }
 }

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::{Contender, Written, catch_up, refused, write_failed};
 use crate::clients::{DEADLINE, metadata};
-use crate::machine::Process;
+use crate::host::Process;
 
 /// The carrier of the contested legs. No other workload uses it.
 const CARRIER: &str = "KY";

@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use crate::clients::{DEADLINE, World, failed};
 use crate::history::Answer;
-use crate::machine::{Process, Role, wait_for};
+use crate::host::{Process, Role, wait_for};
 use crate::random::SeededRandom;
 
 pub(crate) use row_locks::{check_deadlock_detection, foundation};
@@ -56,7 +56,7 @@ pub(crate) fn check(world: &World, process: &Process) {
     let snapshot = process.projections().snapshot();
     for check in [keys::check, references::check, retries::check, row_locks::check] {
         if let Err(failure) = check(&snapshot) {
-            world.history.wrong(format!("node {}: {failure}", process.life.machine));
+            world.history.wrong(format!("node {}: {failure}", process.life.node_id));
         }
     }
 }

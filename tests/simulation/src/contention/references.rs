@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::{Contender, Written, read_newest, refused, write_failed};
 use crate::clients::{DEADLINE, World, metadata};
-use crate::machine::Process;
+use crate::host::Process;
 
 /// The airplanes that get the rotations. No other workload uses them.
 const AIRPLANES: [&str; 3] = ["D-REFA", "D-REFB", "D-REFC"];
@@ -60,8 +60,8 @@ async fn delete(process: Process, transaction: Uuid, id: AggregateId, pause: Dur
 
 pub(super) fn check(snapshot: &Snapshot) -> Result<(), String> {
     for airplane in airplanes() {
-        for flown in snapshot.rotations_of_airplane(airplane).map_err(|it| it.to_string())? {
-            let rotation = flown.rotation;
+        for assigned in snapshot.rotations_of_airplane(airplane).map_err(|it| it.to_string())? {
+            let rotation = assigned.rotation;
             if snapshot.rotation(rotation).map_err(|it| it.to_string())?.is_none() {
                 return Err(format!("airplane {airplane} flies the deleted rotation {rotation}"));
             }

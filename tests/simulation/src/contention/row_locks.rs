@@ -19,7 +19,7 @@ use super::{Contender, Written, read_newest, refused, write_failed};
 use crate::clients::{DEADLINE, World, metadata};
 use crate::counting::{increment, lost};
 use crate::history::History;
-use crate::machine::{Process, Role, SHARDS};
+use crate::host::{Process, Role, SHARDS};
 use crate::random::SeededRandom;
 use crate::workload::Statement;
 
@@ -143,7 +143,7 @@ async fn transfer_leadership(world: &World, processes: &[Process], shard: ShardI
     for process in processes {
         let status = process.node.status().into_iter().find(|it| it.shard == shard && it.leading);
         let voters = status.into_iter().flat_map(|status| status.voters);
-        if let Some(target) = voters.into_iter().find(|voter| *voter != process.life.machine) {
+        if let Some(target) = voters.into_iter().find(|voter| *voter != process.life.node_id) {
             let node = process.node.clone();
             world
                 .ask(process, async move { node.transfer_leader(shard, target).await.is_ok() })

@@ -82,7 +82,7 @@ fn two_planners_do_their_jobs_while_a_leader_is_killed() {
     let (hers, his) = (cluster.node(hers), cluster.node(his));
     std::thread::scope(|scope| {
         scope.spawn(|| pages::print_week(his, &ben));
-        planner_tasks::mend_short_turn(hers, &anna);
+        planner_tasks::fix_short_turn(hers, &anna);
     });
     std::thread::scope(|scope| {
         scope.spawn(|| pages::load_schedule(his, &ben));

@@ -54,10 +54,10 @@ fn planner_reviews_violations_and_recent_changes() {
 #[test]
 fn planner_fixes_a_ground_time_violation() {
     let (server, browser) = demo_as("anna");
-    mend_short_turn(&server, &browser);
+    fix_short_turn(&server, &browser);
 }
 
-pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
+pub(super) fn fix_short_turn(server: &Server, browser: &Browser) {
     let next = leg(server, SHORT);
     let before = asked(server, &format!("SELECT departure_time FROM legs WHERE id = '{next}'"));
     browser.press("Violations");
@@ -151,9 +151,9 @@ pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
         asked(server, &sql)
     };
     let [one, two] = [first_of("D-RBCA"), first_of("D-RBCC")];
-    let flown = "SELECT registration, string_agg(id::text, ' ' ORDER BY departure_time) FROM airplane_legs
+    let assigned = "SELECT registration, string_agg(id::text, ' ' ORDER BY departure_time) FROM airplane_legs
         WHERE registration IN ('D-RBCA', 'D-RBCC') AND departure_time >= '2026-11-03 11:00Z' GROUP BY 1 ORDER BY 1";
-    let before = asked(server, flown);
+    let before = asked(server, assigned);
     look(server, browser, "from=2026-11-03T00:00&filter=type:320");
     browser.click_at(bar(browser, &one).middle());
     let second = bar(browser, &two).middle();
@@ -164,7 +164,7 @@ pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
     browser.wait("/^\\d+ legs/.test(document.querySelector('dialog output').innerText)");
     browser.chord(&[], key::ENTER);
     said(browser, "· saved");
-    let after = asked(server, flown);
+    let after = asked(server, assigned);
     // The airplanes have swapped their legs, starting with the two selected ones.
     let legs = |text: &str, place: usize, from: &str| {
         let row = text.lines().nth(place).unwrap().split('|').nth(1).unwrap().to_owned();
@@ -204,8 +204,8 @@ pub(super) fn place_open_legs(server: &Server, browser: &Browser) {
         browser.grab(&[from, (from.0, from.1 - 20.0), (from.0 + 5.0, to)]);
         browser.drop();
         said(browser, "· saved");
-        let flown = format!("SELECT registration FROM airplane_legs WHERE id = '{leg}'");
-        assert_eq!(asked(server, &flown), free);
+        let assigned = format!("SELECT registration FROM airplane_legs WHERE id = '{leg}'");
+        assert_eq!(asked(server, &assigned), free);
     }
     assert_eq!(asked(server, "SELECT count(*) FROM open_legs WHERE carrier = 'RB'"), "0");
 }

@@ -210,20 +210,20 @@ fn registrations_and_rotations_beside_legs_assign_them_and_reimports_update() {
             "Flight,Date,From,To,STD,STA,Reg,Rotation\nRB1,2026-11-02,FRA,MUC,{first}\nRB2,2026-11-02,MUC,FRA,{second}\n"
         )
     };
-    let flown = "SELECT string_agg(flight_number || ' ' || r.name || ' ' || coalesce(a.registration, '-'), ', ' ORDER BY flight_number)
+    let assigned = "SELECT string_agg(flight_number || ' ' || r.name || ' ' || coalesce(a.registration, '-'), ', ' ORDER BY flight_number)
         FROM legs l JOIN rotations r ON r.id = l.rotation_id LEFT JOIN airplane_rotations a ON a.rotation_id = r.id";
     let first = file("08:00,09:00,D-RBAA,", "10:00,11:00,drbaa,");
     assert_contains(&notices(&client, "", &first), &["new airplanes: D-RBAA"]);
     notices(&client, "", &first);
     assert_eq!(
-        asked(&server, &format!("{flown}; SELECT count(*) FROM changes")),
+        asked(&server, &format!("{assigned}; SELECT count(*) FROM changes")),
         "1 D-RBAA D-RBAA, 2 D-RBAA D-RBAA\n2"
     );
     // The new time fits only the new airplane.
     notices(&client, "", file("10:00,11:00,D-RBAB,Early", "10:00,11:00,D-RBAA,"));
-    assert_eq!(asked(&server, flown), "1 Early D-RBAB, 2 D-RBAA D-RBAA");
+    assert_eq!(asked(&server, assigned), "1 Early D-RBAB, 2 D-RBAA D-RBAA");
     notices(&client, "", file("10:00,11:00,D-RBAC,early", "10:00,11:00,,Late"));
-    assert_eq!(asked(&server, flown), "1 Early D-RBAC, 2 Late -");
+    assert_eq!(asked(&server, assigned), "1 Early D-RBAC, 2 Late -");
     let torn = file("08:00,09:00,D-RBAA,Early", "10:00,11:00,D-RBAB,Early");
     assert_rejected(&upload(&client, "", torn.as_bytes()), "22P02", "has another airplane");
 }

@@ -119,10 +119,10 @@ fn carrier(index: usize) -> String {
 /// Returns the number of days in which the fleets fly at least `legs` legs.
 fn days_for(fleets: &[Fleet], legs: usize) -> i64 {
     let pattern = || fleets.iter().flat_map(|fleet| fleet.duties.iter().flatten());
-    let mut flown = 0;
+    let mut operating = 0;
     let last = (0..DAYS_MAX).find(|day| {
-        flown += pattern().filter(|leg| leg.operates_on(Season::first_day() + day)).count();
-        flown >= legs
+        operating += pattern().filter(|leg| leg.operates_on(Season::first_day() + day)).count();
+        operating >= legs
     });
     last.map_or(DAYS_MAX, |day| day + 1)
 }

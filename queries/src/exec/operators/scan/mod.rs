@@ -18,7 +18,7 @@ use crate::exec::search::{Demand, Search, SearchRows};
 use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch, Condition, Reads};
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references, walk};
-use crate::relation::{Access, Bound, Relation, RowScan};
+use crate::relation::{AccessPath, Bound, Relation, RowScan};
 use crate::types::Datum;
 
 /// The minimum number of rows per read if there is a filter, even when the caller needs fewer.
@@ -96,7 +96,7 @@ pub(crate) enum CompiledAccess {
 
 enum Progress {
     Start,
-    Reading { scan: Box<dyn RowScan>, access: Access, rest: VecDeque<Access> },
+    Reading { scan: Box<dyn RowScan>, access: AccessPath, rest: VecDeque<AccessPath> },
     Searching,
     End,
 }
@@ -119,7 +119,12 @@ impl ReadPredicate {
     }
 
     /// Adds a range to the predicate, which enters the read set with its first range.
-    pub(crate) fn note(&mut self, source: &Source, access: &Access, env: &Env<'_>) -> Result<()> {
+    pub(crate) fn note(
+        &mut self,
+        source: &Source,
+        access: &AccessPath,
+        env: &Env<'_>,
+    ) -> Result<()> {
         let context = &env.statement.context;
         let Some(reads) = &context.reads else { return Ok(()) };
         if self.condition.is_none() {
@@ -191,7 +196,7 @@ impl Source {
     }
 
     /// Opens a scan of one range. Its rows have [`Source::read_width`] columns.
-    pub(crate) fn open(&self, access: &Access, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
+    pub(crate) fn open(&self, access: &AccessPath, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
         let (context, reserve) = (&env.statement.context, || env.statement.reservation());
         let Some((tracked, reads)) = self.tracking(env) else {
             return self.relation.scan_within(context, access, &self.columns, &reserve);
@@ -202,7 +207,7 @@ impl Source {
     }
 
     /// Records a range that is read without [`Source::open`], if the transaction tracks individual rows.
-    pub(crate) fn note_access(&self, access: &Access, env: &Env<'_>) -> Result<()> {
+    pub(crate) fn note_access(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
         let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
         tracked.note_access(access, &env.statement.context.snapshot, reads)
     }
@@ -252,10 +257,10 @@ impl Source {
     }
 
     /// Evaluates the access path into the ranges to read, in order.
-    pub(crate) fn accesses(&self, env: &Env<'_>) -> Result<VecDeque<Access>> {
+    pub(crate) fn accesses(&self, env: &Env<'_>) -> Result<VecDeque<AccessPath>> {
         let mut accesses = VecDeque::new();
         match &self.access {
-            CompiledAccess::Full | CompiledAccess::Count => accesses.push_back(Access::Full),
+            CompiledAccess::Full | CompiledAccess::Count => accesses.push_back(AccessPath::Full),
             CompiledAccess::Index { index, prefix, lower, upper, backward } => {
                 accesses.extend(index_access(
                     *index,
@@ -278,7 +283,7 @@ impl Source {
                     array.elements.iter().filter(|key| !key.is_null()).cloned().collect();
                 keys.sort_by(compare);
                 keys.dedup_by(|left, right| compare(left, right).is_eq());
-                accesses.extend(keys.into_iter().map(|key| Access::Index {
+                accesses.extend(keys.into_iter().map(|key| AccessPath::Index {
                     index: *index,
                     prefix: vec![key],
                     lower: lower.clone(),
@@ -307,7 +312,7 @@ impl Source {
         }
         let (context, reserve) = (&env.statement.context, || env.statement.reservation());
         let mut scan =
-            self.relation.scan_within(context, &Access::Full, &self.columns, &reserve)?;
+            self.relation.scan_within(context, &AccessPath::Full, &self.columns, &reserve)?;
         let mut rows = 0;
         let mut values = Vec::new();
         loop {
@@ -338,7 +343,7 @@ fn index_access(
     upper: Option<&(Compiled, bool)>,
     backward: bool,
     env: &Env<'_>,
-) -> Result<Option<Access>> {
+) -> Result<Option<AccessPath>> {
     let mut values = Vec::with_capacity(prefix.len());
     for expression in prefix {
         let value = expression.eval(&[], env)?.into_owned();
@@ -350,7 +355,7 @@ fn index_access(
     let (Some(lower), Some(upper)) = (bound(lower, env)?, bound(upper, env)?) else {
         return Ok(None);
     };
-    Ok(Some(Access::Index { index, prefix: values, lower, upper, backward }))
+    Ok(Some(AccessPath::Index { index, prefix: values, lower, upper, backward }))
 }
 
 /// Evaluates a range bound. Returns `None` if it is null.
@@ -411,17 +416,22 @@ impl Scan {
     }
 
     /// Opens a scan of one range. In a SERIALIZABLE transaction, also adds the range to the read predicate.
-    fn open(&mut self, access: Access, rest: VecDeque<Access>, env: &Env<'_>) -> Result<Progress> {
+    fn open(
+        &mut self,
+        access: AccessPath,
+        rest: VecDeque<AccessPath>,
+        env: &Env<'_>,
+    ) -> Result<Progress> {
         self.note_predicate(&access, env)?;
         Ok(Progress::Reading { scan: self.source.open(&access, env)?, access, rest })
     }
 
-    fn note_predicate(&mut self, access: &Access, env: &Env<'_>) -> Result<()> {
+    fn note_predicate(&mut self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
         self.predicate.as_mut().map_or(Ok(()), |it| it.note(&self.source, access, env))
     }
 
     /// Starts a search of the packed table instead of reading `accesses`, and returns whether it could.
-    fn search(&mut self, accesses: &VecDeque<Access>, env: &Env<'_>) -> Result<bool> {
+    fn search(&mut self, accesses: &VecDeque<AccessPath>, env: &Env<'_>) -> Result<bool> {
         let Some(searching) = &mut self.searching else { return Ok(false) };
         let demand = Demand::of_operator(self.bound, self.is_ordered, env);
         if !searching.rows.start(&searching.search, accesses, demand, env)? {
@@ -535,7 +545,7 @@ impl Operator for Scan {
                 return Ok(None);
             }
             self.state = Progress::End;
-            self.note_predicate(&Access::Full, &env)?;
+            self.note_predicate(&AccessPath::Full, &env)?;
             let count = self.source.count(&env)?;
             return Ok(Some(Batch { width: 1, rows: 1, values: vec![Datum::Int8(count)] }));
         }

@@ -523,14 +523,14 @@ impl NamedRelation {
 /// Rejects a relation name that occurs on both sides, unless it names unaliased tables in different schemas.
 fn check_names(left: &Namespace, right: &Namespace) -> Result<()> {
     for relation in &right.relations {
-        let clash = left.relations.iter().any(|other| {
+        let conflict = left.relations.iter().any(|other| {
             let different_tables = match (&relation.table, &other.table) {
                 (Some(a), Some(b)) => !a.aliased && !b.aliased && a.schema != b.schema,
                 _ => false,
             };
             other.name == relation.name && !different_tables
         });
-        if clash {
+        if conflict {
             let message = format!("table name \"{}\" specified more than once", relation.name);
             return Err(SqlError::new(SqlState::DUPLICATE_ALIAS, message));
         }

@@ -24,7 +24,7 @@ use rotabase_raft::net::Members;
 use rotabase_raft::placement::first_replica_id;
 use rotabase_raft::simulated::SimulatedNetwork;
 use rotabase_raft::torn::{AffectedTransaction, TornRepair};
-use rotabase_raft::type_config::{Machine as Address, MachineId};
+use rotabase_raft::type_config::{NodeAddress as Address, NodeId};
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeType};
 use tokio::sync::Notify;
 use uuid::Uuid;
@@ -62,12 +62,12 @@ const AGGREGATE_BYTES: usize = 16 << 10;
 
 /// A machine's clock: simulated time plus an error in microseconds.
 #[derive(Debug)]
-pub(crate) struct MachineClock {
+pub(crate) struct HostClock {
     tasks: Arc<Tasks>,
     wrong_by: AtomicI64,
 }
 
-impl MachineClock {
+impl HostClock {
     pub(crate) fn jump(&self, microseconds: i64) {
         self.wrong_by.store(microseconds, Ordering::Relaxed);
     }
@@ -78,7 +78,7 @@ impl MachineClock {
     }
 }
 
-impl Clock for MachineClock {
+impl Clock for HostClock {
     fn now_microseconds(&self) -> i64 {
         let elapsed = i64::try_from(self.tasks.elapsed().as_micros()).expect("not for ever");
         BEGINNING + elapsed + self.wrong_by.load(Ordering::Relaxed)
@@ -105,19 +105,19 @@ impl Role {
 
 /// A simulated host, whose disk and clock outlive its process.
 #[derive(Debug)]
-pub(crate) struct Machine {
-    pub(crate) id: MachineId,
+pub(crate) struct Host {
+    pub(crate) id: NodeId,
     pub(crate) role: Role,
     pub(crate) disk: Arc<MemoryDisk>,
-    pub(crate) clock: Arc<MachineClock>,
+    pub(crate) clock: Arc<HostClock>,
     site: Site,
     random: Arc<SeededRandom>,
     home: PathBuf,
-    state: Mutex<MachineState>,
+    state: Mutex<HostState>,
 }
 
 #[derive(Debug, Default)]
-struct MachineState {
+struct HostState {
     life: Option<Incarnation>,
     process: Option<Process>,
     /// The error with which the process failed, until it is collected.
@@ -171,7 +171,7 @@ impl Process {
     }
 }
 
-pub(crate) fn address(id: MachineId) -> Address {
+pub(crate) fn address(id: NodeId) -> Address {
     Address { id, address: format!("machine{id}") }
 }
 
@@ -183,18 +183,18 @@ pub(crate) struct Site {
     pub(crate) conditions: Arc<Conditions>,
     pub(crate) home: PathBuf,
     /// Whether the database is single-node.
-    pub(crate) is_lone: bool,
+    pub(crate) is_single_node: bool,
 }
 
-impl Machine {
+impl Host {
     /// Creates a machine with an empty disk. `members` is the member list received on admission.
     pub(crate) fn new(
-        (id, role): (MachineId, Role),
+        (id, role): (NodeId, Role),
         members: Members,
         site: &Site,
         random: SeededRandom,
     ) -> Arc<Self> {
-        let clock = MachineClock { tasks: Arc::clone(&site.tasks), wrong_by: AtomicI64::new(0) };
+        let clock = HostClock { tasks: Arc::clone(&site.tasks), wrong_by: AtomicI64::new(0) };
         Arc::new(Self {
             id,
             role,
@@ -203,7 +203,7 @@ impl Machine {
             site: site.clone(),
             random: Arc::new(random),
             home: site.home.join(id.to_string()),
-            state: Mutex::new(MachineState { told: members, ..MachineState::default() }),
+            state: Mutex::new(HostState { told: members, ..HostState::default() }),
         })
     }
 
@@ -211,12 +211,12 @@ impl Machine {
     pub(crate) fn alone(source: Option<&Self>, site: &Site, random: SeededRandom) -> Arc<Self> {
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&site.conditions));
         let home = site.home.join(format!("alone-{}", random.below(u64::MAX)));
-        let site = Site { network, home, is_lone: true, ..site.clone() };
-        let machine = Self::new((BOOTSTRAP_NODE, Role::Member), Members::new(), &site, random);
+        let site = Site { network, home, is_single_node: true, ..site.clone() };
+        let host = Self::new((BOOTSTRAP_NODE, Role::Member), Members::new(), &site, random);
         if let Some(source) = source {
-            source.disk.copy_to(&source.home.join(LOG), &machine.disk, &machine.home.join(LOG));
+            source.disk.copy_to(&source.home.join(LOG), &host.disk, &host.home.join(LOG));
         }
-        machine
+        host
     }
 
     /// Lets `fill` write to the log, then converts it into a single-node database with a new cluster ID. Returns the
@@ -236,7 +236,7 @@ impl Machine {
         });
         let dropped = repair.await?.transactions().to_vec();
         let converted = self.offline(async |store| {
-            let clock = Arc::<MachineClock>::clone(&self.clock);
+            let clock = Arc::<HostClock>::clone(&self.clock);
             let converted = rotabase_raft::rebootstrap(store, Uuid::from_u128(2), clock).await;
             converted.map_err(|error| error.to_string())
         });
@@ -259,7 +259,7 @@ impl Machine {
         result
     }
 
-    fn state(&self) -> MutexGuard<'_, MachineState> {
+    fn state(&self) -> MutexGuard<'_, HostState> {
         self.state.lock().expect("nothing panics while it holds a machine")
     }
 
@@ -317,15 +317,15 @@ impl Machine {
     pub(crate) fn flip_bit(&self, pick: usize) -> bool {
         let Some(key) = self.disk.flip_bit(LOG, "log", pick) else { return false };
         let rows = self.disk.rows(LOG, "log");
-        let damaged = rows.into_iter().find(|(at, _)| *at == key).expect("it was flipped there");
-        self.state().damages.push(damaged);
+        let corrupt = rows.into_iter().find(|(at, _)| *at == key).expect("it was flipped there");
+        self.state().damages.push(corrupt);
         true
     }
 
     /// Whether an entry with a flipped bit is still on disk.
-    pub(crate) fn is_damaged(&self) -> bool {
+    pub(crate) fn is_corrupt(&self) -> bool {
         let rows = self.disk.rows(LOG, "log");
-        self.state().damages.iter().any(|damaged| rows.contains(damaged))
+        self.state().damages.iter().any(|corrupt| rows.contains(corrupt))
     }
 
     /// Kills the process permanently.
@@ -345,12 +345,12 @@ impl Machine {
             return;
         }
         let life = self.site.tasks.begin_life(self.id);
-        self.site.tasks.note(format!("machine {} starts", self.id));
+        self.site.tasks.note(format!("node {} starts", self.id));
         self.state().life = Some(life);
-        let machine = Arc::clone(self);
+        let host = Arc::clone(self);
         let boot = async move {
-            if let Err(error) = Arc::clone(&machine).open(life).await {
-                machine.fail(life, &error);
+            if let Err(error) = Arc::clone(&host).open(life).await {
+                host.fail(life, &error);
             }
         };
         self.site.tasks.start(Some(life), Box::pin(boot));
@@ -367,7 +367,7 @@ impl Machine {
             (state.life.take(), state.process.take())
         };
         let Some(life) = life else { return };
-        self.site.tasks.note(format!("machine {} ends", self.id));
+        self.site.tasks.note(format!("node {} ends", self.id));
         self.site.tasks.end_life(life);
         self.site.network.remove(self.id);
         self.disk.crash(torn, survivors);
@@ -391,12 +391,12 @@ impl Machine {
         self.check_log(&store);
         let cluster_network = self.site.network.attach(self.id, (CLUSTER, SHARDS));
         let (node, cluster) = match self.role {
-            Role::Member | Role::WriteNode if !self.site.is_lone => {
+            Role::Member | Role::WriteNode if !self.site.is_single_node => {
                 self.open_member(life, &store, cluster_network).await?
             }
             role => {
                 let config = NodeConfig {
-                    machine: address(self.id),
+                    node_address: address(self.id),
                     feed_bytes: FEED_BYTES,
                     clock_offset_max: CLOCK_OFFSET_MAX,
                     ..NodeConfig::default()
@@ -414,7 +414,7 @@ impl Machine {
             has_projections.then(|| self.start_projections(life, &node)).transpose()?;
         let process = Process { life, node, projections, store, cluster };
         self.check_promises(&process);
-        self.site.tasks.note(format!("machine {} serves", self.id));
+        self.site.tasks.note(format!("node {} serves", self.id));
         self.state().process = Some(process);
         Ok(())
     }
@@ -447,7 +447,7 @@ impl Machine {
         let control = self.open_store(life, "cluster", 1)?;
         let members = std::mem::take(&mut self.state().told);
         let options = ClusterOptions {
-            machine: address(self.id),
+            node_address: address(self.id),
             members,
             timing: Timing::default(),
             clock_offset_max: CLOCK_OFFSET_MAX,
@@ -484,7 +484,7 @@ impl Machine {
                 self.role == Role::WriteNode && had.get(shard).index() == LogIndex(0);
             if has > had.get(shard).index() && !was_deleting {
                 let wrong = format!(
-                    "machine {} had {had:?}, and has {has:?} of shard {shard} when it starts again",
+                    "node {} had {had:?}, and has {has:?} of shard {shard} when it starts again",
                     self.id
                 );
                 self.state().wrong.push(wrong);
@@ -508,7 +508,7 @@ impl Machine {
             let promised = self.site.conditions.promised_term(replica, (space, status.shard));
             if promised > status.term {
                 wrong.push(format!(
-                    "machine {} voted in term {promised} of shard {space}/{} and knows of term {}",
+                    "node {} voted in term {promised} of shard {space}/{} and knows of term {}",
                     self.id, status.shard, status.term
                 ));
             }
@@ -517,7 +517,7 @@ impl Machine {
             // A read error is reported elsewhere.
             Ok(0) | Err(_) => {}
             Ok(forgotten) => {
-                wrong.push(format!("machine {} has forgotten {forgotten} prepares", self.id));
+                wrong.push(format!("node {} has forgotten {forgotten} prepares", self.id));
             }
         }
         self.state().wrong.extend(wrong);
@@ -540,11 +540,11 @@ impl Machine {
             ..LogOptions::default()
         };
         let due = Arc::new(Notify::new());
-        let (machine, told) = (Arc::clone(self), Arc::clone(&due));
+        let (host, told) = (Arc::clone(self), Arc::clone(&due));
         let store = DirectoryStore::stepped(
             &self.home.join(name),
             &options,
-            Box::new(move |error| machine.fail(life, &error.to_string())),
+            Box::new(move |error| host.fail(life, &error.to_string())),
             Box::new(move || told.notify_one()),
         );
         let store = store.map_err(|error| error.to_string())?;
@@ -555,16 +555,16 @@ impl Machine {
 }
 
 /// Drives the log writer: writes each batch, waits for the simulated latency, and syncs.
-async fn write(machine: Arc<Machine>, writer: Arc<LogWriter>, due: Arc<Notify>) {
+async fn write(host: Arc<Host>, writer: Arc<LogWriter>, due: Arc<Notify>) {
     loop {
         due.notified().await;
         while writer.step_write() {
-            let slow = machine.state().sync_milliseconds;
-            tokio::time::sleep(machine.random.milliseconds(1, 3 + slow)).await;
+            let slow = host.state().sync_milliseconds;
+            tokio::time::sleep(host.random.milliseconds(1, 3 + slow)).await;
             writer.step_sync();
-            let flushes = machine.state().flushes;
-            if flushes > 0 && machine.random.chance(flushes) {
-                machine.disk.flush_some(machine.random.index(1 << 10));
+            let flushes = host.state().flushes;
+            if flushes > 0 && host.random.chance(flushes) {
+                host.disk.flush_some(host.random.index(1 << 10));
             }
         }
     }
@@ -578,31 +578,26 @@ const PACING: rotabase_raft::PacingConfig =
 const READER_PAUSE: Duration = Duration::from_millis(5);
 
 /// Applies newly committed entries to the projections.
-async fn fold(
-    machine: Arc<Machine>,
-    life: Incarnation,
-    node: Node<Schedule>,
-    mut stepped: Stepped,
-) {
+async fn fold(host: Arc<Host>, life: Incarnation, node: Node<Schedule>, mut stepped: Stepped) {
     let mut changes = node.subscribe(&node.applied()).passive();
     loop {
         loop {
             match stepped.step() {
                 Ok(true) => {}
                 Ok(false) => break,
-                Err(error) => return machine.fail(life, &error.to_string()),
+                Err(error) => return host.fail(life, &error.to_string()),
             }
         }
         if changes.changed().await.is_err() {
             return;
         }
-        tokio::time::sleep(machine.random.milliseconds(0, 6)).await;
+        tokio::time::sleep(host.random.milliseconds(0, 6)).await;
     }
 }
 
 /// Waits until the projections reach `positions`. Returns false on timeout.
-pub(crate) async fn wait_for(process: &Process, positions: &Positions, patience: Duration) -> bool {
-    let until = tokio::time::Instant::now() + patience;
+pub(crate) async fn wait_for(process: &Process, positions: &Positions, timeout: Duration) -> bool {
+    let until = tokio::time::Instant::now() + timeout;
     let mut pause = Duration::from_millis(1);
     while !process.projections().reached(positions) {
         if tokio::time::Instant::now() >= until {
