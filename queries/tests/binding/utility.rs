@@ -219,8 +219,9 @@ fn copy_accepts_current_and_legacy_option_syntax() {
         ),
         (
             "COPY k FROM STDIN (ON_ERROR ignore)",
-            "error 42601 20 option \"on_error\" not recognized",
+            "error 42601 - SENT_ON, ON_ERROR, SINCE, UNTIL, ASM_UNTIL and TIME_MODE can only be used with COPY schedule_messages or COPY ssim",
         ),
+        ("COPY k FROM STDIN (NOSUCH 1)", "error 42601 20 option \"nosuch\" not recognized"),
         (
             "COPY k FROM STDIN (DELIMITER 'xx')",
             "error 0A000 - COPY delimiter must be a single one-byte character",
