@@ -29,9 +29,9 @@ fn settings_change_while_the_server_runs() {
     )
     .expect("written");
     server.signal("-HUP");
-    let log = server.wait_for_log(
-        "parameter \"past_bytes_max\" cannot be changed without restarting the server",
-    );
+    // The server reports the changed parameters last, in alphabetical order.
+    let log = server.wait_for_log("parameter \"session_defaults\" changed to");
+    assert!(log.contains("\"past_bytes_max\" cannot be changed without restarting"), "{log}");
     assert!(log.contains("parameter \"connections_max\" changed to \"77\""), "{log}");
     assert!(
         !log.contains("parameter \"keepalive_seconds\""),
