@@ -313,7 +313,7 @@ mod tests {
     }
 
     async fn open(log: &Arc<MemoryLog>) -> Result<(ReadReplica, Arc<NodeFeed>), NodeError> {
-        let log: Arc<dyn ShardLog> = Arc::<MemoryLog>::clone(log);
+        let log = log.shard_log();
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20)?;
         let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
         Ok((ReadReplica::open(log, Arc::clone(&feed), clock).await?, feed))

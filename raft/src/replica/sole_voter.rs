@@ -282,7 +282,7 @@ mod tests {
     #[tokio::test]
     async fn apply_failure_stops_all_later_entries() {
         let shard = ShardId(0);
-        let log: Arc<dyn ShardLog> = MemoryLog::new(1);
+        let log = MemoryLog::new(1).shard_log();
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
         let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
         let state_machine =

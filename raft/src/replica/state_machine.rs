@@ -384,7 +384,7 @@ mod tests {
     }
 
     fn open(log: &Arc<MemoryLog>) -> (Arc<NodeFeed>, StateMachine) {
-        let log: Arc<dyn ShardLog> = Arc::<MemoryLog>::clone(log);
+        let log = log.shard_log();
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
         let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
         let state_machine = StateMachine::open(ShardId(0), log, Arc::clone(&feed), clock).unwrap();
@@ -409,7 +409,7 @@ mod tests {
             entry(3, Some(1)),
             entry(4, None),
         ];
-        let mut replica_log = ReplicaLog::open(ShardId(0), Arc::<MemoryLog>::clone(&log)).unwrap();
+        let mut replica_log = ReplicaLog::open(ShardId(0), log.shard_log()).unwrap();
         replica_log.append(entries.clone(), IOFlushed::noop()).await.unwrap();
         let (feed, mut node_id) = open(&log);
         node_id.apply(futures::stream::iter(entries.map(|entry| Ok((entry, None))))).await.unwrap();

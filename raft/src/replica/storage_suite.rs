@@ -38,7 +38,7 @@ struct Memory;
 
 impl StoreBuilder<TypeConfig, ReplicaLog, StateMachine, ()> for Memory {
     async fn build(&self) -> Result<((), ReplicaLog, StateMachine), StorageError<TypeConfig>> {
-        let (log, node_id) = replica(MemoryLog::new(1));
+        let (log, node_id) = replica(MemoryLog::new(1).shard_log());
         Ok(((), log, node_id))
     }
 }

@@ -1,4 +1,4 @@
-//! The storage interfaces for shard logs and aggregate states, with on-disk and in-memory implementations.
+//! The storage interfaces for shard logs and aggregate states, and their implementation by the engine.
 
 pub mod aggregate_source;
 pub(crate) mod committed_end;

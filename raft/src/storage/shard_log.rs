@@ -1,7 +1,4 @@
 //! The interface between Raft and the storage of a node's logs.
-//!
-//! It has two implementations: the engine's, on RocksDB with group commit, and [`crate::storage::memory::MemoryLog`],
-//! with which tests and the simulation can lose unsynced writes.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -42,9 +39,7 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     fn in_memory_from(&self, shard: ShardId) -> LogIndex;
 
     /// Returns the first index that is stored locally. Earlier entries are read from the archive.
-    fn first_local(&self, _shard: ShardId) -> LogIndex {
-        LogIndex(0)
-    }
+    fn first_local(&self, shard: ShardId) -> LogIndex;
 
     /// Reads and verifies the entries in `range`. Stops at the end of the log, or after the entry that reaches
     /// `bytes_max`.
@@ -95,43 +90,31 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     fn failure(&self) -> Option<StoreError>;
 
     /// Returns whether the disk is too full for new commands. Already decided entries are still written.
-    fn is_full(&self) -> bool {
-        false
-    }
+    fn is_full(&self) -> bool;
 
     /// Describes the log corruption that reads have encountered, if any.
-    fn corruption(&self) -> Option<String> {
-        None
-    }
+    fn corruption(&self) -> Option<String>;
 
     /// Returns the approximate total size of the logs, in bytes.
     fn bytes(&self) -> u64;
 
     /// Returns the number of syncs to disk since the logs were opened.
-    fn syncs(&self) -> u64 {
-        0
-    }
+    fn syncs(&self) -> u64;
 
     /// Returns the approximate size of one shard's log on disk, in bytes.
     fn shard_bytes(&self, shard: ShardId) -> u64;
 
-    /// Returns the sizes of the log and its derived data, where known.
-    fn sizes(&self) -> LogSizes {
-        LogSizes::default()
-    }
+    /// Returns the sizes of the log and its derived data.
+    fn sizes(&self) -> LogSizes;
 
-    /// Returns the statistics of the aggregate caches, where available.
-    fn aggregate_stats(&self) -> AggregateStats {
-        AggregateStats::default()
-    }
+    /// Returns the statistics of the aggregate caches.
+    fn aggregate_stats(&self) -> AggregateStats;
 
     /// Returns the usage and the capacity of the block cache, in bytes.
-    fn block_cache_bytes(&self) -> (u64, u64) {
-        (0, 0)
-    }
+    fn block_cache_bytes(&self) -> (u64, u64);
 
     /// Frees the disk space of a shard after [`WriteTask::DeleteShard`]. May block.
-    fn reclaim(&self, _shard: ShardId) {}
+    fn reclaim(&self, shard: ShardId);
 
     /// Makes all submitted tasks durable and rejects new ones. May block.
     fn shutdown(&self);

@@ -44,7 +44,7 @@ mod tests {
             entries: Vec::new(),
             leader_commit: Some(LogId { leader_id: leader(commit_term), index: commit_term }),
         };
-        let mut log = ReplicaLog::open(ShardId(0), MemoryLog::new(1)).unwrap();
+        let mut log = ReplicaLog::open(ShardId(0), MemoryLog::new(1).shard_log()).unwrap();
         let mut sent = while_leading(log.clone(), futures::stream::iter([request(1), request(3)]));
         log.save_vote(&vote(1)).await.unwrap();
         assert!(sent.next().await.is_some());
