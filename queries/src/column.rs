@@ -1,7 +1,7 @@
 //! Columnar batches, which large tables supply to vectorised operators.
 //!
-//! A relation that caches columns provides a [`ColumnSource`]. Operators split it into key ranges and read each range
-//! as batches, on any number of threads. Values have fixed widths, so comparing, hashing and copying them needs no
+//! A packed relation provides a [`ColumnSource`], which can be split into key ranges and read as batches, on any
+//! number of threads. Values have fixed widths, so comparing, hashing and copying them needs no
 //! function call or allocation. This module is independent of both storage and the operators.
 
 use std::collections::VecDeque;
@@ -289,48 +289,27 @@ impl Column {
         }
     }
 
-    /// Builds a column by picking each of `rows` from `left` or `right`, which must have the same kind. Panics for the
-    /// kinds `Dictionary` and `Any`.
+    /// Builds a column by picking each of `rows` from `left` or `right`, which must have the same kind.
+    #[deprecated(note = "use `append` and `select`")]
     pub fn gather(left: &Self, right: &Self, rows: &[GatheredRow]) -> Self {
-        fn of<T: Copy>(left: &[T], right: &[T], rows: &[GatheredRow]) -> Vec<T> {
-            let value = |place: &GatheredRow| match *place {
-                GatheredRow::Left(row) => left[row],
-                GatheredRow::Right(row) => right[row],
-            };
-            rows.iter().map(value).collect()
-        }
-        let values = match (&left.values, &right.values) {
-            (Values::Int4(l), Values::Int4(r)) => Values::Int4(of(l, r, rows)),
-            (Values::Int8(l), Values::Int8(r)) => Values::Int8(of(l, r, rows)),
-            (Values::Uuid(l), Values::Uuid(r)) => Values::Uuid(of(l, r, rows)),
-            (Values::Code(l), Values::Code(r)) => Values::Code(of(l, r, rows)),
-            // Tables never cache `Placed` columns.
-            _ => unreachable!("a column's values match its kind"),
+        let position = |row: &GatheredRow| match *row {
+            GatheredRow::Left(row) => row,
+            GatheredRow::Right(row) => left.len() + row,
         };
-        let nulls = (left.nulls.is_some() || right.nulls.is_some()).then(|| {
-            let null = |place: &GatheredRow| match *place {
-                GatheredRow::Left(row) => left.is_null(row),
-                GatheredRow::Right(row) => right.is_null(row),
-            };
-            rows.iter().map(null).collect()
-        });
-        Self { kind: left.kind, values, nulls }
+        let mut both = left.clone();
+        both.append(right);
+        both.select_positions(rows.iter().map(position))
     }
 
     /// Returns a copy of a range of rows.
     #[must_use]
     pub fn slice(&self, rows: std::ops::Range<usize>) -> Self {
-        let values = match &self.values {
-            Values::Int4(values) => Values::Int4(values[rows.clone()].to_vec()),
-            Values::Int8(values) => Values::Int8(values[rows.clone()].to_vec()),
-            Values::Uuid(values) => Values::Uuid(values[rows.clone()].to_vec()),
-            Values::Code(values) => Values::Code(values[rows.clone()].to_vec()),
-            Values::Placed(places, values) => {
-                Values::Placed(places[rows.clone()].to_vec(), Arc::clone(values))
-            }
-        };
-        let nulls = self.nulls.as_ref().map(|nulls| nulls[rows].to_vec());
-        Self { kind: self.kind, values, nulls }
+        self.select_positions(rows)
+    }
+
+    fn select_positions(&self, rows: impl Iterator<Item = usize>) -> Self {
+        let number = |row| u32::try_from(row).expect("a column holds fewer than 2^32 values");
+        self.select(&rows.map(number).collect::<Vec<_>>())
     }
 }
 
@@ -403,6 +382,7 @@ mod tests {
     }
 
     #[test]
+    #[expect(deprecated, reason = "the function stays public")]
     fn rows_are_gathered_from_both_sides() {
         let column = |values: &[Option<i32>]| {
             let mut column = Column::with_capacity(ColumnKind::Int4, 0);

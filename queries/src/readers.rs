@@ -8,7 +8,8 @@ use std::sync::LazyLock;
 
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
-use crate::exec::EXEC_STACK_BYTES;
+/// The stack size that a thread needs to compile and run plans. Only the pages in use are backed by memory.
+pub const EXEC_STACK_BYTES: usize = 64 << 20;
 
 /// The minimum row count for a parallel scan. Scanning a smaller table takes no longer than waking the pool.
 pub(crate) const PARALLEL_ROWS_MIN: u64 = 1 << 16;

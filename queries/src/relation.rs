@@ -12,6 +12,9 @@ use crate::projection::packed::View;
 use crate::statistics::TableStatistics;
 use crate::types::{Datum, PgType};
 
+/// The schema of user-visible projections and of views.
+pub const PUBLIC: &str = "public";
+
 /// A column of a relation.
 #[derive(Clone, Debug)]
 pub struct Column {
@@ -266,7 +269,7 @@ pub trait Relation: Debug + Send + Sync {
         Err(SqlError::internal("rows of this relation have no key"))
     }
 
-    /// Returns all rows in columnar form and in unspecified order, or `None` if these columns are not cached.
+    /// Returns all rows in columnar form and in unspecified order, or `None` if these columns are not packed.
     fn columns(
         &self,
         _context: &ExecContext,
@@ -295,7 +298,7 @@ pub trait Relation: Debug + Send + Sync {
         Ok(false)
     }
 
-    /// Whether [`Relation::columns`] can currently supply these columns.
+    /// Whether the relation is large enough to be read in packed form, and has these columns in that form.
     fn keeps_columns(&self, _columns: &[usize]) -> bool {
         false
     }

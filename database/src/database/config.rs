@@ -156,6 +156,12 @@ impl DatabaseConfig {
         self.shards.unwrap_or(default)
     }
 
+    /// Returns the memory limit of the packed legs: an eighth of the node's, and at least the default.
+    pub(crate) fn packed_bytes_max(&self) -> usize {
+        let share = usize::try_from(self.memory_limit() / 8).unwrap_or(usize::MAX);
+        share.max(rotabase_queries::projection::PACKED_BYTES_DEFAULT)
+    }
+
     /// Returns the memory in bytes that the process may use.
     pub(crate) fn memory_limit(&self) -> u64 {
         match self.memory_limit_bytes {

@@ -36,7 +36,6 @@ use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::node::acknowledged::Acknowledged;
 use crate::node::advisory_locks::AdvisoryLocks;
 use crate::node::channels::Channels;
-use crate::node::plan_cache::Plans;
 use crate::node::session_registry::Registry;
 use crate::node::template_cache::Templates;
 use crate::replica::Replica;
@@ -115,8 +114,6 @@ pub(crate) struct DatabaseState {
     pub(crate) time_zones: SharedPositions,
     /// The time zones that full nodes have sent, if this node is a write node.
     pub(crate) time_zone_copies: TimeZoneCopies,
-    /// The plan cache that sessions share.
-    pub(crate) plans: Plans,
     /// The templates of unprepared statements that sessions share.
     pub(crate) templates: Templates,
     /// The ids of the committed legs that the projections lack.

@@ -45,7 +45,6 @@ use crate::leg_ids::unapplied::UnappliedLegIds;
 use crate::node::acknowledged::Acknowledged;
 use crate::node::channels::Channels;
 use crate::node::memory_guard::MemoryGuard;
-use crate::node::plan_cache::Plans;
 use crate::node::template_cache::Templates;
 use crate::replica::Replica;
 use crate::roles::ObjectStore;
@@ -252,6 +251,7 @@ impl Database {
             db: db_options(&config, &reserve, &failures),
             retention: retention(&config),
             past_bytes_max: config.past_bytes_max,
+            packed_bytes_max: config.packed_bytes_max(),
             on_failure: failures.on_projection_failure(),
             violations: Some(Arc::<Channels>::clone(&channels)),
             clock: Some(Arc::clone(&config.clock)),
@@ -298,7 +298,6 @@ impl Database {
             channels,
             advisory: Arc::default(),
             memory,
-            plans: Plans::default(),
             templates: Templates::default(),
             unapplied_leg_ids: UnappliedLegIds::default(),
             system: Arc::new(System::new(Arc::<RunningSystem>::clone(&running))),

@@ -5,7 +5,6 @@ pub(crate) mod advisory_locks;
 pub(crate) mod channels;
 pub(crate) mod host_memory;
 pub(crate) mod memory_guard;
-pub(crate) mod plan_cache;
 pub(crate) mod report;
 pub(crate) mod session_registry;
 pub(crate) mod template_cache;

@@ -60,8 +60,7 @@ impl BindingNames {
     }
 }
 
-/// Binds a statement that is being prepared, or reuses another session's plan from the plan cache, or
-/// the `template` of its text.
+/// Binds a statement that is being prepared, or reuses the `template` of its text.
 pub(crate) async fn bind_prepared(
     access: &Access,
     running: &Arc<CancelState>,
@@ -69,20 +68,11 @@ pub(crate) async fn bind_prepared(
     declared: &[PgType],
     template: Option<Arc<PlannedTemplate>>,
 ) -> Result<Arc<BoundStatement>> {
-    let plans = &access.database.shared().plans;
-    let (settings, generation) = (access.settings.shared(), access.names.generation());
-    if let Some(bound) = plans.find(text, &settings, generation, declared) {
-        return Ok(bound);
+    if let Some(planned) = template.and_then(|it| briefly(|budget| it.plan(&[], budget))) {
+        return planned;
     }
-    let bound = match template.and_then(|it| briefly(|budget| it.plan(&[], budget))) {
-        Some(planned) => planned?,
-        None => {
-            let bound = bind(access, running, statement, declared).await?;
-            remember_verbatim(access, (text, statement), &bound);
-            bound
-        }
-    };
-    plans.remember(text, &bound);
+    let bound = bind(access, running, statement, declared).await?;
+    remember_verbatim(access, (text, statement), &bound);
     Ok(bound)
 }
 

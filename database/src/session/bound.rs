@@ -67,9 +67,9 @@ pub(crate) struct PlannedTemplate {
 }
 
 impl PlannedTemplate {
-    pub(crate) fn new(template: Template, bound: BoundStatement) -> Self {
+    pub(crate) fn new(template: Template, bound: Arc<BoundStatement>) -> Self {
         let is_generic = bound.rows.as_ref().is_some_and(|rows| sql::suits_all_values(&rows.plan));
-        Self { template, bound: Arc::new(bound), is_generic }
+        Self { template, bound, is_generic }
     }
 
     /// Returns the statement to run with these values of the slots.
@@ -257,14 +257,6 @@ impl BoundStatement {
             && self.with.declared == declared
             && (*date_style, *interval_style) == (settings.date_style, settings.interval_style)
             && *database == settings.database
-    }
-
-    /// Returns whether the statement is independent of the session that prepared it.
-    pub(crate) fn can_be_shared(&self) -> bool {
-        matches!(
-            self.bound,
-            Bound::Query(_) | Bound::Insert(_) | Bound::Update(_) | Bound::Delete(_)
-        )
     }
 }
 

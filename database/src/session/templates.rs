@@ -43,7 +43,7 @@ fn plan_template(access: &Access, statement: &Statement, shape: &Shape) -> Optio
         let (template, bound) = Template::bind(&catalog, &settings, (statement, shape), budget)
             .ok_or_else(|| SqlError::internal("the statement has no template"))?;
         let bound = BoundStatement::new(bound, &settings, generation, &[], budget, || 0)?;
-        Ok(PlannedTemplate::new(template, bound))
+        Ok(PlannedTemplate::new(template, Arc::new(bound)))
     });
     planned?.ok()
 }
@@ -80,15 +80,14 @@ pub(super) fn find_verbatim(
 pub(super) fn remember_verbatim(
     access: &Access,
     (text, statement): (&str, &Statement),
-    bound: &BoundStatement,
+    bound: &Arc<BoundStatement>,
 ) {
     let templates = &access.database.shared().templates;
-    if let Some(shape) = Shape::verbatim(text)
+    if !bound.is_large
+        && let Some(shape) = Shape::verbatim(text)
         && templates.note_miss(&shape, access.names.generation())
         && let Some(template) = Template::verbatim(statement, &bound.bound)
-        // The template gets its own copy, because the plan cache shares a plan for as long as it is held.
-        && let Some(Ok(copy)) = briefly(|budget| bound.with_bound(bound.bound.clone(), budget))
     {
-        templates.insert(&shape, PlannedTemplate::new(template, copy));
+        templates.insert(&shape, PlannedTemplate::new(template, Arc::clone(bound)));
     }
 }

@@ -26,13 +26,14 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Refusal, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Conflict;
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
 use uuid::Uuid;
 
 use super::new_leg_ids;
-use super::open::{CommitRequest, Conflict, OpenTransaction, PendingEvent, command_of};
+use super::open::{CommitRequest, OpenTransaction, PendingEvent, command_of};
 use crate::read::{blocking, lock_rows};
 use crate::session::access::Access;
 use crate::session::running;
@@ -201,7 +202,7 @@ async fn store_checked(
     access.visibility.wait_for(&after, statement).await?;
     let newest = access.database.shared().projections.snapshot();
     let (checked, seen, cancel) = (Arc::clone(finished), newest.clone(), statement.cancel());
-    let found = blocking(move || checked.conflict(&seen, &cancel)).await;
+    let found = blocking(move || checked.footprint().conflict(&seen, &cancel)).await;
     if let Some(found) = found.map_err(|error| statement.explain(error))? {
         return Err(CommitFailure::Failed(describe(found, &newest)));
     }

@@ -5,7 +5,8 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use super::entry::{Catalog, Entry, PG_CATALOG, PUBLIC};
+use super::PUBLIC;
+use super::entry::{Catalog, Entry, PG_CATALOG};
 use super::functions::all_functions;
 use super::planning_views::planning_views;
 use super::relation;

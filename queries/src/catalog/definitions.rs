@@ -1,7 +1,7 @@
 //! Generates the SQL definitions of objects, for functions such as `pg_get_indexdef`.
 
-use super::names;
 use super::objects::{Class, ClassOrIndex, Objects};
+use crate::names;
 use crate::relation::{ForeignKey, Index};
 use crate::types::PgType;
 use crate::types::context::Settings;

@@ -7,8 +7,6 @@ use super::planning_views::PlanningView;
 use crate::relation::Relation;
 use crate::types::functions::Functions;
 
-/// The schema of user-visible projections and of views.
-pub const PUBLIC: &str = "public";
 /// The system catalog schema, which is searched first unless the search path lists it.
 pub const PG_CATALOG: &str = "pg_catalog";
 

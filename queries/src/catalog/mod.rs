@@ -10,13 +10,11 @@
 mod advisory;
 mod built_in;
 mod cell;
-mod ctid;
 mod definitions;
 mod entry;
 mod functions;
 mod generator;
 mod information_schema;
-pub(crate) mod names;
 mod object_names;
 mod objects;
 mod pg;
@@ -35,9 +33,8 @@ mod table;
 
 pub use advisory::{AdvisoryKey, AdvisoryLock, AdvisoryRow};
 pub use built_in::with_system_relations;
-pub use entry::{Catalog, Entry, PG_CATALOG, PUBLIC, View, ViewComments};
+pub use entry::{Catalog, Entry, PG_CATALOG, View, ViewComments};
 pub use functions::all_functions;
-pub use names::quote;
 pub use planning_views::{PlanningView, is_read_with_legs};
 pub use state::{
     ActivityRow, BOOTSTRAP_ROLE, CopyRow, CursorRow, GrantRow, NoState, NodeRow, PreparedRow,
@@ -46,5 +43,8 @@ pub use state::{
 };
 pub use system::System;
 
+pub use crate::names::quote;
+pub use crate::relation::PUBLIC;
+
 pub(crate) use objects::is_table;
-pub(crate) use system_columns::{CTID, ROW_KEY, ROW_KEYS, SystemColumn, XMIN};
+pub(crate) use system_columns::{SystemColumn, XMIN};

@@ -4,12 +4,12 @@
 //! relations outside `public` and `pg_catalog`, and to overloaded functions and operators.
 
 use super::PUBLIC;
-use super::names;
 use super::objects::Objects;
 use super::pg::{Conversion, conversions};
 use super::static_rows;
 use crate::catalog::all_functions;
 use crate::error::{Result, SqlError, SqlState};
+use crate::names;
 use crate::types::functions::registry::{self, Registered};
 use crate::types::{BuiltInNames, ObjectNames, PgType, undefined_object};
 

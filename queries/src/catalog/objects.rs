@@ -8,8 +8,9 @@ use rustc_hash::FxHashMap;
 
 use super::state::{GrantRow, role_oid};
 use super::table::Table;
-use super::{Catalog, Entry, PG_CATALOG, PUBLIC, View, names, shapes, state};
+use super::{Catalog, Entry, PG_CATALOG, PUBLIC, View, shapes, state};
 use crate::error::{Result, SqlError};
+use crate::names;
 use crate::relation::{ForeignKey, Index, Relation, RelationKind};
 use crate::sql;
 use crate::types::PgType;

@@ -60,7 +60,7 @@ impl System {
 impl ObjectNames for System {
     fn name(&self, ty: PgType, oid: u32) -> Option<String> {
         match ty {
-            PgType::Regrole => self.role_name(oid).map(|name| super::names::quote(&name)),
+            PgType::Regrole => self.role_name(oid).map(|name| crate::names::quote(&name)),
             _ => self.objects().name(ty, oid),
         }
     }
@@ -69,7 +69,7 @@ impl ObjectNames for System {
         if ty != PgType::Regrole {
             return self.objects().oid(ty, name);
         }
-        let role = match super::names::parts(name).as_deref() {
+        let role = match crate::names::parts(name).as_deref() {
             Some([role]) => role.clone(),
             _ => return Err(SqlError::new(SqlState::INVALID_NAME, "invalid name syntax")),
         };

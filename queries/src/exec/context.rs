@@ -7,8 +7,8 @@ use std::sync::Arc;
 use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::{Clock, Random};
 
-use super::memory::Budget;
 use crate::instant::PastSnapshots;
+use crate::memory::Budget;
 use crate::memory_pool::MemoryPool;
 use crate::projection::Snapshot;
 use crate::types::Datum;

@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::build::builder;
-use crate::catalog::PUBLIC;
 use crate::error::Result;
 use crate::exec::environment::{Env, Statement};
 use crate::exec::explain::Analysis;
@@ -13,6 +12,7 @@ use crate::exec::operators::BoxOperator;
 use crate::exec::{Batch, ExecContext, Reservation};
 use crate::plan::{Plan, PlanNode, references, size, walk};
 use crate::readers::without_readers;
+use crate::relation::PUBLIC;
 use crate::relation::RelationKind;
 
 /// The maximum depth of a plan that runs [briefly](Cursor::run_briefly), which must fit the stack of any thread.

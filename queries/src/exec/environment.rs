@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use crate::error::{Result, SqlError};
 use crate::exec::large_values::LargeValues;
-use crate::exec::memory::{Budget, DiskBudget, DiskShare, Reservation};
 use crate::exec::{BATCH_ROWS, ExecContext};
+use crate::memory::{Budget, DiskBudget, DiskShare, Reservation};
 use crate::types::Datum;
 use crate::types::context::EvalContext;
 

@@ -38,7 +38,6 @@ pub(crate) mod expression;
 mod key;
 mod key_lookup;
 mod large_values;
-mod memory;
 mod nesting;
 mod operators;
 mod position;
@@ -49,20 +48,19 @@ mod spill;
 mod tracked;
 
 pub use condition::Condition;
-pub use conflicts::{ConflictCheck, touched};
+pub use conflicts::{Conflict, ConflictCheck, Footprint, is_overtaken, touched};
 pub use context::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, ExecContext, Resources, Threads};
 pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};
 pub use evaluator::{Evaluator, evaluate};
 pub use key_lookup::KeyLookup;
-pub(crate) use memory::Budget;
-pub use memory::{Reservation, UNPOOLED_BYTES};
-pub use nesting::EXEC_STACK_BYTES;
 pub use reads::{
     AggregateKind, CONDITIONS_MAX, Part, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet,
     Reads,
 };
 
+pub use crate::memory::{Reservation, UNPOOLED_BYTES};
+pub use crate::readers::EXEC_STACK_BYTES;
 pub use crate::types::context::{
     Cancel, EvalContext, Notifications, REQUESTED_SETTINGS_MAX, RequestedSetting,
     RequestedSettings, SETTINGS_BYTES_MAX, Settings, notifications, settings_too_long,

@@ -8,7 +8,7 @@ use crate::column::index;
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::environment::Statement;
 use crate::exec::key::{equal, hash_row};
-use crate::exec::memory::Reservation;
+use crate::memory::Reservation;
 use crate::types::Datum;
 use crate::types::size::bytes_of;
 

@@ -42,7 +42,7 @@ impl Tracked {
     /// Classifies a relation. Returns `None` if it does not show schedule data.
     pub(crate) fn of(schema: &RelationSchema) -> Option<Self> {
         // A relation or function outside `public` shows schedule data only if `read_as` ties it to a schedule table.
-        if schema.schema != crate::catalog::PUBLIC && schema.read_as.is_none() {
+        if schema.schema != crate::relation::PUBLIC && schema.read_as.is_none() {
             return None;
         }
         Some(match schema.name {

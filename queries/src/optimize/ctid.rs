@@ -2,7 +2,7 @@
 
 use super::copying::may_repeat_in_key;
 use crate::budget::PlanningBudget;
-use crate::catalog::{CTID, ROW_KEY, ROW_KEYS};
+use crate::ctid::{CTID, ROW_KEY, ROW_KEYS};
 use crate::plan::{Call, Expr};
 use crate::types::functions::{ScalarFunction, resolve_operator};
 use crate::types::{Datum, PgType};

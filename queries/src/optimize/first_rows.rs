@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use super::estimate::{self, Estimate, OuterRows, values};
 use super::lateral::LOOKUP_NODES_MAX;
-use super::predicate::{Compared, call, cast, compare, ends};
+use super::limits::ConsumedRows;
+use super::predicate::{Compared, cast, compare, ends};
 use super::{ordered_join, pushdown, shape};
 use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::Comparison;
@@ -24,7 +25,7 @@ use crate::plan::{
     size, walk,
 };
 use crate::types::functions::WindowKind;
-use crate::types::functions::bounds::{End, ROWS_CONSUMED};
+use crate::types::functions::bounds::End;
 use crate::types::{Datum, PgType};
 
 /// The least factor by which the input of a grouping must shrink. The remaining rows are read twice and one at a time,
@@ -72,16 +73,11 @@ fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p m
     let keys = keys_of_input(operator, &keys);
     if keys.is_empty()
         || matches!(limit, Expr::Literal(Datum::Null, _))
-        || !std::iter::once(&*limit).chain(&*offset).all(references::is_row_independent)
         || !references::is_repeatable_plan(operator)
     {
         return None;
     }
-    let wanted = estimate::row_count(limit) + offset.as_ref().map_or(0.0, estimate::row_count);
-    let count = match offset {
-        Some(offset) => call(&ROWS_CONSUMED, vec![limit.clone(), offset.clone()]),
-        None => limit.clone(),
-    };
+    let ConsumedRows { count, estimate: wanted } = ConsumedRows::of(limit, offset.as_ref())?;
     let first = FirstRows { keys, count, wanted };
     match &mut operator.node {
         PlanNode::Window { input, .. } => {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::estimate::row_count;
 use super::predicate::call;
 use super::shape;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, references, walk};
@@ -21,19 +22,14 @@ pub(super) fn push_down(plan: &mut Plan) {
         else {
             return;
         };
-        let is_fixed = std::iter::once(&*limit).chain(&*offset).all(references::is_row_independent);
-        let count = || match &offset {
-            Some(offset) => call(&ROWS_CONSUMED, vec![limit.clone(), offset.clone()]),
-            None => limit.clone(),
-        };
-        if is_fixed {
+        if let Some(ConsumedRows { count, .. }) = ConsumedRows::of(limit, offset.as_ref()) {
             limit_sort(input, &count, PUSH_DEPTH_MAX);
         }
     });
 }
 
 /// Rewrites a plan of which at most `count` rows are read, if it is a sort.
-fn limit_sort(plan: &mut Plan, count: &dyn Fn() -> Expr, depth: usize) {
+fn limit_sort(plan: &mut Plan, count: &Expr, depth: usize) {
     postpone_projection(plan);
     let (input, keys) = match &mut plan.node {
         PlanNode::Project { input, .. } => return limit_sort(input, count, depth),
@@ -46,7 +42,7 @@ fn limit_sort(plan: &mut Plan, count: &dyn Fn() -> Expr, depth: usize) {
         let mut sorted =
             shape::wrap(shape::take(input), |input| PlanNode::Sort { input, keys: keys.clone() });
         limit_sort(&mut sorted, count, depth - 1);
-        *input = shape::limit(sorted, count());
+        *input = shape::limit(sorted, count.clone());
     };
     match &mut input.node {
         // Each left row yields at least one row, so the first rows of the join come from the first left rows.
@@ -78,5 +74,27 @@ fn postpone_projection(plan: &mut Plan) {
     if expressions.iter().all(references::is_repeatable) {
         let sorted = shape::wrap(shape::take(below), |input| PlanNode::Sort { input, keys });
         *plan = shape::project(sorted, std::mem::take(expressions), Arc::clone(&plan.columns));
+    }
+}
+
+/// The first rows that a `LIMIT` reads from its input, including those that its `OFFSET` skips.
+pub(super) struct ConsumedRows {
+    /// The number of rows, as an `int8`.
+    pub(super) count: Expr,
+    /// The estimated value of `count`.
+    pub(super) estimate: f64,
+}
+
+impl ConsumedRows {
+    /// Returns `None` if the limit or the offset depends on a row.
+    pub(super) fn of(limit: &Expr, offset: Option<&Expr>) -> Option<Self> {
+        if !std::iter::once(limit).chain(offset).all(references::is_row_independent) {
+            return None;
+        }
+        let count = match offset {
+            Some(offset) => call(&ROWS_CONSUMED, vec![limit.clone(), offset.clone()]),
+            None => limit.clone(),
+        };
+        Some(Self { count, estimate: row_count(limit) + offset.map_or(0.0, row_count) })
     }
 }

@@ -10,12 +10,11 @@ use std::sync::Arc;
 
 use super::estimate::{self, Estimate, OuterRows, lateral_conditions};
 use super::lateral::{LOOKUP_NODES_MAX, Side};
-use super::predicate::call;
+use super::limits::ConsumedRows;
 use super::{equal_keys, pushdown, shape};
 use crate::budget::PlanningBudget;
 use crate::exec::search::Search;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, SortKey, references, size, walk};
-use crate::types::functions::bounds::ROWS_CONSUMED;
 
 /// The lookups must be this many times cheaper than the sort, because the matching rows may all come late in the order.
 const GAIN_MIN: f64 = 4.0;
@@ -32,20 +31,15 @@ pub(super) fn limit_by_leading_keys(plan: &mut Plan, budget: &PlanningBudget) {
     let PlanNode::Limit { input, limit: Some(limit), offset, ties: None } = &mut plan.node else {
         return;
     };
-    if !std::iter::once(&*limit).chain(&*offset).all(references::is_row_independent) {
-        return;
-    }
-    let wanted = estimate::row_count(limit) + offset.as_ref().map_or(0.0, estimate::row_count);
+    let Some(rows) = ConsumedRows::of(limit, offset.as_ref()) else { return };
     let Some(sort) = sort_below_projections(input) else { return };
-    let Some((ordered, leading)) = in_order_of_leading_keys(sort, wanted, budget) else { return };
-    let count = match offset {
-        Some(offset) => call(&ROWS_CONSUMED, vec![limit.clone(), offset.clone()]),
-        None => limit.clone(),
+    let Some((ordered, leading)) = in_order_of_leading_keys(sort, rows.estimate, budget) else {
+        return;
     };
     if let PlanNode::Sort { input, .. } = &mut sort.node {
         **input = shape::wrap(ordered, |input| PlanNode::Limit {
             input,
-            limit: Some(count),
+            limit: Some(rows.count),
             offset: None,
             ties: Some(leading),
         });

@@ -17,7 +17,7 @@ use super::key::Key;
 use super::row::undecoded;
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
-use crate::exec::Cancel;
+use crate::types::context::Cancel;
 
 /// The maximum number of changed aggregates and legs that are tracked individually.
 pub const CHANGES_MAX: usize = 100_000;

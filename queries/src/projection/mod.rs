@@ -16,7 +16,7 @@
 //!    [`write_buffer`] at once, and reaches the disk later.
 //! 4. When no transaction is partially applied ([`partial_transactions`]), a new [`Snapshot`] is published and the
 //!    readers waiting for its positions are woken.
-//! 5. Statements read snapshots through the SQL relations ([`tables`](crate::tables)) or typed lookups ([`lookup`]).
+//! 5. Statements read snapshots through the SQL relations or typed lookups ([`lookup`]).
 //!    Time-travel queries read a reconstructed snapshot ([`past`]).
 //!
 //! # Invariants
@@ -33,7 +33,6 @@ pub(crate) mod assignment;
 mod background;
 mod batch;
 mod changes;
-pub(crate) mod columns;
 pub(crate) mod count;
 pub(crate) mod finding;
 mod flight_changes;
@@ -49,7 +48,10 @@ mod neighbours;
 mod new_violations;
 pub(crate) mod overlay;
 pub mod packed;
-pub(crate) mod packed_cache;
+mod packed_cache;
+pub(crate) mod packed_loader;
+#[cfg(test)]
+mod packed_loader_tests;
 mod parallel;
 mod partial_transactions;
 mod past;
@@ -76,6 +78,7 @@ pub(crate) mod violation;
 mod waiters;
 pub(crate) mod waiting_entries;
 mod write_buffer;
+mod write_numbers;
 mod zone_table;
 
 pub use assignment::{AssignedRotation, Ends, OtherEnds};
@@ -87,6 +90,7 @@ pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};
 pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds, key_lock_aggregate};
 pub use lookup::DesignatorLegs;
 pub use new_violations::{NEW_VIOLATIONS_MAX, ViolationListener};
+pub use packed_cache::PACKED_BYTES_DEFAULT;
 pub use past::{PAST_BYTES_DEFAULT, PAST_STORES_MAX, PastError};
 pub use projections::{
     OnFailure, ProjectionOptions, ProjectionStatus, Projections, Stepped, delete_projections,

@@ -2,7 +2,7 @@
 //!
 //! # Consistency
 //!
-//! Writes are numbered, as for [`Columns`](super::columns::Columns), and each logs the keys that it changes before it
+//! Writes are [numbered](super::write_numbers), and each logs the keys that it changes before it
 //! starts. The cached view equals one snapshot. Any other snapshot, older or newer, differs from that one only in the
 //! keys that the writes between them logged. A reader rereads those rows from its own snapshot. If that snapshot is the
 //! newer one, the result replaces the cached view.
@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::write_numbers::WriteSpan;
 use crate::error::Result;
 use crate::projection::packed::{Changes, Segment, View};
 
@@ -39,15 +40,14 @@ const ROWS_PER_MISS: usize = 256;
 /// The interval at which a waiting reader checks for cancellation.
 const WAIT: Duration = Duration::from_millis(10);
 
-/// The writes that a snapshot contains: all up to `shows`, none after `until`, and any of those in between.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct WriteSpan {
-    pub(crate) shows: u64,
-    pub(crate) until: u64,
-}
+/// The default memory limit of the packed copy, in bytes.
+pub const PACKED_BYTES_DEFAULT: usize = 256 << 20;
+
+/// The maximum number of changed keys that the packed copy can catch up with.
+pub(super) const LOG_KEYS_MAX: usize = 1 << 18;
 
 /// Reads rows from one snapshot.
-pub(crate) trait Loader {
+pub(super) trait Loader {
     /// Returns the writes that the snapshot contains.
     fn writes(&self) -> WriteSpan;
 
@@ -66,7 +66,7 @@ pub(crate) trait Loader {
 
 /// Where the view of a snapshot comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub(super) enum Origin {
     /// It was cached.
     Cached,
     /// It was built, and is now cached.
@@ -79,7 +79,7 @@ pub(crate) enum Origin {
 
 /// The cache of one table.
 #[derive(Debug)]
-pub(crate) struct PackedCache {
+pub(super) struct PackedCache {
     bytes_max: usize,
     /// The maximum number of keys in the log.
     log_max: usize,
@@ -116,7 +116,7 @@ enum Work {
 }
 
 impl PackedCache {
-    pub(crate) fn new(bytes_max: usize, log_max: usize) -> Self {
+    pub(super) fn new(bytes_max: usize, log_max: usize) -> Self {
         Self { bytes_max, log_max, state: Mutex::default(), updating: Mutex::new(()) }
     }
 
@@ -146,7 +146,7 @@ impl PackedCache {
 
     /// Returns the view of the loader's snapshot, or `None` if that takes more than `effort` row reads or is
     /// impossible. Only a reader with unlimited effort waits for another one.
-    pub(crate) fn view(
+    pub(super) fn view(
         &self,
         loader: &dyn Loader,
         effort: usize,
@@ -228,7 +228,7 @@ impl PackedCache {
     }
 
     /// Merges the segments of the cached view that are due. `rows` is the table's approximate row count.
-    pub(crate) fn merge(&self, rows: usize) {
+    pub(super) fn merge(&self, rows: usize) {
         let _turn = self.updating.lock();
         let Some((writes, view)) = self.state.lock().current.clone() else { return };
         if let Some(merged) = view.merged(u32::MAX) {
@@ -239,7 +239,7 @@ impl PackedCache {
 
     /// Records that an index scan has read `rows` rows from the store. Returns whether such reads now justify updating
     /// the cached view to the loader's snapshot.
-    pub(crate) fn note_miss(&self, loader: &dyn Loader, rows: usize) -> bool {
+    pub(super) fn note_miss(&self, loader: &dyn Loader, rows: usize) -> bool {
         let mut state = self.state.lock();
         let work = match self.work(&state, loader) {
             Work::Changes { log, is_older: false, .. } => log.len(),
@@ -248,11 +248,6 @@ impl PackedCache {
         };
         state.misses = state.misses.saturating_add(rows);
         state.misses.saturating_mul(ROWS_PER_MISS) >= work
-    }
-
-    /// Returns whether a view is cached.
-    pub(super) fn is_loaded(&self) -> bool {
-        self.state.lock().current.is_some()
     }
 
     /// Returns the memory use of the cached view in bytes.

@@ -29,6 +29,7 @@ use super::fold_pacing::FoldPacing;
 use super::follower::{Folded, Follower};
 use super::history::Retention;
 use super::new_violations::{ViolationListener, notify_listener};
+use super::packed_cache::{LOG_KEYS_MAX, PACKED_BYTES_DEFAULT};
 use super::past::{self, PAST_BYTES_DEFAULT, Past, PastError};
 use super::rows::Result;
 use super::snapshot::Snapshot;
@@ -54,6 +55,8 @@ pub struct ProjectionOptions {
     pub retention: Retention,
     /// The total disk space for replayed time-travel stores, in bytes.
     pub past_bytes_max: u64,
+    /// The memory limit of the packed copy of the legs, in bytes.
+    pub packed_bytes_max: usize,
     /// Called if an error stops the projections or aborts a rebuild.
     pub on_failure: Option<OnFailure>,
     /// The listener to notify of new violations.
@@ -68,6 +71,7 @@ impl Default for ProjectionOptions {
             db: DbOptions::default(),
             retention: Retention::default(),
             past_bytes_max: PAST_BYTES_DEFAULT,
+            packed_bytes_max: PACKED_BYTES_DEFAULT,
             on_failure: None,
             violations: None,
             clock: None,
@@ -102,7 +106,7 @@ pub struct ProjectionStatus {
     pub bytes: u64,
     /// The size of the block cache and the row cache, in bytes.
     pub cache_bytes: u64,
-    /// The size of the column cache, in bytes.
+    /// The size of the packed copy of the legs, in bytes.
     pub columns_bytes: u64,
     /// Whether a rebuild is in progress.
     pub rebuilding: bool,
@@ -231,7 +235,8 @@ impl Projections {
         feed: Arc<dyn Feed>,
         options: ProjectionOptions,
     ) -> Result<Stepped> {
-        let store = open_newest(root, feed.shards(), &options.db)?;
+        let store = open_newest(root, feed.shards(), &options.db)?
+            .with_packed_limits(options.packed_bytes_max, LOG_KEYS_MAX);
         let complete = store.is_complete()?;
         if complete {
             // Remove the stores left by a crash during a switch of generations.
@@ -593,7 +598,8 @@ impl ProjectionState {
             .filter(|(version, ..)| *version == PROJECTION_VERSION);
         let generation = generations.map(|(_, generation, _)| generation).max().unwrap_or(0) + 1;
         let store =
-            Store::open(&directory(&self.root, generation), self.feed.shards(), &self.options.db)?;
+            Store::open(&directory(&self.root, generation), self.feed.shards(), &self.options.db)?
+                .with_packed_limits(self.options.packed_bytes_max, LOG_KEYS_MAX);
         let mut follower = Follower::open(store, Arc::clone(&self.feed), self.options.retention)?
             .with_clock(self.options.clock.clone())
             .with_archive_wait(ArchiveWait::until(&self.stop));

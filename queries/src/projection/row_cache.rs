@@ -3,19 +3,20 @@
 //!
 //! # Consistency
 //!
-//! Writes are numbered, as for [`Columns`](super::columns::Columns). Before each write, [`RowCache::begin`] invalidates
+//! Writes are [numbered](super::write_numbers). Before each write, [`RowCache::begin`] invalidates
 //! the rows that it will change. A row is cached only if no write has started since its snapshot was taken, and is
 //! tagged with that snapshot's last write. A cached row is therefore valid for every snapshot that is at least as new.
 //! An older snapshot reads the store instead.
 
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use rustc_hash::FxBuildHasher;
 
 use super::key::table;
+use super::write_numbers::{Invalidation, WriteCounter, Writing};
 
 /// The number of independently locked buckets.
 const BUCKETS: usize = 64;
@@ -49,10 +50,7 @@ pub(super) struct RowCache {
     buckets: Box<[Mutex<Bucket>]>,
     /// Whether a row has ever been cached. Until then, writes skip invalidation.
     any: AtomicBool,
-    /// The number of the last write that has started.
-    begun: AtomicU64,
-    /// The number of the last write that invalidated the whole cache. Rows cached before that write are invalid.
-    since: AtomicU64,
+    cleared: Invalidation,
 }
 
 #[derive(Debug, Default)]
@@ -95,8 +93,7 @@ impl Default for RowCache {
         Self {
             buckets: (0..BUCKETS).map(|_| Mutex::default()).collect(),
             any: AtomicBool::new(false),
-            begun: AtomicU64::new(0),
-            since: AtomicU64::new(0),
+            cleared: Invalidation::default(),
         }
     }
 }
@@ -110,12 +107,11 @@ impl RowCache {
         let hash = hash(key);
         let mut part = self.part(hash).lock();
         let row = part.set(hash)?.iter().flatten().find(|row| row.is(hash, key))?;
-        let is_true = row.shows <= shows && row.shows >= self.since.load(Ordering::Acquire);
-        is_true.then(|| row.found.clone())
+        (row.shows <= shows && self.cleared.is_within(row.shows)).then(|| row.found.clone())
     }
 
     /// Caches a row read from a snapshot that contains all writes up to `shows`, unless a later write has started.
-    pub(super) fn put(&self, key: &[u8], value: &[u8], shows: u64) {
+    pub(super) fn put(&self, key: &[u8], value: &[u8], shows: u64, writes: &WriteCounter) {
         let is_asked_for = key.first().is_some_and(|table| TABLES.contains(table));
         if !is_asked_for || key.len() + value.len() > ROW_BYTES_MAX {
             return;
@@ -125,19 +121,23 @@ impl RowCache {
         let found = CachedRow { bytes: [key, value].concat().into(), key_bytes: key.len() };
         let mut part = self.part(hash).lock();
         // Check while the bucket is locked, so that a write that starts later finds the row and invalidates it.
-        if self.begun.load(Ordering::SeqCst) == shows {
+        if writes.is_latest(shows) {
             part.put(Row { hash, shows, found });
         }
     }
 
-    /// Invalidates the rows that write `number` is about to change. `rows` is their approximate count.
-    pub(super) fn begin<'k>(&self, number: u64, rows: usize, keys: impl Iterator<Item = &'k [u8]>) {
-        self.begun.store(number, Ordering::SeqCst);
+    /// Invalidates the rows that a write is about to change. `rows` is their approximate count.
+    pub(super) fn begin<'k>(
+        &self,
+        writing: &Writing<'_>,
+        rows: usize,
+        keys: impl Iterator<Item = &'k [u8]>,
+    ) {
         if !self.any.load(Ordering::SeqCst) {
             return;
         }
         if rows > INVALIDATED_ROWS_MAX {
-            self.since.store(number, Ordering::Release);
+            self.cleared.record(writing);
             return;
         }
         for key in keys {
@@ -212,34 +212,34 @@ mod tests {
 
     #[test]
     fn writes_invalidate_cached_rows() {
-        let rows = RowCache::default();
-        rows.put(&key(1), b"one", 0);
-        rows.put(&key(2), b"two", 0);
+        let (rows, writes) = (RowCache::default(), WriteCounter::default());
+        rows.put(&key(1), b"one", 0, &writes);
+        rows.put(&key(2), b"two", 0, &writes);
         assert_eq!(rows.get(&key(1), 0).unwrap().value(), b"one");
         assert_eq!(rows.bytes(), 10);
-        rows.begin(1, 1, [&key(1)[..]].into_iter());
+        rows.begin(&writes.begin(), 1, [&key(1)[..]].into_iter());
         assert!(rows.get(&key(1), 0).is_none());
         assert_eq!(rows.bytes(), 5);
         assert_eq!(rows.get(&key(2), 1).unwrap().value(), b"two");
         // A read during the write may see either version of the row, so it must not be cached.
-        rows.put(&key(1), b"one", 0);
+        rows.put(&key(1), b"one", 0, &writes);
         assert!(rows.get(&key(1), 1).is_none());
-        rows.put(&key(1), b"uno", 1);
+        rows.put(&key(1), b"uno", 1, &writes);
         assert_eq!(rows.get(&key(1), 1).unwrap().value(), b"uno");
         assert!(rows.get(&key(1), 0).is_none(), "an older snapshot shows another row");
-        rows.begin(2, INVALIDATED_ROWS_MAX + 1, std::iter::empty());
+        rows.begin(&writes.begin(), INVALIDATED_ROWS_MAX + 1, std::iter::empty());
         assert!(rows.get(&key(1), 1).is_none() && rows.get(&key(2), 2).is_none());
     }
 
     #[test]
     fn oversized_rows_and_other_tables_are_not_cached() {
-        let rows = RowCache::default();
-        rows.put(&key(1), &[0; ROW_BYTES_MAX], 0);
-        rows.put(&[table::DESIGNATORS, 1], b"1", 0);
+        let (rows, writes) = (RowCache::default(), WriteCounter::default());
+        rows.put(&key(1), &[0; ROW_BYTES_MAX], 0, &writes);
+        rows.put(&[table::DESIGNATORS, 1], b"1", 0, &writes);
         assert!(rows.get(&key(1), 0).is_none() && rows.get(&[table::DESIGNATORS, 1], 0).is_none());
         for number in 0..=u8::MAX {
             for other in 0..=u8::MAX {
-                rows.put(&[table::LEGS, number, other], &[number], 0);
+                rows.put(&[table::LEGS, number, other], &[number], 0, &writes);
             }
         }
         let there = (0..=u8::MAX).filter(|it| rows.get(&[table::LEGS, 255, *it], 0).is_some());
@@ -267,7 +267,7 @@ mod tests {
         /// A snapshot records the last write that finished before it was taken, but may also contain the next one.
         #[test]
         fn each_snapshot_reads_its_own_rows(steps in prop::collection::vec(step(), 1..60)) {
-            let rows = RowCache::default();
+            let (rows, writes) = (RowCache::default(), WriteCounter::default());
             let mut store: BTreeMap<u8, u8> = BTreeMap::new();
             let mut snapshots = vec![(0, store.clone())];
             let (mut written, mut during) = (0, false);
@@ -275,7 +275,7 @@ mod tests {
                 match step {
                     CacheOperation::Write(changes) => {
                         let keys: Vec<_> = changes.iter().map(|(number, _)| key(*number)).collect();
-                        rows.begin(written + 1, keys.len(), keys.iter().map(|key| &key[..]));
+                        rows.begin(&writes.begin(), keys.len(), keys.iter().map(|key| &key[..]));
                         for (number, value) in changes {
                             match value {
                                 Some(value) => store.insert(number, value),
@@ -297,7 +297,7 @@ mod tests {
                             }
                             None => {
                                 if let Some(value) = stored.get(&number) {
-                                    rows.put(&key(number), &[*value], *shows);
+                                    rows.put(&key(number), &[*value], *shows, &writes);
                                 }
                             }
                         }

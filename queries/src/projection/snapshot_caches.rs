@@ -38,13 +38,11 @@ const FIRST_ATTEMPT_ROWS: usize = if cfg!(test) { 16 } else { 256 };
 const ATTEMPT_FACTOR: usize = 4;
 
 /// The caches of one store snapshot.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct SnapshotCaches {
-    /// The last write that had started when the snapshot was taken.
-    pub(crate) until: u64,
     /// The packed legs that were built for this snapshot alone, if any. A snapshot does not keep the shared view, whose
     /// segments would then outlive their merge.
-    pub(crate) legs: OnceLock<Arc<View>>,
+    pub(super) legs: OnceLock<Arc<View>>,
     tables: [SmallTable; SMALL_TABLES.len()],
 }
 
@@ -69,10 +67,6 @@ struct TableRows {
 }
 
 impl SnapshotCaches {
-    pub(super) fn new(until: u64) -> Self {
-        Self { until, legs: OnceLock::new(), tables: Default::default() }
-    }
-
     /// Visits a range within one table of `store`, which must be this snapshot. A small table is copied into memory
     /// once its ranges have cost about as much as that.
     pub(crate) fn visit(
@@ -195,7 +189,7 @@ mod tests {
             ranges in prop::collection::vec(any::<(u8, u8, bool)>(), 60),
         ) {
             let store: MemoryRows = numbers.iter().map(|it| (key(*it), vec![!*it])).collect();
-            let caches = SnapshotCaches::new(0);
+            let caches = SnapshotCaches::default();
             for (from, to, backward) in ranges {
                 let direction = if backward { Direction::Backward } else { Direction::Forward };
                 let mut found = Vec::new();

@@ -17,14 +17,15 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 
 use super::background::{Background, StopOnDrop};
 use super::batch::Batch;
-use super::columns::{Columns, Limits, Writing};
 use super::key::{Key, table};
+use super::packed_cache::{LOG_KEYS_MAX, PACKED_BYTES_DEFAULT, PackedCache};
 use super::row::{Fields, corrupted};
 use super::row_cache::{self, RowCache};
 use super::rows::{Direction, Finder, PrefixWalker, Range, ReadRows, Result, Visitor, Walker};
 use super::snapshot_caches::SnapshotCaches;
 use super::sorted_changes::{Change, SortedChanges};
 use super::write_buffer::{View, WriteBuffer};
+use super::write_numbers::{WriteCounter, WriteSpan, Writing};
 use super::zone_table::{ZoneTable, Zones, read_zones};
 
 /// The format version of the projections. It covers both the rows that events produce and their encoding. A store of
@@ -62,7 +63,8 @@ struct StoreInner {
     buffer: Option<WriteBuffer>, // `None` only during `drop`.
     path: PathBuf,
     discarded: AtomicBool,
-    legs: Columns,
+    writes: WriteCounter,
+    legs: PackedCache,
     cached_rows: RowCache,
     time_zones: ZoneTable,
     background: Arc<Background>,
@@ -101,7 +103,8 @@ impl Store {
             buffer: Some(WriteBuffer::new(db, family, options)),
             path: path.to_owned(),
             discarded: AtomicBool::new(false),
-            legs: Columns::new(Limits::default()),
+            writes: WriteCounter::default(),
+            legs: PackedCache::new(PACKED_BYTES_DEFAULT, LOG_KEYS_MAX),
             cached_rows: RowCache::default(),
             time_zones: ZoneTable::default(),
             background: Arc::default(),
@@ -182,13 +185,14 @@ impl Store {
         }
     }
 
-    /// Announces a write of about `rows` rows to the column, row and time zone caches, so that they invalidate `keys`.
+    /// Announces a write of about `rows` rows to the caches, so that they invalidate `keys`.
     fn begin<'a>(&self, rows: usize, keys: impl Iterator<Item = &'a [u8]> + Clone) -> Writing<'_> {
-        let writing = self.inner.legs.begin(keys.clone().filter_map(leg_number));
+        let writing = self.inner.writes.begin();
+        self.inner.legs.record(writing.number, keys.clone().filter_map(leg_number));
         if keys.clone().any(|key| key.first() == Some(&table::AIRPORTS)) {
-            self.inner.time_zones.begin(writing.number());
+            self.inner.time_zones.changed.record(&writing);
         }
-        self.inner.cached_rows.begin(writing.number(), rows, keys);
+        self.inner.cached_rows.begin(&writing, rows, keys);
         writing
     }
 
@@ -199,15 +203,8 @@ impl Store {
 
     /// Returns a consistent snapshot of the store.
     pub(crate) fn snapshot(&self) -> StoreSnapshot {
-        StoreSnapshot {
-            // Read the last finished write's number before taking the snapshot, so that the snapshot contains at least
-            // that write.
-            shows: self.inner.legs.ended(),
-            view: self.buffer().view(),
-            inner: Arc::clone(&self.inner),
-            // Evaluated last, so that it covers every write that the snapshot contains.
-            caches: Arc::new(SnapshotCaches::new(self.inner.legs.begun())),
-        }
+        let (view, writes) = self.inner.writes.snapshot(|| self.buffer().view());
+        StoreSnapshot { caches: Arc::default(), writes, view, inner: Arc::clone(&self.inner) }
     }
 
     /// Returns whether the store has caught up with the feed at least once, and so may serve reads.
@@ -248,7 +245,7 @@ impl Store {
         self.db().block_cache_bytes().0 + u64::try_from(cached_rows).unwrap_or(u64::MAX)
     }
 
-    /// Returns the size of the column cache, in bytes.
+    /// Returns the size of the packed legs, in bytes.
     pub(crate) fn columns_bytes(&self) -> u64 {
         u64::try_from(self.inner.legs.bytes()).unwrap_or(u64::MAX)
     }
@@ -259,11 +256,10 @@ impl Store {
         tables.iter().map(|table| self.db().range_bytes(&range(table))).sum()
     }
 
-    /// Overrides the limits of the column cache.
-    #[cfg(test)]
-    pub(crate) fn keeping_columns(mut self, limits: Limits) -> Self {
+    /// Sets the limits of the packed legs of a store that was just opened: their bytes, and their log of changed keys.
+    pub(super) fn with_packed_limits(mut self, bytes_max: usize, log_max: usize) -> Self {
         let inner = Arc::get_mut(&mut self.inner).expect("the store is not shared yet");
-        inner.legs = Columns::new(limits);
+        inner.legs = PackedCache::new(bytes_max, log_max);
         self
     }
 
@@ -338,16 +334,15 @@ impl ReadRows for Store {
 #[derive(Clone, Debug)]
 pub(crate) struct StoreSnapshot {
     caches: Arc<SnapshotCaches>,
-    /// The last write that the snapshot is guaranteed to contain.
-    shows: u64,
+    pub(super) writes: WriteSpan,
     view: View,
     // Declared last so that it is dropped last. It keeps the directory alive while the snapshot exists.
     inner: Arc<StoreInner>,
 }
 
 impl StoreSnapshot {
-    /// Returns the column cache of `legs`.
-    pub(crate) fn leg_columns(&self) -> &Columns {
+    /// Returns the cache of the packed legs.
+    pub(super) fn packed_legs(&self) -> &PackedCache {
         &self.inner.legs
     }
 
@@ -361,19 +356,14 @@ impl StoreSnapshot {
         &self.inner.background
     }
 
-    /// Returns the number of the last write that the snapshot is guaranteed to contain.
-    pub(crate) fn shows(&self) -> u64 {
-        self.shows
-    }
-
     /// Returns the time zones of all airports, from the cache if possible.
     pub(super) fn time_zones(&self) -> Result<Arc<Zones>> {
-        self.inner.time_zones.of(self.shows, || read_zones(self))
+        self.inner.time_zones.of(self.writes.shows, || read_zones(self))
     }
 }
 
 /// Returns the leg id as an integer if `key` belongs to the legs table.
-fn leg_number(key: &[u8]) -> Option<u128> {
+pub(super) fn leg_number(key: &[u8]) -> Option<u128> {
     let (table, id) = key.split_first()?;
     if *table != table::LEGS {
         return None;
@@ -384,11 +374,11 @@ fn leg_number(key: &[u8]) -> Option<u128> {
 impl ReadRows for StoreSnapshot {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
         let cached_rows = &self.inner.cached_rows;
-        if let Some(row) = cached_rows.get(key, self.shows) {
+        if let Some(row) = cached_rows.get(key, self.writes.shows) {
             return read(row.value()).map(Some);
         }
         self.view.layers().get(key, |value| {
-            cached_rows.put(key, value, self.shows);
+            cached_rows.put(key, value, self.writes.shows, &self.inner.writes);
             read(value)
         })
     }

@@ -12,8 +12,6 @@ use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::schedule::AggregateId;
 use uuid::Uuid;
 
-use crate::relation::AccessPath;
-
 use super::follower::Follower;
 use super::history::Retention;
 use super::key::table;
@@ -21,7 +19,7 @@ use super::projections::{ProjectionOptions, Projections};
 use super::store::Store;
 use super::testing::{Action, Happened, MemoryFeed, Model, actions};
 use super::tests::{contents, copy_files};
-use crate::tables::{EventsRelation, Projected as _};
+use super::waiting_entries::partly_folded;
 
 const SHARDS: u16 = 3;
 
@@ -193,7 +191,7 @@ proptest! {
                 let snapshot = kept.snapshot();
                 if turn % 24 == 0 && turn <= order.len() {
                     let counted = snapshot.count(super::Count::Events).unwrap();
-                    prop_assert_eq!(u64::try_from(events(&kept)).unwrap(), counted);
+                    prop_assert_eq!(events(&kept), counted);
                     let rows = folded(&directory.path().join(format!("f{turn}")), &seen);
                     // Exclude history rows: they contain log positions, which differ between the two feeds.
                     let state = |rows: Vec<(Vec<u8>, Vec<u8>)>| {
@@ -269,13 +267,23 @@ fn rotations(follower: &mut Follower) -> u64 {
     follower.snapshot().count(super::Count::Rotations).unwrap()
 }
 
-/// Returns the number of rows in the `events` relation.
-fn events(follower: &Follower) -> usize {
-    let relation = EventsRelation::of(&Arc::default());
-    let mut scan = relation.scan(&follower.snapshot(), &AccessPath::Full, &[0]).unwrap();
-    let mut rows = Vec::new();
-    while scan.next(10, &mut rows).unwrap() {}
-    rows.len()
+/// Counts the feed's events that a snapshot's positions and held entries describe as applied.
+fn events(follower: &Follower) -> u64 {
+    let snapshot = follower.snapshot();
+    let (feed, partial) = (snapshot.feed().unwrap(), partly_folded(&snapshot).unwrap());
+    let mut events = 0;
+    for shard in (0..SHARDS).map(ShardId) {
+        let (mut entries, mut after) = (Vec::new(), LogIndex(0));
+        while after < feed.committed(shard) {
+            after = feed.read(shard, after, &mut entries).unwrap();
+        }
+        entries.retain(|it| match partial.get(&shard) {
+            Some(partial) => it.index <= partial.read_to && !partial.held.contains(&it.index),
+            None => it.index <= snapshot.positions().get(shard).index(),
+        });
+        events += entries.iter().map(|it| it.entry.events.len()).sum::<usize>();
+    }
+    u64::try_from(events).unwrap()
 }
 
 #[test]

@@ -2,12 +2,11 @@
 //!
 //! # Consistency
 //!
-//! Writes are numbered, as for the [row cache](super::row_cache). A write that changes airports announces that before
+//! Writes are [numbered](super::write_numbers). A write that changes airports announces that before
 //! it starts. Zones read from one snapshot are valid for another if both snapshots contain the last such write.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use jiff::tz::TimeZone;
 use parking_lot::RwLock;
@@ -17,6 +16,7 @@ use rustc_hash::FxHashMap;
 use super::key::{Key, table};
 use super::row::AirportRow;
 use super::rows::{Direction, Range, ReadRows, Result};
+use super::write_numbers::Invalidation;
 use crate::types::datetime::zone;
 
 /// The time zone of each airport that has one. The 26^3 possible airport codes bound its size.
@@ -25,18 +25,13 @@ pub(super) type Zones = FxHashMap<AirportCode, TimeZone>;
 /// A cache of the time zones most recently read from a store.
 #[derive(Debug, Default)]
 pub(super) struct ZoneTable {
-    /// The number of the last started write that changes airports.
-    changed: AtomicU64,
+    /// The last started write that changes airports.
+    pub(super) changed: Invalidation,
     /// The cached zones, preceded by the number of the last write in the snapshot that they were read from.
     read: RwLock<Option<(u64, Arc<Zones>)>>,
 }
 
 impl ZoneTable {
-    /// Records that write `number` is about to change airports.
-    pub(super) fn begin(&self, number: u64) {
-        self.changed.store(number, Ordering::SeqCst);
-    }
-
     /// Returns the zones for a snapshot that contains all writes up to `shows`. On a cache miss, `read` loads them from
     /// that snapshot.
     pub(super) fn of(
@@ -45,13 +40,13 @@ impl ZoneTable {
         read: impl FnOnce() -> Result<Zones>,
     ) -> Result<Arc<Zones>> {
         if let Some((from, zones)) = &*self.read.read()
-            && self.changed.load(Ordering::SeqCst) <= shows.min(*from)
+            && self.changed.is_within(shows.min(*from))
         {
             return Ok(Arc::clone(zones));
         }
         let zones = Arc::new(read()?);
         let mut kept = self.read.write();
-        if self.changed.load(Ordering::SeqCst) <= shows {
+        if self.changed.is_within(shows) {
             *kept = Some((shows, Arc::clone(&zones)));
         }
         Ok(zones)
@@ -79,6 +74,7 @@ pub(super) fn zone_of(name: &TimeZoneName) -> Option<TimeZone> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::write_numbers::WriteCounter;
     use super::*;
 
     fn zones(airports: usize) -> Result<Zones> {
@@ -92,7 +88,9 @@ mod tests {
         let count = |shows, there| table.of(shows, || zones(there)).expect("they are read").len();
         assert_eq!(count(3, 1), 1);
         assert_eq!(count(4, 0), 1, "nothing has changed airports");
-        table.begin(5);
+        let writes = WriteCounter::default();
+        (0..4).for_each(|_| drop(writes.begin()));
+        table.changed.record(&writes.begin());
         assert_eq!(count(4, 0), 0, "an older snapshot may or may not contain the write in flight");
         assert_eq!(count(5, 2), 2);
         assert_eq!(count(4, 1), 1, "an older snapshot reads its own zones");

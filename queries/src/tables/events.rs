@@ -14,14 +14,14 @@ use rotabase_engine::schedule::{AggregateId, Schedule, event_name, payload_json}
 use rotabase_engine::timeline::Timeline;
 
 use crate::error::{Result, SqlError};
-use crate::relation::{self, AccessPath, Bound, Index, RelationSchema, RowScan};
+use crate::exec::ExecContext;
+use crate::relation::{self, AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
 use crate::types::PgType::{self, Int4, Int8, Jsonb as JsonbType, Text, TimestampTz};
 use crate::types::{Datum, Jsonb, json};
 
-use super::stored::{Projected, no_column};
+use super::stored::no_column;
 use crate::projection::count::{Count, Estimates};
-use crate::projection::rows::{self, Direction};
-use crate::projection::snapshot::Snapshot;
+use crate::projection::rows::Direction;
 use crate::projection::waiting_entries::{PartlyFolded, partly_folded};
 
 /// The maximum number of log entries per read in a backward scan. The scan requests fewer if the feed cannot return
@@ -158,17 +158,18 @@ impl EventsRelation {
     }
 }
 
-impl Projected for EventsRelation {
+impl Relation for EventsRelation {
     fn schema(&self) -> &Arc<RelationSchema> {
         &self.schema
     }
 
     fn scan(
         &self,
-        snapshot: &Snapshot,
+        context: &ExecContext,
         access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
+        let snapshot = &context.snapshot;
         let Some(feed) = snapshot.feed() else { return Ok(Box::new(Nothing)) };
         let beyond = partly_folded(snapshot)?;
         let mut seen: BTreeMap<ShardId, Position> = snapshot.positions().iter().collect();
@@ -199,12 +200,16 @@ impl Projected for EventsRelation {
         }))
     }
 
-    fn count(&self, snapshot: &Snapshot) -> rows::Result<u64> {
-        snapshot.count(Count::Events)
+    fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
+        Ok(Some(context.snapshot.count(Count::Events)?))
     }
 
     fn estimate(&self) -> u64 {
         self.estimates.get(Count::Events)
+    }
+
+    fn has_past(&self) -> bool {
+        true
     }
 }
 

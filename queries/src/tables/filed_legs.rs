@@ -7,13 +7,14 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{FiledLegs, FlightId, Leg};
 
 use crate::error::Result;
-use crate::relation::{AccessPath, Index, RelationSchema, RowScan};
+use crate::exec::ExecContext;
+use crate::relation::{AccessPath, Index, Relation, RelationSchema, RowScan};
 use crate::types::Datum;
 
 use super::column::Column;
 use super::legs::{self, LegValue};
+use super::stored::no_column;
 use super::stored::range::{KeyPart, range};
-use super::stored::{Projected, no_column};
 use crate::projection::count::{Count, Estimates};
 use crate::projection::flights::read_filing;
 use crate::projection::key::{Key, table};
@@ -55,14 +56,14 @@ impl FiledLegsRelation {
     }
 }
 
-impl Projected for FiledLegsRelation {
+impl Relation for FiledLegsRelation {
     fn schema(&self) -> &Arc<RelationSchema> {
         &self.schema
     }
 
     fn scan(
         &self,
-        snapshot: &Snapshot,
+        context: &ExecContext,
         access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
@@ -75,22 +76,26 @@ impl Projected for FiledLegsRelation {
             }
         };
         let direction = if backward { Direction::Backward } else { Direction::Forward };
-        let (snapshot, columns) = (snapshot.clone(), columns.to_vec());
+        let (snapshot, columns) = (context.snapshot.clone(), columns.to_vec());
         Ok(Box::new(Scan { snapshot, columns, left, direction }))
     }
 
-    fn count(&self, snapshot: &Snapshot) -> rows::Result<u64> {
+    fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
         let mut legs = 0;
         let all = Range::prefix(Key::table(table::FILINGS));
-        snapshot.visit(&all, Direction::Forward, &mut |key, value| {
+        context.snapshot.visit(&all, Direction::Forward, &mut |key, value| {
             legs += legs_of(key, value)?.len();
             Ok(ControlFlow::Continue(()))
         })?;
-        Ok(u64::try_from(legs).expect("usize fits in u64"))
+        Ok(u64::try_from(legs).ok())
     }
 
     fn estimate(&self) -> u64 {
         self.estimates.get(Count::Legs)
+    }
+
+    fn has_past(&self) -> bool {
+        true
     }
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use rotabase_engine::db::DbOptions;
 use rotabase_engine::schedule::LegId;
 
 use crate::relation::{AccessPath, Bound};
@@ -12,11 +11,8 @@ use crate::types::Datum;
 
 use super::history::{HistoryRelation, Kind};
 use crate::projection::count::Estimates;
-use crate::projection::follower::Follower;
-use crate::projection::history::Retention;
 use crate::projection::snapshot::Snapshot;
-use crate::projection::store::Store;
-use crate::projection::testing::{MemoryFeed, Model, actions, leg_id};
+use crate::projection::testing::{actions, leg_id};
 
 const ID: usize = 0;
 const EVENT_TYPE: usize = 7;
@@ -48,13 +44,7 @@ proptest! {
         actions in actions(20..120),
         at_once in 1usize..8,
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let feed = MemoryFeed::new(3, 100);
-        feed.append(&Model::of(&actions).happened);
-        let store = Store::open(directory.path(), 3, &DbOptions::default()).unwrap();
-        let mut follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
-        while follower.step().unwrap() {}
-        let snapshot = follower.snapshot();
+        let (_directory, _feed, snapshot) = super::tests::snapshot(&actions, 100);
         for kind in [Kind::Leg, Kind::Airplane, Kind::Airport] {
             let all = rows(kind, &snapshot, &AccessPath::Full, at_once);
             let mut last: BTreeMap<String, &Datum> = BTreeMap::new();

@@ -20,7 +20,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::projection::count::Count;
 use crate::projection::fold::designators::Sharing;
 use crate::projection::key::{DESIGNATOR_BYTES, Key, table};
-use crate::projection::row::{Fields, corrupted, leg};
+use crate::projection::row::{Fields, leg};
 use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::relation::{ForeignKey, Index, RelationSchema};
 use crate::types::Datum;
@@ -181,19 +181,6 @@ impl Table for Legs {
 
     /// The legs of a rotation cannot overlap, and each has a positive block time.
     const UNIQUE: Option<&'static [usize]> = Some(&[ROTATION_ID, DEPARTURE_TIME]);
-
-    const AGGREGATE: &'static [usize] = &[ROTATION_ID, CARRIER, FLIGHT_NUMBER, SUFFIX];
-
-    fn aggregate(values: &[Datum]) -> rows::Result<AggregateId> {
-        match values {
-            [Datum::Uuid(rotation), ..] => Ok(AggregateId::Rotation(RotationId(*rotation))),
-            [_, Datum::Text(carrier), Datum::Int4(number), Datum::Text(suffix)] => {
-                let key = Key::default().code(carrier, 3).int4(*number).code(suffix, 1);
-                Ok(AggregateId::Flight(Fields(&key).flight()?))
-            }
-            _ => Err(corrupted("a leg belongs to neither a rotation nor a flight")),
-        }
-    }
 
     fn schema() -> Arc<RelationSchema> {
         const FLIGHT_DESIGNATOR: [usize; 5] =

@@ -50,8 +50,6 @@ use stored::TableRelation;
 
 pub(crate) use events::{event_row, heartbeat_row};
 pub(crate) use functions::{FUNCTIONS, function_relation};
-#[cfg(test)]
-pub(crate) use {events::EventsRelation, stored::Projected};
 
 // Text shared by the column definitions of several tables.
 const IDENTITY: &str = "the row's primary key";

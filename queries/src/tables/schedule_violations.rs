@@ -8,11 +8,11 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{LegId, RotationId};
 
 use crate::error::Result;
-use crate::relation::{AccessPath, Bound, Column, Index, RelationSchema, RowScan};
+use crate::exec::ExecContext;
+use crate::relation::{AccessPath, Bound, Column, Index, Relation, RelationSchema, RowScan};
 use crate::types::Datum;
 use crate::types::PgType::{Text, Uuid};
 
-use super::stored::Projected;
 use super::stored::range::{KeyPart, range};
 use crate::projection::count::{Count, Estimates};
 use crate::projection::finding::Finding;
@@ -74,18 +74,18 @@ impl ScheduleViolationsRelation {
     }
 }
 
-impl Projected for ScheduleViolationsRelation {
+impl Relation for ScheduleViolationsRelation {
     fn schema(&self) -> &Arc<RelationSchema> {
         &self.schema
     }
 
     fn scan(
         &self,
-        snapshot: &Snapshot,
+        context: &ExecContext,
         access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
-        let snapshot = snapshot.clone();
+        let snapshot = context.snapshot.clone();
         let columns = columns.to_vec();
         let whole = |(_, table): (&str, u8)| Range::prefix(Key::table(table));
         Ok(match access {
@@ -119,16 +119,20 @@ impl Projected for ScheduleViolationsRelation {
         })
     }
 
-    fn count(&self, snapshot: &Snapshot) -> rows::Result<u64> {
+    fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
         let mut rows = 0;
         for count in COUNTED {
-            rows += snapshot.count(count)?;
+            rows += context.snapshot.count(count)?;
         }
-        Ok(rows)
+        Ok(Some(rows))
     }
 
     fn estimate(&self) -> u64 {
         COUNTED.into_iter().map(|count| self.estimates.get(count)).sum()
+    }
+
+    fn has_past(&self) -> bool {
+        true
     }
 }
 

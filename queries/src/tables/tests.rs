@@ -2,62 +2,103 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use rotabase_engine::db::DbOptions;
+use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts};
+use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::position::{LogIndex, Position, ShardId};
 
-use crate::relation::{AccessPath, Bound};
+use crate::exec::{Cancel, EvalContext, ExecContext, Resources};
+use crate::instant::PastSnapshots;
+use crate::memory_pool::MemoryPool;
+use crate::relation::{AccessPath, Bound, Relation};
 use crate::types::Datum;
 
 use super::events::EventsRelation;
 use super::schedule_violations::ScheduleViolationsRelation;
-use super::stored::{Projected, TableRelation};
+use super::stored::TableRelation;
 use super::{airplane_rotations, airplanes, airports, legs, rotations, violations};
 use crate::projection::count::Estimates;
-use crate::projection::follower::Follower;
-use crate::projection::history::Retention;
-use crate::projection::snapshot::Snapshot;
-use crate::projection::store::Store;
 use crate::projection::testing::{Action, MemoryFeed, Model, actions, leg_id, rotation};
+use crate::projection::{ProjectionOptions, Projections, Snapshot};
 
-fn snapshot(actions: &[Action], read_max: usize) -> (tempfile::TempDir, Arc<MemoryFeed>, Snapshot) {
-    let directory = tempfile::tempdir().unwrap();
+pub(super) fn snapshot(
+    actions: &[Action],
+    read_max: usize,
+) -> (tempfile::TempDir, Arc<MemoryFeed>, Snapshot) {
     let feed = MemoryFeed::new(3, read_max);
     feed.append(&Model::of(actions).happened);
-    let store = Store::open(directory.path(), 3, &DbOptions::default()).unwrap();
-    let mut follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
-    while follower.step().unwrap() {}
-    let snapshot = follower.snapshot();
+    let (directory, snapshot) = project(&feed);
     (directory, feed, snapshot)
 }
 
-fn all_relations() -> Vec<Box<dyn Projected>> {
-    fn boxed<P: Projected + 'static>(relation: P) -> Box<dyn Projected> {
-        Box::new(relation)
+fn project(feed: &Arc<MemoryFeed>) -> (tempfile::TempDir, Snapshot) {
+    let (directory, options) = (tempfile::tempdir().unwrap(), ProjectionOptions::default());
+    let mut stepped = Projections::stepped(directory.path(), feed.as_feed(), options).unwrap();
+    while stepped.step().unwrap() {}
+    let snapshot = stepped.projections.snapshot();
+    (directory, snapshot)
+}
+
+/// A clock and a random source that always return 0.
+#[derive(Debug)]
+struct Zero;
+
+impl Clock for Zero {
+    fn now_microseconds(&self) -> i64 {
+        0
     }
+}
+
+impl Random for Zero {
+    fn next_u64(&self) -> u64 {
+        0
+    }
+}
+
+/// Returns the context of a statement that starts at the snapshot's newest event.
+fn context(snapshot: &Snapshot) -> ExecContext {
+    let resources = Arc::new(Resources {
+        clock: Arc::new(Zero),
+        random: Arc::new(Zero),
+        memory_bytes_max: usize::MAX,
+        memory_pool: MemoryPool::unlimited(),
+        threads: None,
+        spill_directory: None,
+        spill_bytes_max: 0,
+        spill_reserve: None,
+    });
+    let (now, sources) = (snapshot.newest().microseconds(), Arc::<Resources>::clone(&resources));
+    let (settings, cancel) = (Arc::default(), Cancel::default());
+    let eval =
+        EvalContext { settings, transaction_time: now, statement_time: now, sources, cancel };
+    let (snapshot, past) = (snapshot.clone(), PastSnapshots::default());
+    ExecContext { eval, resources, parameters: Arc::new([]), snapshot, reads: None, past }
+}
+
+fn all_relations() -> Vec<Box<dyn Relation>> {
     let estimates = Arc::new(Estimates::default());
     vec![
-        boxed(TableRelation::<airports::Airports>::of(&estimates)),
-        boxed(TableRelation::<airplanes::Airplanes>::of(&estimates)),
-        boxed(TableRelation::<airplane_rotations::AirplaneRotations>::of(&estimates)),
-        boxed(TableRelation::<rotations::Rotations>::of(&estimates)),
-        boxed(TableRelation::<legs::Legs>::of(&estimates)),
-        boxed(EventsRelation::of(&estimates)),
-        boxed(TableRelation::<violations::ContinuityViolations>::of(&estimates)),
-        boxed(TableRelation::<violations::GroundTimeViolations>::of(&estimates)),
-        boxed(TableRelation::<violations::DesignatorViolations>::of(&estimates)),
-        boxed(ScheduleViolationsRelation::of(&estimates)),
+        Box::new(TableRelation::<airports::Airports>::of(&estimates)),
+        Box::new(TableRelation::<airplanes::Airplanes>::of(&estimates)),
+        Box::new(TableRelation::<airplane_rotations::AirplaneRotations>::of(&estimates)),
+        Box::new(TableRelation::<rotations::Rotations>::of(&estimates)),
+        Box::new(TableRelation::<legs::Legs>::of(&estimates)),
+        Box::new(EventsRelation::of(&estimates)),
+        Box::new(TableRelation::<violations::ContinuityViolations>::of(&estimates)),
+        Box::new(TableRelation::<violations::GroundTimeViolations>::of(&estimates)),
+        Box::new(TableRelation::<violations::DesignatorViolations>::of(&estimates)),
+        Box::new(ScheduleViolationsRelation::of(&estimates)),
     ]
 }
 
 /// Collects all rows of a scan.
 fn rows(
-    relation: &dyn Projected,
+    relation: &dyn Relation,
     snapshot: &Snapshot,
     access: &AccessPath,
     columns: &[usize],
     at_once: usize,
 ) -> Vec<Vec<Datum>> {
-    let mut scan = relation.scan(snapshot, access, columns).unwrap();
+    let mut scan = relation.scan(&context(snapshot), access, columns).unwrap();
     let mut values = Vec::new();
     while scan.next(at_once, &mut values).unwrap() {}
     values.chunks(columns.len()).map(<[Datum]>::to_vec).collect()
@@ -133,7 +174,7 @@ proptest! {
             let schema = relation.schema();
             let columns: Vec<usize> = (0..schema.columns.len()).collect();
             let all = rows(relation.as_ref(), &snapshot, &AccessPath::Full, &columns, at_once);
-            prop_assert_eq!(u64::try_from(all.len()).unwrap(), relation.count(&snapshot).unwrap());
+            prop_assert_eq!(u64::try_from(all.len()).unwrap(), relation.count(&context(&snapshot)).unwrap().unwrap());
             let mut nulls = all.iter().flat_map(|row| row.iter().zip(&schema.columns));
             prop_assert!(nulls.all(|(value, column)| !value.is_null() || !column.not_null), "{}", schema.name);
             if all.is_empty() {
@@ -161,8 +202,8 @@ proptest! {
                     if index.shared > 0 {
                         // Legs with one designator share an entry.
                         let count = u64::try_from(found.len()).unwrap();
-                        prop_assert_eq!(relation.finds_more(&snapshot, &access, 0).unwrap(), count > 0);
-                        prop_assert!(!relation.finds_more(&snapshot, &access, count).unwrap());
+                        prop_assert_eq!(relation.finds_more(&context(&snapshot), &access, 0).unwrap(), count > 0);
+                        prop_assert!(!relation.finds_more(&context(&snapshot), &access, count).unwrap());
                     }
                     if *backward {
                         found.reverse();
@@ -203,7 +244,7 @@ fn an_empty_database_has_no_rows() {
         assert!(
             rows(relation.as_ref(), &Snapshot::empty(), &AccessPath::Full, &[0], 10).is_empty()
         );
-        assert_eq!(relation.count(&Snapshot::empty()).unwrap(), 0);
+        assert_eq!(relation.count(&context(&Snapshot::empty())).unwrap(), Some(0));
     }
 }
 
@@ -278,13 +319,13 @@ fn events_relation_ends_at_the_snapshot() {
     let (_directory, feed, snapshot) = snapshot(&planned(), 2);
     let estimates = Arc::new(Estimates::default());
     let relation = EventsRelation::of(&estimates);
-    let count = relation.count(&snapshot).unwrap();
+    let count = relation.count(&context(&snapshot)).unwrap().unwrap();
     let later = Model::of(&[Action::RegisterAirport(0, 1)]).happened;
     feed.append(&later);
     let columns: Vec<usize> = (0..10).collect();
     let all = rows(&relation, &snapshot, &AccessPath::Full, &columns, 3);
     assert_eq!(u64::try_from(all.len()).unwrap(), count);
-    assert_eq!(relation.count(&snapshot).unwrap(), count);
+    assert_eq!(relation.count(&context(&snapshot)).unwrap().unwrap(), count);
     let created = all
         .iter()
         .find(|row| sortable(&row[5]) == Sortable::Text("RotationCreated".to_owned()))
@@ -327,4 +368,22 @@ fn events_relation_ends_at_the_snapshot() {
     expected.retain(|row| row[0] == sortable(&shard) && row[1] > sortable(&position));
     assert_eq!(written(&after), expected);
     assert!(snapshot.positions().get(ShardId(0)) >= Position::new(LogIndex(0), 0));
+}
+
+#[test]
+fn events_relation_shows_applied_entries_behind_an_incomplete_transaction() {
+    let feed = MemoryFeed::new(2, 10);
+    let created: Vec<_> = (0..12).map(|rotation| Action::CreateRotation(rotation, 1)).collect();
+    let mut created = Model::of(&created).happened;
+    created.retain(|it| feed.shard_of(&it.aggregate) == ShardId(0));
+    let (attempt, parts) = (Attempt(uuid::Uuid::max()), vec![(ShardId(0), 1), (ShardId(1), 1)]);
+    let step = CommitStep::Decision { attempt, commit: true, parts: EntryCounts(parts) };
+    feed.append_entry(ShardId(0), &created[..1], step);
+    feed.append_entry(ShardId(0), &created[1..2], CommitStep::Events);
+    let (_directory, snapshot) = project(&feed);
+    let found = rows(&EventsRelation::of(&Arc::default()), &snapshot, &AccessPath::Full, &[3], 10);
+    let rotabase_engine::schedule::AggregateId::Rotation(id) = created[1].aggregate else {
+        panic!("a rotation")
+    };
+    assert_eq!(written(&found), [[Sortable::Text(id.to_string())]]);
 }

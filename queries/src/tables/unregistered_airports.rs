@@ -89,7 +89,7 @@ impl Relation for UnregisteredAirportsRelation {
     }
 }
 
-/// The departure and arrival airports of all legs, read from the column cache if possible.
+/// The departure and arrival airports of all legs, read from the packed copy if possible.
 enum LegAirports {
     Columns(Arc<dyn ColumnSource>),
     Rows(Box<dyn RowScan>),

@@ -5,24 +5,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use rotabase_engine::db::DbOptions;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Command, DayOfOrigin, FiledLegs, Filing, Leg, LegId};
 use tempfile::TempDir;
 
 use super::*;
-use crate::projection::Retention;
-use crate::projection::follower::Follower;
-use crate::projection::store::Store;
 use crate::projection::testing::{
     MemoryFeed, Model, actions, airport, leg_id, leg_of, registration, rotation, transaction_of,
 };
+use crate::projection::{ProjectionOptions, Projections, Stepped};
 
 /// A test fixture: the model of a schedule, its feed and its projections.
 struct World {
     model: Model,
     feed: Arc<MemoryFeed>,
-    follower: Follower,
+    follower: Stepped,
     appended: usize,
     _directory: TempDir,
 }
@@ -31,8 +28,8 @@ impl World {
     fn of(model: Model) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let feed = MemoryFeed::with_transactions(3, 100);
-        let store = Store::open(directory.path(), 3, &DbOptions::default()).unwrap();
-        let follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
+        let options = ProjectionOptions::default();
+        let follower = Projections::stepped(directory.path(), feed.as_feed(), options).unwrap();
         let mut world = Self { model, feed, follower, appended: 0, _directory: directory };
         world.follow();
         world
@@ -57,7 +54,7 @@ impl World {
 
     /// Undoes a statement. Returns false if the undo is rejected.
     fn undo(&mut self, statement: Timestamp) -> bool {
-        let snapshot = self.follower.snapshot();
+        let snapshot = self.follower.projections.snapshot();
         let id = transaction_of(statement);
         let Ok(undoing) = undo(&snapshot, &[id], &|| false).unwrap() else { return false };
         for command in &undoing.commands {
@@ -74,7 +71,7 @@ impl World {
 
     /// Returns the state of every subject, ignoring revisions.
     fn shown(&self) -> BTreeMap<String, String> {
-        let snapshot = self.follower.snapshot();
+        let snapshot = self.follower.projections.snapshot();
         let mut subjects: Vec<Subject> = (0..8).map(|leg| Subject::Leg(leg_id(leg))).collect();
         for number in 0..3 {
             subjects.push(Subject::Airport(airport(number)));
@@ -87,7 +84,7 @@ impl World {
 
     /// Returns whether an airplane is assigned to a missing rotation. The model allows that, but SQL statements do not.
     fn has_dangling_assignment(&self) -> bool {
-        let snapshot = self.follower.snapshot();
+        let snapshot = self.follower.projections.snapshot();
         let assigned = |it| snapshot.rotations_of_airplane(registration(it)).unwrap();
         let mut assigned = (0..3).flat_map(assigned).map(|assigned| assigned.rotation);
         assigned.any(|rotation| snapshot.rotation(rotation).unwrap().is_none())

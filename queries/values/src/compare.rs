@@ -15,6 +15,55 @@ use super::{ArrayValue, Datum, Interval, PgType, json, numeric};
 /// float does not affect its hash.
 pub type HashFn = fn(&Datum, &mut FxHasher);
 
+/// A comparison operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the variants are named after the operators")]
+pub enum Comparison {
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+}
+
+impl Comparison {
+    /// Returns whether the comparison is true for operands that compare as `order`.
+    #[inline]
+    pub fn holds(self, order: Ordering) -> bool {
+        match self {
+            Self::Equal => order.is_eq(),
+            Self::NotEqual => order.is_ne(),
+            Self::Less => order.is_lt(),
+            Self::LessOrEqual => order.is_le(),
+            Self::Greater => order.is_gt(),
+            Self::GreaterOrEqual => order.is_ge(),
+        }
+    }
+
+    /// Whether the comparison requires its first operand to be at least its second.
+    pub fn has_lower_limit(self) -> bool {
+        matches!(self, Self::Equal | Self::Greater | Self::GreaterOrEqual)
+    }
+
+    /// Whether the comparison requires its first operand to be at most its second.
+    pub fn has_upper_limit(self) -> bool {
+        self.commuted().has_lower_limit()
+    }
+
+    /// Returns the equivalent operator for swapped operands.
+    #[must_use]
+    pub fn commuted(self) -> Self {
+        match self {
+            Self::Less => Self::Greater,
+            Self::LessOrEqual => Self::GreaterOrEqual,
+            Self::Greater => Self::Less,
+            Self::GreaterOrEqual => Self::LessOrEqual,
+            Self::Equal | Self::NotEqual => self,
+        }
+    }
+}
+
 /// Returns the comparison function for a type.
 pub fn compare(ty: PgType) -> CompareFn {
     match ty {

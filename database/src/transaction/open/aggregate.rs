@@ -1,10 +1,9 @@
 //! Relates a transaction's events to the stored aggregates, so that it can decide commands without contacting the
 //! shards.
 
-use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, AggregateState, Command, Event};
 use rotabase_queries::error::Result;
-use rotabase_queries::projection::{Since, Snapshot, part_of};
+use rotabase_queries::projection::Snapshot;
 
 use super::partial::PartialAggregate;
 
@@ -13,18 +12,6 @@ pub(crate) fn stored_state(id: &AggregateId, snapshot: &Snapshot) -> Result<Aggr
     let mut aggregate = PartialAggregate::load(id, snapshot)?;
     aggregate.load_all(snapshot)?;
     Ok(aggregate.state)
-}
-
-/// Returns whether another transaction has changed, after `version`, a row that one of `events` also changes.
-pub(super) fn is_overtaken<'e>(
-    mut events: impl Iterator<Item = &'e Event>,
-    since: &Since,
-    version: Version,
-) -> bool {
-    events.any(|event| match part_of(event) {
-        Some(part) => since.has_changed(part, version),
-        None => since.has_itself_changed(version),
-    })
 }
 
 /// Returns the command that produces `event` from the state in which the event was decided.

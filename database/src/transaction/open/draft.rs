@@ -12,12 +12,13 @@ use rotabase_engine::schedule::{
     AggregateId, Command, Event, Leg, LegId, Refusal, RotationId, Schedule,
 };
 use rotabase_queries::error::Result;
+use rotabase_queries::exec::is_overtaken;
 use rotabase_queries::projection::{LegCommits, Snapshot};
 use rotabase_raft::{Decided, Request, WriteError};
 use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
-use super::aggregate::{command_of, is_overtaken};
+use super::aggregate::command_of;
 use super::partial::PartialAggregate;
 use crate::session::submit_error::SubmitError;
 

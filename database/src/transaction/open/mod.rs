@@ -12,11 +12,10 @@
 //! blocks other sessions only through its row locks and advisory locks.
 //!
 //! At COMMIT ([`super::commit`]) the events are decided again as commands, at the versions that the transaction knew,
-//! with a version check of every aggregate that it read. If a version has changed, [`conflicts`] determines whether the
+//! with a version check of every aggregate that it read. If a version has changed, [`Footprint::conflict`] determines whether the
 //! transaction must fail with 40001.
 
 mod aggregate;
-mod conflicts;
 mod draft;
 mod inspection;
 mod memory;
@@ -28,9 +27,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use rotabase_engine::position::{Positions, Version};
-use rotabase_engine::schedule::{AggregateId, Command, Leg, LegId, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, Event, Leg, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{Part, ReadSet, Reads};
+use rotabase_queries::exec::{Footprint, Part, ReadSet, Reads};
 use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Isolation;
@@ -38,7 +37,6 @@ use rotabase_raft::{Decided, Request, WriteError};
 use uuid::Uuid;
 
 pub(crate) use aggregate::{command_of, stored_state};
-pub(crate) use conflicts::Conflict;
 pub(crate) use draft::PendingEvent;
 pub use inspection::{Side, WrittenRows};
 pub(crate) use references::References;
@@ -140,6 +138,40 @@ pub(crate) struct CommitRequest {
     /// This requires recorded reads: a transaction that saw an airplane without a rotation expects its own to be the
     /// only one.
     pub(crate) adds_rotations: bool,
+}
+
+impl CommitRequest {
+    /// Returns whether version checks alone cannot validate the transaction.
+    pub(crate) fn needs_check(&self) -> bool {
+        let overtaken = |(id, base): (&AggregateId, &Version)| {
+            self.reads.of(id).is_some_and(|read| read.version < *base)
+        };
+        self.reads.has_ranges() || self.bases.iter().any(overtaken) || self.removes_rotations()
+    }
+
+    /// Whether the transaction deletes a rotation. Version checks cannot validate that, because assigning a rotation to
+    /// an airplane does not change the rotation's version.
+    fn removes_rotations(&self) -> bool {
+        self.events.iter().any(|(_, _, event)| matches!(event, Event::RotationRemoved))
+    }
+
+    /// Returns the reads and writes that concurrent changes may conflict with.
+    pub(crate) fn footprint(&self) -> Footprint<'_> {
+        let Self { events, bases, pinned, reads, first, base, .. } = self;
+        let (serializable, adds_rotations) = (self.serializable, self.adds_rotations);
+        let references = references::references_of(events);
+        Footprint {
+            events,
+            bases,
+            pinned,
+            references,
+            reads,
+            first,
+            base,
+            serializable,
+            adds_rotations,
+        }
+    }
 }
 
 /// Returns the approximate memory use of a deferred command.

@@ -2,8 +2,9 @@
 
 use super::context::{objects, relation, system, text_or_null};
 use crate::catalog::objects::ClassOrIndex;
-use crate::catalog::{PUBLIC, all_functions, definitions, names};
+use crate::catalog::{PUBLIC, all_functions, definitions};
 use crate::error::{Result, SqlError, SqlState};
+use crate::names;
 use crate::types::PgType::{self, *};
 use crate::types::context::EvalContext;
 use crate::types::functions::define::f;

@@ -2,8 +2,9 @@
 
 use super::context::{objects, system};
 use crate::catalog::objects::Class;
-use crate::catalog::{Catalog, all_functions, cell, names};
+use crate::catalog::{Catalog, all_functions, cell};
 use crate::error::{Result, SqlError, SqlState};
+use crate::names;
 use crate::types::PgType::{self, *};
 use crate::types::context::EvalContext;
 use crate::types::functions::define::f;

@@ -1,8 +1,9 @@
 //! Set-returning system functions, such as `pg_get_keywords` and `aclexplode`.
 
 use crate::catalog::pg::time_zones;
-use crate::catalog::{cell, names, role_oid};
+use crate::catalog::{cell, role_oid};
 use crate::error::Result;
+use crate::names;
 use crate::types::Datum;
 use crate::types::PgType::*;
 use crate::types::functions::define::{RowIterator, rows};

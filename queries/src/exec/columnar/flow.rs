@@ -5,7 +5,7 @@
 //! of joins consume their whole input at that point. The other stages process a chunk when it is read. Many threads can
 //! read a source concurrently, and each runs the whole chain for its piece of the table.
 //!
-//! A stage cannot be opened if the table has no cached columns for the snapshot, the scan finds only a few rows, or
+//! A stage cannot be opened if the table has no packed copy for the snapshot, the scan finds only a few rows, or
 //! the stage's state does not fit in memory. No output exists at that point, so execution falls back to the row-based
 //! operators, which can spill. Both paths return the same result.
 
@@ -31,9 +31,6 @@ pub(super) struct Chunk {
     /// The chunk's position within its source, assigned by [`Pieces`]. Rows are ordered by this position and then by
     /// row number.
     pub(super) place: u64,
-    /// The primary keys of the rows of the table scan that this chunk comes from, or `None` if it comes from an
-    /// aggregation or a window. They no longer line up with the rows after a join has repeated rows.
-    pub(super) keys: Option<Arc<Column>>,
     /// The columns. Unused ones may be empty.
     pub(super) columns: Vec<Arc<Column>>,
     /// The selection vector: the numbers of the selected rows, in ascending order.

@@ -1,4 +1,4 @@
-//! Columnar execution, for relations that keep cached columns ([`crate::column`]).
+//! Columnar execution, for relations that have a packed copy.
 //!
 //! The entry point is [`columnar_operator`]. It receives each plan node with its row-based operator, and wraps that operator
 //! if the node can run on columns. The subplan then becomes a pipeline, called a [`flow`], whose stages pass chunks of
@@ -11,10 +11,10 @@
 //! - [`computed`]: expressions evaluated over a chunk.
 //! - [`aggregate`]: grouping and aggregates.
 //!
-//! [`rows`] converts the output to rows. [`top`] selects the first rows of a sort before that conversion.
+//! [`rows`] converts the output to rows.
 //!
-//! Both paths return the same rows. The choice is made when execution starts, because the table may have no cached
-//! columns for the snapshot, or the scan may find too few rows to gain from them.
+//! Both paths return the same rows. The choice is made when execution starts, because the table may have no packed
+//! copy for the snapshot, or the scan may find too few rows to gain from them.
 
 mod aggregate;
 mod compile;
@@ -27,7 +27,6 @@ mod keys;
 mod partitions;
 mod rows;
 mod scan;
-mod top;
 mod window;
 
 pub(crate) use rows::columnar_operator;

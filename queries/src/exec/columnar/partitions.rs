@@ -12,7 +12,7 @@ use rayon::slice::ParallelSliceMut;
 
 use crate::column::Column;
 use crate::error::Result;
-use crate::exec::memory::Reservation;
+use crate::memory::Reservation;
 
 use super::flow::{FlowColumn, readers_for};
 use super::groups::{Groups, KeyShape};
@@ -253,7 +253,7 @@ mod tests {
 
     use super::*;
     use crate::column::ColumnKind;
-    use crate::exec::memory::Budget;
+    use crate::memory::Budget;
     use crate::plan::Expr;
     use crate::types::{Datum, PgType};
 

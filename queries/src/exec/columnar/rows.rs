@@ -17,7 +17,7 @@ use crate::exec::{BATCH_ROWS, Batch};
 use crate::plan::{Plan, PlanNode};
 
 use super::flow::{Flow, Source, readers_for};
-use super::{scan, top};
+use super::scan;
 use crate::column::index;
 
 /// The maximum number of pieces that one flow reads ahead. Together with the piece size, it bounds memory usage.
@@ -69,10 +69,7 @@ pub(crate) fn columnar_operator(
 ) -> Result<BoxOperator> {
     use PlanNode::{Aggregate, Distinct, Filter, Join, Scan, Sort, Window};
     let few_by_rows = match &plan.node {
-        Sort { input, keys } => {
-            let sort = top::build(builder, input, keys, by_rows)?;
-            return ordered::sorted(builder, input, keys, sort);
-        }
+        Sort { input, keys } => return ordered::sorted(builder, input, keys, by_rows),
         Scan { filter, .. } => filter.is_none(),
         Filter { .. } | Join { .. } | Window { .. } | Aggregate { .. } | Distinct { .. } => false,
         _ => return Ok(by_rows),

@@ -10,7 +10,7 @@ use crate::column::{Column, ColumnKind, NO_ROW, Piece, Values};
 use crate::error::Result;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::exec::memory::Reservation;
+use crate::memory::Reservation;
 use crate::plan::{Expr, Plan, WindowCall, WindowCallee};
 use crate::types::functions::WindowKind;
 
@@ -292,7 +292,7 @@ impl Source for WindowSource {
             });
         }
         let rows = u32::try_from(rows.len()).expect("an output chunk has fewer than 2^32 rows");
-        Ok((Chunk { place: 0, keys: None, columns, rows: (0..rows).collect() }, None))
+        Ok((Chunk { place: 0, columns, rows: (0..rows).collect() }, None))
     }
 
     fn rows(&self) -> u64 {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::expression::{aggregate_call, expression, set_call, window_call};
-use crate::catalog::names::quote;
+use crate::names::quote;
 use crate::plan::{Expr, Plan, PlanNode, ProjectSetItem, ScanAccess, walk};
 use crate::types::Datum;
 

@@ -2,8 +2,8 @@
 
 use super::expression::{expression, set_call, sort_keys};
 use super::names::{NameContext, Names};
-use crate::catalog::names::{qualified, quote};
 use crate::exec::operators::join::condition::{JoinCondition, Role};
+use crate::names::{qualified, quote};
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetCall, SetOperationKind, walk};
 use crate::relation::{Relation, RelationSchema};
 

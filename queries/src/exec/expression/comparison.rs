@@ -1,58 +1,9 @@
 //! Recognises functions that compare values in the default order of their type. Such comparisons need no function call
 //! and can use hashing, sorting and indexes.
 
-use std::cmp::Ordering;
-
 use crate::types::PgType;
+pub(crate) use crate::types::compare::Comparison;
 use crate::types::functions::ScalarFunction;
-
-/// A comparison operator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the variants are named after the operators")]
-pub(crate) enum Comparison {
-    Equal,
-    NotEqual,
-    Less,
-    LessOrEqual,
-    Greater,
-    GreaterOrEqual,
-}
-
-impl Comparison {
-    /// Returns whether the comparison is true for operands that compare as `order`.
-    #[inline]
-    pub(crate) fn holds(self, order: Ordering) -> bool {
-        match self {
-            Self::Equal => order.is_eq(),
-            Self::NotEqual => order.is_ne(),
-            Self::Less => order.is_lt(),
-            Self::LessOrEqual => order.is_le(),
-            Self::Greater => order.is_gt(),
-            Self::GreaterOrEqual => order.is_ge(),
-        }
-    }
-
-    /// Whether the comparison requires its first operand to be at least its second.
-    pub(crate) fn has_lower_limit(self) -> bool {
-        matches!(self, Self::Equal | Self::Greater | Self::GreaterOrEqual)
-    }
-
-    /// Whether the comparison requires its first operand to be at most its second.
-    pub(crate) fn has_upper_limit(self) -> bool {
-        self.commuted().has_lower_limit()
-    }
-
-    /// Returns the equivalent operator for swapped operands.
-    pub(crate) fn commuted(self) -> Self {
-        match self {
-            Self::Less => Self::Greater,
-            Self::LessOrEqual => Self::GreaterOrEqual,
-            Self::Greater => Self::Less,
-            Self::GreaterOrEqual => Self::LessOrEqual,
-            Self::Equal | Self::NotEqual => self,
-        }
-    }
-}
 
 /// Returns the comparison that `function` implements, if [`crate::exec::key::compare`] can evaluate it. The operands
 /// may be integers or floats of different widths.

@@ -10,10 +10,10 @@ use crate::error::{Result, SqlError};
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::{Env, Statement};
-use crate::exec::memory::Reservation;
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
 use crate::exec::spill::{BatchStore, SharedBatches, can_spill};
+use crate::memory::Reservation;
 use crate::plan::Plan;
 use crate::types::size::bytes_of;
 

@@ -8,13 +8,13 @@ use crate::error::Result;
 use crate::exec::builder::{Build, Builder};
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
-use crate::exec::memory::Reservation;
 use crate::exec::operators::filter::retain;
 use crate::exec::operators::join::condition::{JoinCondition, Search, is_correlated, may_repeat};
 use crate::exec::operators::join::table::{JoinTable, Keep};
 use crate::exec::operators::{BoxOperator, Operator, Output, memoize};
 use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch};
+use crate::memory::Reservation;
 use crate::plan::{Expr, Plan, PlanNode, references, walk};
 
 /// The work, in rows, at which loading is first attempted.

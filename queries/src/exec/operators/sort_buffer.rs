@@ -7,9 +7,9 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::exec::environment::{Env, Statement};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::Direction;
-use crate::exec::memory::Reservation;
 use crate::exec::operators::normalised_key::{NormalisedKey, SORT_BYTES_PER_ROW, sort_rows};
 use crate::exec::spill::can_spill;
+use crate::memory::Reservation;
 use crate::types::Datum;
 use crate::types::size::bytes_of;
 

@@ -13,8 +13,8 @@ use crate::column::index;
 use crate::error::{Result, SqlError};
 use crate::exec::environment::Env;
 use crate::exec::key::compare_rows;
-use crate::exec::memory::{DiskShare, SPILLING_BYTES_MIN};
 use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
+use crate::memory::{DiskShare, SPILLING_BYTES_MIN};
 use crate::memory_pool::PoolShare;
 use crate::types::Datum;
 

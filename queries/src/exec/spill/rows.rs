@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use crate::error::Result;
 use crate::exec::environment::Env;
-use crate::exec::memory::DiskShare;
 use crate::exec::spill::{codec, failed, temporary_file};
 use crate::exec::{BATCH_BYTES_MAX, BATCH_ROWS, Batch};
+use crate::memory::DiskShare;
 use crate::types::Datum;
 use crate::types::size::heap_bytes;
 

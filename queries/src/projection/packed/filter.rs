@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use smallvec::{SmallVec, smallvec};
 
-use crate::exec::expression::comparison::Comparison;
+use crate::types::compare::Comparison;
 
 use super::column::{PackedColumn, Scalar, contains};
 use super::segment::Segment;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use crate::column::{Column, ColumnKind};
-use crate::exec::expression::comparison::Comparison;
 use crate::types::Datum;
+use crate::types::compare::Comparison;
 use crate::types::context::Cancel;
 
 use super::{KEY, Matches, OrderKey, Predicate, Query, Scalar, Segment, Sweep, Test, View};

@@ -9,7 +9,7 @@ use super::histories::Histories;
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Probe, Timeline};
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The timelines of the airports that were loaded. An unregistered airport has a minimum of zero.
 #[derive(Debug)]

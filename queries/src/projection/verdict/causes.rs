@@ -21,7 +21,7 @@ use super::inputs::{Inputs, Span};
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Moment, Probe};
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The memory budgeted for each violation of a batch, in bytes. Most violations need less than half of this amount.
 const VIOLATION_BYTES: usize = 4096;

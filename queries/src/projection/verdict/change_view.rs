@@ -22,7 +22,7 @@ use super::limits::{Limits, PeakReservation, map_entry_bytes};
 use super::sides::{Side, Sides};
 use super::timeline::{Moment, Probe};
 use crate::error::{Result, SqlError, SqlState};
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The maximum number of events in a change whose effects can be computed.
 const EVENTS_MAX: usize = 1_000_000;

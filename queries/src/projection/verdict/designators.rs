@@ -8,7 +8,7 @@ use super::change_view::{ChangeView, LEG_BYTES};
 use super::limits::PeakReservation;
 use super::sides::{Side, Sides};
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The designator violations that exist only before, or only after, a change.
 #[derive(Debug, Default)]

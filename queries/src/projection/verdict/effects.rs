@@ -15,7 +15,7 @@ use super::limits::Limits;
 use super::sides::{Side, Sides};
 use super::turns;
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// Whether a change introduced or ended a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use super::histories::{Histories, HistoryEvent};
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Probe, Timeline};
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The memory of one entry of [`AirplaneHistory::assignments`] and the matching entry of `assigned`, in bytes.
 const ASSIGNMENT_BYTES: usize =

@@ -16,7 +16,7 @@ use super::limits::{PeakReservation, map_entry_bytes};
 use super::sequence::Sequence;
 use super::timeline::{Moment, Probe, Timeline};
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The first leg of a rotation with its departure, and the last leg with its arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::error::Result;
-use crate::exec::{Cancel, Reservation};
+use crate::memory::Reservation;
+use crate::types::context::Cancel;
 
 /// The smallest and the largest batch, in items.
 const BATCH_ITEMS: (usize, usize) = (64, 1 << 16);

@@ -28,8 +28,9 @@ use uuid::Uuid;
 
 use super::snapshot::Snapshot;
 use crate::error::Result;
-use crate::exec::{Budget, Cancel, Reservation};
+use crate::memory::{Budget, Reservation};
 use crate::memory_pool::MemoryPool;
+use crate::types::context::Cancel;
 
 pub(crate) use causes::Causes;
 pub(crate) use effects::{Effect, Effects};

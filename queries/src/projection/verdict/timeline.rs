@@ -12,7 +12,7 @@ use super::super::history::HistoryChange;
 use super::super::rows;
 use super::super::snapshot::Snapshot;
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The position of a change in the order of all changes. All events of a change have the same moment, in every shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

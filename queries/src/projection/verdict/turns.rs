@@ -24,7 +24,7 @@ use super::identity::Identity;
 use super::limits::{PeakReservation, map_entry_bytes};
 use super::sides::{Side, Sides};
 use crate::error::Result;
-use crate::exec::Reservation;
+use crate::memory::Reservation;
 
 /// The memory that checking the steps of an airplane needs for each of its rotations.
 const STEP_BYTES: usize = size_of::<(AssignedRotation, Ends, [Key; 4])>();

@@ -5,9 +5,9 @@ use sqlparser::ast;
 
 use super::binder::Binder;
 use super::fuzzy;
-use crate::catalog::names::qualified;
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC};
 use crate::error::{SqlError, SqlState};
+use crate::names::qualified;
 use crate::plan::Expr;
 use crate::sql::pgbench::pgbench_hint;
 use crate::types::PgType;

@@ -1,7 +1,8 @@
 //! Emulates PostgreSQL's system columns, such as `ctid` and `xmin`, with expressions over a table's ordinary columns.
 
 use super::scope::NamedRelation;
-use crate::catalog::{CTID, SystemColumn, XMIN, is_table};
+use crate::catalog::{SystemColumn, XMIN, is_table};
+use crate::ctid::CTID;
 use crate::plan::{Call, Expr};
 use crate::relation::Relation;
 use crate::types::functions::ScalarFunction;

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use rustc_hash::FxHashMap;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
-use crate::catalog::names::{self, Keyword};
+use crate::names::{self, Keyword};
 
 static KEYWORDS: LazyLock<FxHashMap<&'static str, Keyword>> =
     LazyLock::new(|| names::keywords().map(|it| (it.word, it)).collect());

@@ -18,7 +18,7 @@ use crate::column::ColumnKind;
 use crate::error::Result;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::exec::memory::Reservation;
+use crate::memory::Reservation;
 use crate::plan::{AggregateCall, Expr, Plan, PlanNode, references, size, walk};
 
 use super::computed::ColumnExpression;

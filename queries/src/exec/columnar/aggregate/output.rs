@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::column::{Column, Piece, index};
 use crate::error::Result;
 use crate::exec::environment::Env;
-use crate::exec::memory::Reservation;
+use crate::memory::Reservation;
 use crate::types::Datum;
 
 use super::super::computed::column_of;
@@ -95,7 +95,7 @@ impl<const K: usize> Source for AggregateSource<K> {
         let columns = (0..self.columns.len()).map(|column| self.column(column, groups, env));
         let columns = columns.collect::<Result<_>>()?;
         let rows = u32::try_from(groups.len()).expect("an output chunk has fewer than 2^32 rows");
-        Ok((Chunk { place: 0, keys: None, columns, rows: (0..rows).collect() }, None))
+        Ok((Chunk { place: 0, columns, rows: (0..rows).collect() }, None))
     }
 
     fn rows(&self) -> u64 {

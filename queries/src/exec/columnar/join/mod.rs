@@ -16,12 +16,12 @@ use crate::error::{Result, SqlError};
 use crate::exec::builder::Builder;
 use crate::exec::environment::{Env, Statement};
 use crate::exec::expression::{Compiled, eval_all};
-use crate::exec::memory::Reservation;
 use crate::exec::operators::join::buckets::{Buckets, RowKeys};
 use crate::exec::operators::join::condition::JoinCondition;
 use crate::exec::operators::join::runtime_filter::SMALL_SIDE_ROWS_MAX;
 use crate::exec::operators::{Operator as _, SharedOperator};
 use crate::exec::row_table::RowTable;
+use crate::memory::Reservation;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references};
 use crate::types::size::bytes_of;
 use crate::types::{Datum, PgType};
@@ -416,7 +416,7 @@ impl<const K: usize> JoinSource<K> {
             false => placeholder_column(column.kind),
         });
         let rows = (0..).take(pairs.left.len()).collect();
-        let mut chunk = Chunk { place: 0, keys: None, columns: columns.collect(), rows };
+        let mut chunk = Chunk { place: 0, columns: columns.collect(), rows };
         self.append_right(&mut chunk, &pairs.right);
         Ok(chunk)
     }

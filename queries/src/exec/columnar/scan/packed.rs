@@ -11,14 +11,14 @@ use crate::exec::BATCH_ROWS;
 use crate::exec::builder::Builder;
 use crate::exec::columnar::filter::Filter;
 use crate::exec::columnar::flow::{
-    Chunk, FlowColumn, Source, numbered, numbers, placeholder_column,
+    Chunk, FlowColumn, Source, Stage, numbered, numbers, placeholder_column,
 };
 use crate::exec::environment::Env;
 use crate::exec::explain::Counters;
-use crate::exec::memory::Reservation;
 use crate::exec::operators::scan::{self, ReadPredicate};
 use crate::exec::search::terms::recognise;
 use crate::exec::search::{Demand, LegReader, Search, VERSION, ViewSource};
+use crate::memory::Reservation;
 use crate::plan::{Expr, Plan, PlanNode, references, walk};
 use crate::projection::packed::{KEY, Matches, Query, Sweep, View};
 
@@ -60,15 +60,6 @@ struct OutputColumn {
     kind: ColumnKind,
     /// Whether any stage reads the column.
     is_read: bool,
-}
-
-/// The result of opening a [`PackedScan`].
-pub(super) enum Opened {
-    Source(Arc<dyn Source>),
-    /// The row-based scan is faster.
-    FewRows,
-    /// The packed table cannot be used.
-    Unavailable,
 }
 
 struct PackedSource {
@@ -144,64 +135,6 @@ impl PackedScan {
         }))
     }
 
-    /// Specifies which output columns later stages read.
-    pub(super) fn narrow(&mut self, wanted: &[bool]) {
-        let filtered =
-            self.deferred.as_ref().map_or_else(|| self.residual.columns(), DeferredFilter::columns);
-        for (position, (column, wanted)) in self.columns.iter_mut().zip(wanted).enumerate() {
-            column.is_read = *wanted || filtered.contains(&position);
-        }
-    }
-
-    pub(super) fn open(&mut self, is_ordered: bool, env: &Env<'_>) -> Result<Opened> {
-        let is_limited = self.is_root && env.rows < BATCH_ROWS && self.residual.is_empty();
-        if self.few_rows_runs >= FEW_ROWS_RUNS_MAX || self.residual.keeps_nothing() {
-            return Ok(Opened::FewRows);
-        }
-        let accesses = self.source.accesses(env)?;
-        let demand = Demand { wanted: None, is_ordered, is_brief: false };
-        let Some(view) = self.views.view(&self.search, &accesses, demand, env)? else {
-            return Ok(Opened::Unavailable);
-        };
-        let query = self.search.query(&accesses, demand, env).filter(|_| !is_limited);
-        let rows_min =
-            if self.is_root && self.residual.is_empty() { ROOT_ROWS_MIN } else { FLOW_ROWS_MIN };
-        let query = query.map(|query| (view.estimate(&query.predicates), query));
-        let Some((estimate, query)) = query.filter(|(estimate, _)| *estimate >= rows_min) else {
-            self.few_rows_runs += 1;
-            return Ok(Opened::FewRows);
-        };
-        self.few_rows_runs = 0;
-        let Some(rows) = self.rows(&view, &query, estimate, env)? else {
-            return Ok(Opened::FewRows);
-        };
-        if !self.compile_deferred(env)? {
-            return Ok(Opened::FewRows);
-        }
-        for access in &accesses {
-            if let Some(predicate) = &mut self.predicate {
-                predicate.note(&self.source, access, env)?;
-            }
-            self.source.note_access(access, env)?;
-        }
-        let reader = LegReader::new(&*self.source.relation, Arc::clone(&view), env)?;
-        let has_version = self.columns.iter().any(|it| it.column == VERSION);
-        let needs_reader = has_version || reader.is_tracking();
-        let count = match &rows {
-            Rows::Found { rows, .. } => u64::try_from(rows.len()).unwrap_or(u64::MAX),
-            Rows::Sweep(_) => self.source.relation.estimate(),
-        };
-        Ok(Opened::Source(Arc::new(PackedSource {
-            view,
-            rows,
-            count,
-            columns: self.columns.clone(),
-            residual: Arc::clone(&self.residual),
-            reader: needs_reader.then(|| Mutex::new(reader)),
-            counters: self.search.counters.clone(),
-        })))
-    }
-
     /// Replaces a deferred filter with its compiled form. Returns `false` if the row-based scan must run instead.
     fn compile_deferred(&mut self, env: &Env<'_>) -> Result<bool> {
         let Some(deferred) = &self.deferred else { return Ok(true) };
@@ -240,6 +173,66 @@ impl PackedScan {
             return Ok(by_key.then(sweep));
         }
         Ok(Some(Rows::Found { rows, memory }))
+    }
+}
+
+impl Stage for PackedScan {
+    fn narrow(&mut self, wanted: &[bool]) {
+        let filtered =
+            self.deferred.as_ref().map_or_else(|| self.residual.columns(), DeferredFilter::columns);
+        for (position, (column, wanted)) in self.columns.iter_mut().zip(wanted).enumerate() {
+            column.is_read = *wanted || filtered.contains(&position);
+        }
+    }
+
+    /// Returns `None` if the packed table is unavailable, or if the row-based scan is faster.
+    fn open(&mut self, is_ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
+        let is_limited = self.is_root && env.rows < BATCH_ROWS && self.residual.is_empty();
+        if self.few_rows_runs >= FEW_ROWS_RUNS_MAX || self.residual.keeps_nothing() {
+            return Ok(None);
+        }
+        let accesses = self.source.accesses(env)?;
+        let demand = Demand { wanted: None, is_ordered, is_brief: false };
+        let Some(view) = self.views.view(&self.search, &accesses, demand, env)? else {
+            return Ok(None);
+        };
+        let query = self.search.query(&accesses, demand, env).filter(|_| !is_limited);
+        let rows_min =
+            if self.is_root && self.residual.is_empty() { ROOT_ROWS_MIN } else { FLOW_ROWS_MIN };
+        let query = query.map(|query| (view.estimate(&query.predicates), query));
+        let Some((estimate, query)) = query.filter(|(estimate, _)| *estimate >= rows_min) else {
+            self.few_rows_runs += 1;
+            return Ok(None);
+        };
+        self.few_rows_runs = 0;
+        let Some(rows) = self.rows(&view, &query, estimate, env)? else {
+            return Ok(None);
+        };
+        if !self.compile_deferred(env)? {
+            return Ok(None);
+        }
+        for access in &accesses {
+            if let Some(predicate) = &mut self.predicate {
+                predicate.note(&self.source, access, env)?;
+            }
+            self.source.note_access(access, env)?;
+        }
+        let reader = LegReader::new(&*self.source.relation, Arc::clone(&view), env)?;
+        let has_version = self.columns.iter().any(|it| it.column == VERSION);
+        let needs_reader = has_version || reader.is_tracking();
+        let count = match &rows {
+            Rows::Found { rows, .. } => u64::try_from(rows.len()).unwrap_or(u64::MAX),
+            Rows::Sweep(_) => self.source.relation.estimate(),
+        };
+        Ok(Some(Arc::new(PackedSource {
+            view,
+            rows,
+            count,
+            columns: self.columns.clone(),
+            residual: Arc::clone(&self.residual),
+            reader: needs_reader.then(|| Mutex::new(reader)),
+            counters: self.search.counters.clone(),
+        })))
     }
 }
 
@@ -303,7 +296,7 @@ impl Source for PackedSource {
             }
             None => {}
         }
-        Ok((Chunk { place: 0, keys: None, columns, rows }, None))
+        Ok((Chunk { place: 0, columns, rows }, None))
     }
 
     fn rows(&self) -> u64 {

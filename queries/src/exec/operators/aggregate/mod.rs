@@ -15,10 +15,10 @@ use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::hash_row;
-use crate::exec::memory::Reservation;
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
 use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
+use crate::memory::Reservation;
 use crate::plan::{AggregateCall, Expr, Plan};
 use crate::types::Datum;
 

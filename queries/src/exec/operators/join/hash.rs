@@ -10,7 +10,6 @@
 use crate::error::Result;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::exec::memory::Reservation;
 use crate::exec::operators::join::condition::{JoinCondition, Search, is_correlated};
 use crate::exec::operators::join::input::Input;
 use crate::exec::operators::join::pair::Layout;
@@ -19,6 +18,7 @@ use crate::exec::operators::join::table::{JoinTable, Keep};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::exec::{BATCH_ROWS, Batch};
+use crate::memory::Reservation;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, references};
 use crate::types::Datum;
 

@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 use crate::error::Result;
 use crate::exec::Batch;
 use crate::exec::environment::{Env, Statement};
-use crate::exec::memory::Reservation;
 use crate::exec::operators::BoxOperator;
 use crate::exec::operators::join::runtime_filter::RuntimeFilter;
+use crate::memory::Reservation;
 use crate::types::Datum;
 
 /// An input with the batches that have been read ahead.

@@ -295,16 +295,6 @@ impl Source {
         Ok(accesses)
     }
 
-    /// Returns whether any of the ranges has more than `entries` index entries.
-    pub(crate) fn finds_more(&self, entries: u64, env: &Env<'_>) -> Result<bool> {
-        for access in self.accesses(env)? {
-            if self.relation.finds_more(&env.statement.context, &access, entries)? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
     /// Returns the relation's row count, scanning it if no count is maintained.
     pub(crate) fn count(&self, env: &Env<'_>) -> Result<i64> {
         if let Some(count) = self.relation.count(&env.statement.context)? {

@@ -7,10 +7,10 @@ use crate::column::index;
 use crate::error::Result;
 use crate::exec::environment::Env;
 use crate::exec::key::equal;
-use crate::exec::memory::Reservation;
 use crate::exec::operators::sort::{Sorted, Sorter};
 use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
 use crate::exec::spill::{RowFile, RowReader};
+use crate::memory::Reservation;
 use crate::types::Datum;
 use crate::types::size::bytes_of;
 

@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use crate::error::Result;
 use crate::exec::environment::Env;
-use crate::exec::memory::Reservation;
 use crate::exec::operators::window::frame::FrameRows;
+use crate::memory::Reservation;
 use crate::types::functions::{Accumulator, AggregateFunction};
 use crate::types::size::heap_bytes;
 use crate::types::{Datum, PgType};

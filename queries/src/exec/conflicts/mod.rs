@@ -1,20 +1,44 @@
 //! Conflict detection at COMMIT: compares concurrent changes with a transaction's reads and writes.
 
-use std::collections::BTreeMap;
+mod predicates;
 
-use rotabase_engine::position::Version;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Event, LegId};
-use rotabase_queries::error::Result;
-use rotabase_queries::exec::{AggregateKind, Cancel, ConflictCheck, PartsRead, touched};
-use rotabase_queries::projection::Snapshot;
 
-use super::CommitRequest;
-use super::aggregate::is_overtaken;
-use super::references::references_of;
+use super::{AggregateKind, Cancel, PartsRead, ReadSet};
+use crate::error::Result;
+use crate::projection::{Since, Snapshot, part_of};
+use crate::tables::references::References;
+pub use predicates::{ConflictCheck, touched};
+
+/// What a transaction has read and written.
+#[derive(Debug)]
+pub struct Footprint<'a> {
+    /// Its events in order, each with its aggregate and version.
+    pub events: &'a [(AggregateId, Version, Event)],
+    /// The version of each written aggregate before those events.
+    pub bases: &'a BTreeMap<AggregateId, Version>,
+    /// The aggregates whose version must not have changed, because a statement required that version.
+    pub pinned: &'a BTreeSet<AggregateId>,
+    /// The references to rotations that the events add and remove.
+    pub references: References,
+    /// Its recorded reads.
+    pub reads: &'a ReadSet,
+    /// The log positions of its first snapshot.
+    pub first: &'a Positions,
+    /// Its latest snapshot, without its own events.
+    pub base: &'a Snapshot,
+    /// Whether it is SERIALIZABLE.
+    pub serializable: bool,
+    /// Whether its rotation assignments may be added to concurrent ones for the same airplane.
+    pub adds_rotations: bool,
+}
 
 /// The object on which a transaction conflicts with a concurrent one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Conflict {
+pub enum Conflict {
     /// An aggregate that was changed, created or removed.
     Aggregate(AggregateId),
     /// A leg that was changed, inserted or deleted.
@@ -23,28 +47,14 @@ pub(crate) enum Conflict {
     Anything,
 }
 
-impl CommitRequest {
-    /// Returns whether version checks alone cannot validate the transaction.
-    pub(crate) fn needs_check(&self) -> bool {
-        let overtaken = |(id, base): (&AggregateId, &Version)| {
-            self.reads.of(id).is_some_and(|read| read.version < *base)
-        };
-        self.reads.has_ranges() || self.bases.iter().any(overtaken) || self.removes_rotations()
-    }
-
-    /// Whether the transaction deletes a rotation. Version checks cannot validate that, because assigning a rotation to
-    /// an airplane does not change the rotation's version.
-    fn removes_rotations(&self) -> bool {
-        self.events.iter().any(|(_, _, event)| matches!(event, Event::RotationRemoved))
-    }
-
+impl Footprint<'_> {
     /// Returns the first conflict, if any. `newest` must contain every decision that precedes this commit.
-    pub(crate) fn conflict(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
+    pub fn conflict(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
         if let Some(conflict) = self.overtaken(newest)? {
             return Ok(Some(conflict));
         }
-        if self.removes_rotations()
-            && let Some((_, airplane)) = references_of(&self.events).dangling(newest)?.first()
+        if self.references.removes_rotations()
+            && let Some((_, airplane)) = self.references.dangling(newest)?.first()
         {
             return Ok(Some(Conflict::Aggregate(AggregateId::Airplane(*airplane))));
         }
@@ -67,7 +77,7 @@ impl CommitRequest {
     /// Finds a write-write conflict: a row that both this transaction and a concurrent one have changed.
     fn overtaken(&self, newest: &Snapshot) -> Result<Option<Conflict>> {
         let mut changed: BTreeMap<&AggregateId, Vec<&Event>> = BTreeMap::new();
-        for (id, base) in &self.bases {
+        for (id, base) in self.bases {
             if newest.version(id)? != *base {
                 changed.insert(id, Vec::new());
             }
@@ -75,7 +85,7 @@ impl CommitRequest {
         if changed.is_empty() {
             return Ok(None);
         }
-        for (id, _, event) in &self.events {
+        for (id, _, event) in self.events {
             changed.get_mut(id).into_iter().for_each(|events| events.push(event));
         }
         for (id, events) in changed {
@@ -149,7 +159,7 @@ impl CommitRequest {
         if !kinds.into_iter().any(|kind| self.reads.reads_whole(kind)) {
             return Ok(None);
         }
-        let Some(changes) = newest.changes_after(&self.first, cancel)? else {
+        let Some(changes) = newest.changes_after(self.first, cancel)? else {
             return Ok(Some(Conflict::Anything));
         };
         Ok(changes.aggregates.into_iter().find(is_read).map(Conflict::Aggregate))
@@ -157,7 +167,7 @@ impl CommitRequest {
 
     /// Finds a concurrent change that matches a predicate of a SERIALIZABLE transaction.
     fn touched(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
-        let Some(changes) = newest.changes_after(&self.first, cancel)? else {
+        let Some(changes) = newest.changes_after(self.first, cancel)? else {
             return Ok(Some(Conflict::Anything));
         };
         if self.reads.reads_everything() {
@@ -167,12 +177,20 @@ impl CommitRequest {
         if let Some(id) = changes.aggregates.iter().find(is_read) {
             return Ok(Some(Conflict::Aggregate(*id)));
         }
-        let judged = ConflictCheck {
-            changes: &changes,
-            own: &self.bases,
-            before: &self.base,
-            after: newest,
-        };
+        let judged =
+            ConflictCheck { changes: &changes, own: self.bases, before: self.base, after: newest };
         Ok(touched(self.reads.conditions(), &judged, cancel)?.map(Conflict::Aggregate))
     }
+}
+
+/// Returns whether another transaction has changed, after `version`, a row that one of `events` also changes.
+pub fn is_overtaken<'e>(
+    mut events: impl Iterator<Item = &'e Event>,
+    since: &Since,
+    version: Version,
+) -> bool {
+    events.any(|event| match part_of(event) {
+        Some(part) => since.has_changed(part, version),
+        None => since.has_itself_changed(version),
+    })
 }

@@ -12,8 +12,11 @@ use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHasher};
 
 use crate::error::{Result, SqlError, SqlState};
+use crate::types::PgType::{AnyArray, Oid, Record, Text, Tid, TidArray};
 use crate::types::compare::{any, hash_any};
-use crate::types::{Datum, PgType};
+use crate::types::functions::define::f;
+use crate::types::functions::{Arguments, ScalarFunction};
+use crate::types::{ArrayValue, Datum, PgType};
 
 /// The maximum number of rows that keep their numbers, which takes about 150 MB. Rows are evicted in the order in which
 /// they were numbered, even if they were read again since.
@@ -25,11 +28,47 @@ const BLOCK_ROWS: u64 = 1 << 15;
 /// The exclusive upper bound on the first number. It leaves ample headroom below the largest `ctid`.
 const START_MAX: u64 = 1 << 46;
 
+/// Computes `ctid` from a table's OID and a row's primary key.
+pub(crate) static CTID: ScalarFunction = f(0, "ctid", &[Oid, Record], Tid, |c, a| {
+    let (table, Datum::Record(key)) = (a.oid(0)?, &a[1]) else { return Ok(Datum::Null) };
+    if key.iter().all(|(_, value)| value.is_null()) {
+        return Ok(Datum::Null);
+    }
+    Ok(place(Row { table, key: Arc::clone(key) }, || c.sources.random()))
+})
+.stable();
+
+/// Returns the primary key that a `ctid` identifies in a table, or null if there is none. Fails if the `ctid` has
+/// expired.
+pub(crate) static ROW_KEY: ScalarFunction = f(0, "row_key", &[Oid, Tid], Record, |_, a| {
+    Ok(key(a.oid(0)?, a.int8(1)?)?.map_or(Datum::Null, Datum::Record))
+})
+.stable();
+
+/// Returns the keys for an array of `ctid` values, in a table with a single-column key. Unknown `ctid` values are
+/// skipped, and an expired one is an error. The third argument is the OID of the key's type.
+pub(crate) static ROW_KEYS: ScalarFunction =
+    f(0, "row_keys", &[Oid, TidArray, Oid], AnyArray, |_, a| keys(a)).stable();
+
+fn keys(a: &[Datum]) -> Result<Datum> {
+    let (table, element) = (a.oid(0)?, PgType::from_oid(a.oid(2)?).unwrap_or(Text));
+    let mut found = Vec::new();
+    for place in &a.array(1)?.elements {
+        if let Datum::Int8(place) = place
+            && let Some(key) = key(table, *place)?
+        {
+            found.extend(key.first().map(|(_, value)| value.clone()));
+        }
+    }
+    let dimensions = if found.is_empty() { vec![] } else { vec![(found.len(), 1)] };
+    Ok(Datum::Array(Arc::new(ArrayValue { element, dimensions, elements: found })))
+}
+
 /// The identity of a row: its table's OID and its typed primary key values.
 #[derive(Clone, Debug)]
-pub(crate) struct Row {
-    pub(crate) table: u32,
-    pub(crate) key: Arc<[(PgType, Datum)]>,
+struct Row {
+    table: u32,
+    key: Arc<[(PgType, Datum)]>,
 }
 
 impl PartialEq for Row {
@@ -111,7 +150,7 @@ impl CtidMap {
 struct Evicted;
 
 /// Returns a row's `ctid`, assigning a number if needed. `random` chooses the process's first number.
-pub(crate) fn place(row: Row, random: impl FnOnce() -> u64) -> Datum {
+fn place(row: Row, random: impl FnOnce() -> u64) -> Datum {
     let mut places = PLACES.lock();
     let places = places.get_or_insert_with(|| CtidMap::new(random() % START_MAX, ROWS_MAX));
     let number = places.number(row);
@@ -120,10 +159,10 @@ pub(crate) fn place(row: Row, random: impl FnOnce() -> u64) -> Datum {
 }
 
 /// The values of a row's key.
-pub(crate) type Key = Arc<[(PgType, Datum)]>;
+type Key = Arc<[(PgType, Datum)]>;
 
 /// Returns the key of the row that a `ctid` identifies in `table`, or `None`. Fails if the `ctid` was evicted.
-pub(crate) fn key(table: u32, place: i64) -> Result<Option<Key>> {
+fn key(table: u32, place: i64) -> Result<Option<Key>> {
     let place = place.cast_unsigned();
     let (block, offset) = (place >> 16, place & 0xffff);
     let Some(offset) = offset.checked_sub(1).filter(|offset| *offset < BLOCK_ROWS) else {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-static KEYWORDS_TEXT: &str = include_str!("data/keywords.txt");
+static KEYWORDS_TEXT: &str = include_str!("keywords.txt");
 
 /// A keyword of PostgreSQL's grammar.
 #[derive(Clone, Copy, Debug)]
