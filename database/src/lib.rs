@@ -39,38 +39,20 @@
 //!
 //! `cloud` (off by default) enables S3, Google Cloud Storage and Azure as locations of archives and backups.
 
-// # Modules for the server
+// # Layers
 //
-// These are public, but hidden from the documentation. The package `rotabase` adds the PostgreSQL protocol, HTTP and the
-// command line.
-//
-// | Module | Purpose |
-// | --- | --- |
-// | `database` | Opens a data directory and owns the state that sessions share |
-// | `session` | Holds the state of one connection, and parses, binds and dispatches its statements |
-// | `roles`, `definitions`, `scram` | Roles, grants and views, changes to them, and password verifiers |
-// | `cluster`, `replica` | The data directory of a cluster member, and read replicas |
-// | `backup` | Backup, archiving and restore |
-// | `health`, `metrics` | Health checks and Prometheus metrics |
-// | `env` | The system clock and random number generator |
-//
-// # Private modules
-//
-// A session passes each bound statement to the module for its kind.
+// Each layer imports only from those below it, which `tidy.rs` enforces.
 //
 // | Module | Purpose |
 // | --- | --- |
-// | `embedded` | Connections, transactions and streams for embedding programs |
-// | `read` | Queries, cursors, snapshots and row locks |
-// | `write` | INSERT, UPDATE, DELETE and TRUNCATE |
-// | `transaction` | Open transactions, conflict detection and COMMIT |
-// | `copy` | COPY FROM and COPY TO in all formats |
-// | `ssim_merge` | The three-way merge of an SSIM file into the schedule |
-// | `procedures` | CALL of the planning procedures and of undo |
-// | `utility` | SET, SHOW, role management and other utility statements |
-// | `subscriptions` | The event stream and the replication stream |
-// | `write_node` | The refusals, INSERT checks and time zones of a node without projections |
-// | `node` | Node-wide state: advisory locks, notification channels, the session registry and the plan cache |
+// | `api` | The interfaces for embedding programs and for the server, and opening a database |
+// | `session` | Receives a client's statements and dispatches them |
+// | `statement` | Queries, writes, COPY, procedures, subscriptions and utility statements |
+// | `transaction` | The write path: submitting commands, and COMMIT |
+// | `state` | The state of a session and of a node |
+//
+// The modules that are hidden from the documentation serve the package `rotabase`, which adds the PostgreSQL protocol,
+// HTTP and the command line.
 //
 // # Boundaries
 //
@@ -81,56 +63,22 @@
 // A statement's future nests the futures of everything that it awaits, which exceeds the default limit.
 #![recursion_limit = "256"]
 
-#[doc(hidden)]
-pub mod backup;
-pub mod blocking;
-#[doc(hidden)]
-pub mod cluster;
-mod copy;
-#[doc(hidden)]
-pub mod database;
-#[doc(hidden)]
-pub mod definitions;
-mod embedded;
-#[doc(hidden)]
-pub mod env;
-mod flight_series;
-#[doc(hidden)]
-pub mod health;
-mod idempotency;
-mod leg_ids;
-#[doc(hidden)]
-pub mod metrics;
-mod node;
-mod positions;
-mod procedures;
-mod read;
-#[doc(hidden)]
-pub mod replica;
-#[doc(hidden)]
-pub mod roles;
-#[doc(hidden)]
-pub mod scram;
+mod api;
 #[doc(hidden)]
 pub mod session;
-mod sqlstate;
-mod ssim_merge;
-mod storage;
-mod subscriptions;
-mod system;
+mod state;
+mod statement;
 mod transaction;
-pub mod types;
-mod unique_keys;
-mod utility;
-mod write;
-mod write_node;
 
-#[doc(inline)]
-pub use database::{Consistency, Database, DatabaseConfig};
-pub use embedded::{
+pub use api::embedded::{
     Column, Connection, CopyInput, CopyOutStream, Event, EventStream, Params, Row, RowIndex,
     RowStream, Statement, ToStatement, Transaction,
 };
+#[doc(hidden)]
+pub use api::{backup, database, health, metrics};
+pub use api::{blocking, types};
+#[doc(inline)]
+pub use database::{Consistency, Database, DatabaseConfig};
 #[doc(inline)]
 pub use rotabase_queries::error::{Result, SqlError as Error, SqlState};
 #[doc(inline)]
@@ -139,6 +87,8 @@ pub use rotabase_ssim as ssim;
 pub use session::{Notice, Notification, Severity};
 #[doc(hidden)]
 pub use session::{SERVER_VERSION, SERVER_VERSION_NUM};
-pub use storage::Contents;
+pub use state::node::storage::Contents;
+#[doc(hidden)]
+pub use state::{cluster, definitions, env, replica, roles, scram};
 #[doc(no_inline)]
 pub use uuid::Uuid;

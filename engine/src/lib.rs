@@ -31,6 +31,7 @@ pub mod rebuild;
 pub mod record;
 pub mod repair;
 pub mod schedule;
+pub mod sort;
 pub mod timeline;
 pub mod varint;
 pub mod verify;

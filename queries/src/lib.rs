@@ -1,5 +1,8 @@
 //! The read side of Rotabase: tables projected from the event log, and the SQL engine that queries them.
 //!
+//! This crate only re-exports the five crates that implement it: `rotabase-values`, `rotabase-projection`,
+//! `rotabase-executor`, `rotabase-planning` and `rotabase-sql`.
+//!
 //! # Stages of a query
 //!
 //! 1. [`sql`] parses the text and binds it into a typed [`plan`], with PostgreSQL's names, types, coercions and errors.
@@ -7,36 +10,33 @@
 //! 3. [`exec`] runs the plan in batches of rows against one consistent snapshot.
 //!
 //! A relation is either a [`projection`] or a virtual table of the [`catalog`]. Both implement the same trait.
-//! [`types`], a separate crate, provides PostgreSQL's data types, functions, operators and casts.
+//! [`types`] provides PostgreSQL's data types, functions, operators and casts.
 //!
-//! This crate also binds statements that write and converts their rows into commands ([`tables::command`]). The
+//! The read side also binds statements that write and converts their rows into commands ([`tables::command`]). The
 //! database crate submits those commands.
 //!
 //! # Boundaries
 //!
-//! This crate does not depend on sockets or Raft. It receives committed log entries through the engine's feed trait.
+//! The read side does not depend on sockets or Raft. It receives committed log entries through the engine's feed trait.
 
-pub mod as_of;
-pub mod budget;
-pub mod catalog;
-pub mod column;
-mod ctid;
-pub mod exec;
-mod instant;
-mod memory;
-pub mod memory_pool;
-mod names;
-pub mod optimize;
-pub mod plan;
-pub mod planning;
-pub mod projection;
-mod readers;
-pub mod relation;
-pub mod sql;
-pub mod statistics;
-pub mod subscription;
-pub mod tables;
-pub mod undo;
+pub use rotabase_executor::{as_of, budget, exec, optimize, plan, relation, subscription, tables};
+pub use rotabase_planning::{self as planning, undo};
+pub use rotabase_projection::{column, memory_pool, statistics};
+pub use rotabase_sql::{self as sql, catalog};
+pub use rotabase_values::{self as types, error};
 
-pub use rotabase_values as types;
-pub use rotabase_values::error;
+/// The tables that are derived from the feed. Their storage layout is visible only to the crates of the read side.
+pub mod projection {
+    pub use rotabase_projection::{
+        AirplaneRow, AirplaneViolation, AirportRow, AssignedRotation, CHANGES_MAX, Changes,
+        ContinuityViolation, Count, DesignatorLegs, DesignatorViolation, Ends, Estimates,
+        FoldCaches, Folded, GroundTimeViolation, HiddenLeg, HistoryChange, IdempotencyKey, KeyUse,
+        LegCommits, LegIdChanges, LegOwner, LegRow, NEW_VIOLATIONS_MAX, NewLegIds, OnFailure,
+        OtherEnds, PACKED_BYTES_DEFAULT, PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION,
+        PastError, ProjectionOptions, ProjectionStatus, Projections, Ready, Report, RequiredBy,
+        Retention, Reversal, RotationLeg, RotationRow, Since, Snapshot, Stepped, TimeZones,
+        TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
+        check_continuity, check_ground_time, delete_projections, key_lock_aggregate, packed,
+        part_of, past_directory, recompute, verify, verify_rows,
+    };
+}

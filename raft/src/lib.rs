@@ -33,7 +33,7 @@
 //!
 //! # Boundaries
 //!
-//! This crate is generic over the domain. It does not depend on SQL, projections or the domain's rules.
+//! This crate is generic over the domain, except for [`schedule_node`]. It does not depend on SQL, projections or the domain's rules.
 
 mod announcements;
 mod clock_gap;
@@ -53,6 +53,7 @@ pub mod replica;
 pub mod request;
 mod row_locks;
 pub mod runtime;
+pub mod schedule_node;
 mod shard;
 mod steady_clock;
 pub mod storage;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::WrittenRows;
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 use serde::{Deserialize, Serialize};
 
@@ -128,7 +129,7 @@ impl Rotations {
                 changed.push(((&shown.first_departure, &shown.name), before, after));
             }
         }
-        changed.sort_by_key(|(order, ..)| *order);
+        changed.sort_shared_by_key(|(order, ..)| *order);
         let listed = changed.into_iter().take(LISTED_MAX).map(|(_, before, after)| {
             ChangedRotation { before: before.cloned(), after: after.cloned() }
         });

@@ -2,6 +2,7 @@
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 
 use crate::sessions::TextRow;
@@ -44,7 +45,7 @@ pub(super) async fn on_both_sides(
 
 /// Sorts keys and removes duplicates.
 pub(super) fn distinct(mut keys: Vec<String>) -> Vec<String> {
-    keys.sort_unstable();
+    keys.sort_shared();
     keys.dedup();
     keys
 }

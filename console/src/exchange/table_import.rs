@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_database::session::{Notice, Session, SessionApi as _, Severity};
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::types::datetime::{DateOrder, zone};
 
@@ -125,7 +126,7 @@ impl TableImport<'_> {
                 "Select the table of a sheet, or use the headings of an exported workbook.",
             ));
         }
-        sheets.sort_by_key(|(table, _)| TABLES.iter().position(|it| it.name == table.name));
+        sheets.sort_shared_by_key(|(table, _)| TABLES.iter().position(|it| it.name == table.name));
         // Tail assignments raise an airplane's revision. If a new fleet began at the exported revisions, it would count as
         // changed since the export.
         let is_new_fleet = sheets[0].1.sheet.is_some() && self.has_no_airplanes().await?;

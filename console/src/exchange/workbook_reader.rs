@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::BufReader;
 
 use calamine::{DataRef, Dimensions, ExcelDateTime, Reader as _, SheetType, SheetVisible, Xlsx};
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::Result;
 
 use super::source::{Cell, Row, TakeRow};
@@ -56,7 +57,7 @@ impl Workbook {
         let name = &self.sheets[sheet].0;
         if self.has_merged_cells && !self.merged.contains_key(&sheet) {
             let mut ranges = self.file.merge_cells_by_sheet_name(name).map_err(unreadable)?;
-            ranges.sort_unstable_by_key(|range| range.start);
+            ranges.sort_shared_by_key(|range| range.start);
             self.merged.insert(sheet, ranges);
         }
         let mut merged = MergedCells {
@@ -135,7 +136,7 @@ impl MergedCells<'_> {
             row.cells.retain(|(column, _)| !self.values.contains_key(column));
             row.cells
                 .extend(self.values.iter().map(|(column, (_, value))| (*column, value.clone())));
-            row.cells.sort_unstable_by_key(|(column, _)| *column);
+            row.cells.sort_shared_by_key(|(column, _)| *column);
         }
     }
 }

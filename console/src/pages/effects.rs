@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Markup, html};
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 
 use super::labels::{PATTERN, Pattern, VIOLATION_KEYS, VIOLATIONS, sign};
@@ -100,7 +101,7 @@ fn list(outcome: &str, tone: &str, rows: &[TextRow]) -> Markup {
         series.entry(Pattern::new(pattern)).or_default().push([day, next_day]);
     }
     for days in series.values_mut() {
-        days.sort();
+        days.sort_shared();
     }
     let title = format!("{} {outcome}", counted(number(rows.len()), "violation"));
     let table = html! {

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use rotabase_engine::sort::SharedSort as _;
+
 use serde::Deserialize;
 
 use super::address::Address;
@@ -158,7 +160,7 @@ pub(super) fn groups(tallies: &[Tally], filter: &Filter) -> Vec<Group> {
                 .filter(|((value, _), _)| !value.is_empty())
                 .map(|((value, shown), count)| (value.to_owned(), shown.to_owned(), count))
                 .collect();
-            values.sort_by_key(|(_, _, count)| std::cmp::Reverse(*count));
+            values.sort_shared_by_key(|(_, _, count)| std::cmp::Reverse(*count));
             Group { name, title, values }
         })
         .collect()

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 
 use super::{array, counted, grouped, time, values};
@@ -70,7 +71,7 @@ pub(super) async fn read(
         flights.entry(flight).or_default().push(series);
     }
     for series in flights.values_mut() {
-        series.sort();
+        series.sort_shared();
     }
     Ok(Some(flights))
 }
@@ -123,7 +124,7 @@ fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<(&'f Flight, Effe
         changes.extend(old.into_iter().map(|series| (flight, removal, series)));
         changes.extend(new.into_iter().map(|series| (flight, addition, series)));
     }
-    changes.sort_by_key(|(flight, effect, _)| ((*effect).max(Effect::New), *flight));
+    changes.sort_shared_by_key(|(flight, effect, _)| ((*effect).max(Effect::New), *flight));
     changes
 }
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::{ChangedRow, sample_change};
 use serde_json::Value;
@@ -167,7 +168,7 @@ struct Phrase {
 fn worded(phrases: BTreeMap<String, Phrase>, noun: &str, is_exact: bool) -> Vec<String> {
     let number = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
     let mut phrases: Vec<(String, Phrase)> = phrases.into_iter().collect();
-    phrases.sort_by_key(|(_, phrase)| std::cmp::Reverse(phrase.rows));
+    phrases.sort_shared_by_key(|(_, phrase)| std::cmp::Reverse(phrase.rows));
     let word = |(verb, Phrase { names, days, .. }): &(String, Phrase)| {
         let first: Vec<&str> = names.iter().take(NAMES_MAX).map(String::as_str).collect();
         let subject = match names.len() {

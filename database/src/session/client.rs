@@ -1,8 +1,8 @@
 //! The [`Session`] type, which holds one client's state and dispatches its statements.
 //!
-//! A statement is parsed and bound to a [`Bound`] once, and then executed by the module for its kind: [`crate::read`]
-//! for queries, [`crate::write`] for INSERT, UPDATE and DELETE, [`crate::copy`] for COPY, [`crate::procedures`] for
-//! CALL, [`crate::transaction`] for transaction control and [`crate::utility`] for the rest. These modules work on the
+//! A statement is parsed and bound to a [`Bound`] once, and then executed by the module for its kind: [`crate::statement::read`]
+//! for queries, [`crate::statement::write`] for INSERT, UPDATE and DELETE, [`crate::statement::copy`] for COPY, [`crate::statement::procedures`] for
+//! CALL, [`crate::transaction`] for transaction control and [`crate::statement::utility`] for the rest. These modules work on the
 //! session's [`Access`]. Protocol messages are handled by the server.
 
 use std::borrow::Cow;
@@ -18,37 +18,38 @@ use rotabase_queries::exec::{RequestedSetting, Settings};
 use rotabase_queries::sql::{self, Bound, BoundQuery, Effect};
 use rotabase_queries::types::Datum;
 
-use super::access::Access;
-use super::api::{
+use super::prepare::unbound;
+use super::server_defaults::AdoptedDefaults;
+use crate::state::node::channels::SessionChannels;
+use crate::state::node::session_registry::SessionEntry;
+use crate::state::panics::{catch_async_panic, catch_panic};
+use crate::state::session::access::Access;
+use crate::state::session::api::{
     CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi,
     StatementLog, Statements,
 };
-use super::bind::{bound_form, current_form};
-use super::bound::{BoundStatement, SessionStatement};
-use super::panics::{catch_async_panic, catch_panic};
-use super::portals::Portals;
-use super::prepare::unbound;
-use super::redaction::redact_violation;
-use super::running::CancelState;
-use super::server_defaults::AdoptedDefaults;
-use super::settings::IDEMPOTENCY_KEY;
-use super::templates::{instantiate, parse_query_string};
-use super::visibility::reveals_concurrent_write;
-use super::wakeup::Wakeup;
-use crate::copy::{CopyIn, copy_from, copy_to, finish_copy};
-use crate::idempotency::statements as idempotency;
-use crate::node::channels::SessionChannels;
-use crate::node::session_registry::SessionEntry;
-use crate::procedures::call;
-use crate::read::{declare_cursor, query, query_locking, run_locking_queries};
-use crate::transaction::{Status, check_writable, set_mode};
-use crate::utility::create_view;
-use crate::write::{
-    StatementParts, can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write,
-    recompute_if_stale, run_all_parts, truncate, update_or_delete,
+use crate::state::session::bound::{BoundStatement, SessionStatement};
+use crate::state::session::parts::StatementParts;
+use crate::state::session::portals::Portals;
+use crate::state::session::redaction::redact_violation;
+use crate::state::session::running::CancelState;
+use crate::state::session::settings::IDEMPOTENCY_KEY;
+use crate::state::session::transaction::Status;
+use crate::state::session::visibility::reveals_concurrent_write;
+use crate::state::session::wakeup::Wakeup;
+use crate::state::write_node::{refusal, time_zones};
+use crate::statement::bind::templates::{instantiate, parse_query_string};
+use crate::statement::bind::{bound_form, current_form};
+use crate::statement::copy::{CopyIn, copy_from, copy_to, finish_copy};
+use crate::statement::procedures::call;
+use crate::statement::read::{declare_cursor, query, query_locking, run_locking_queries};
+use crate::statement::utility::create_view;
+use crate::statement::write::{
+    can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
+    run_all_parts, truncate, update_or_delete,
 };
-use crate::write_node::inserts::needs_assignment_check;
-use crate::write_node::{refusal, time_zones};
+use crate::transaction::idempotency::statements as idempotency;
+use crate::transaction::{check_writable, set_mode};
 
 /// One client's session.
 #[derive(Debug)]
@@ -174,10 +175,7 @@ impl Session {
         } else {
             bound
         };
-        if (needs_open_write(&bound.bound)
-            || needs_assignment_check(&access.database, &bound.bound))
-            && access.transaction.open().is_none()
-        {
+        if needs_open_write(&bound.bound) && access.transaction.open().is_none() {
             return Box::pin(in_one_write(access, bound, parameters, &statement)).await;
         }
         match &bound.bound {
@@ -335,11 +333,11 @@ impl Session {
     }
 
     /// Returns the bound statement if its pipelined executions, each in its own transaction, may be in flight together.
-    fn series(&self, prepared: &Prepared<SessionStatement>) -> Option<Arc<BoundStatement>> {
+    fn pipelined_form(&self, prepared: &Prepared<SessionStatement>) -> Option<Arc<BoundStatement>> {
         let access = &self.access;
-        let is_alone = access.transaction.is_idle() && access.transaction.open().is_none();
+        let is_autocommit = access.transaction.is_idle() && access.transaction.open().is_none();
         let has_timeout = access.settings.statement_timeout().is_some();
-        if !is_alone
+        if !is_autocommit
             || has_timeout
             || access.settings.wants_verdict()
             || access.settings.idempotency_key().is_some()
@@ -360,7 +358,7 @@ impl Session {
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> Vec<Result<Execution>> {
         self.access.follow_role();
-        let Some(bound) = self.series(prepared) else {
+        let Some(bound) = self.pipelined_form(prepared) else {
             let Some(parameters) = runs.pop_front() else { return Vec::new() };
             let options = ExecuteOptions { row_limit: usize::MAX, ends_transaction: true };
             return vec![self.execute_one(prepared, parameters, options).await];
@@ -576,7 +574,7 @@ impl SessionApi for Session {
     }
 
     fn can_pipeline(&self, prepared: &Arc<Prepared<SessionStatement>>) -> bool {
-        self.series(prepared).is_some()
+        self.pipelined_form(prepared).is_some()
     }
 
     async fn execute_pipelined(

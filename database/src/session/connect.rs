@@ -6,23 +6,24 @@ use std::sync::Arc;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Settings;
 
-use super::access::Access;
-use super::api::{Backend, Login, SessionStart, Severity, Statements};
-use super::catalog::SessionCatalog;
 use super::client::Session;
-use super::notices::Notices;
-use super::portals::Portals;
-use super::running::CancelState;
 use super::server_defaults::AdoptedDefaults;
-use super::settings::{SessionSettings, check_default};
-use super::visibility::Visibility;
-use crate::database::{DATABASE_NAME, Database, is_database_name};
-use crate::node::channels::SessionChannels;
-use crate::node::session_registry::Identity;
-use crate::roles::{Objects, PUBLIC_ROLE};
-use crate::scram::ScramVerifier;
-use crate::transaction::{Transaction, follow_defaults};
-use crate::write::StatementParts;
+use crate::state::node::channels::SessionChannels;
+use crate::state::node::session_registry::Identity;
+use crate::state::node::{DATABASE_NAME, Database, is_database_name};
+use crate::state::roles::{Objects, PUBLIC_ROLE};
+use crate::state::scram::ScramVerifier;
+use crate::state::session::access::Access;
+use crate::state::session::api::{Backend, Login, SessionStart, Severity, Statements};
+use crate::state::session::catalog::SessionCatalog;
+use crate::state::session::notices::Notices;
+use crate::state::session::parts::StatementParts;
+use crate::state::session::portals::Portals;
+use crate::state::session::running::CancelState;
+use crate::state::session::settings::{SessionSettings, check_default};
+use crate::state::session::transaction::Transaction;
+use crate::state::session::visibility::Visibility;
+use crate::transaction::follow_defaults;
 
 /// The connection details of a client that uses a protocol other than PostgreSQL's, such as HTTP.
 #[derive(Clone, Debug, Default)]
@@ -141,7 +142,7 @@ impl Session {
             parts: StatementParts::default(),
             measuring: None,
             stored: None,
-            key: super::access::KeyProgress::default(),
+            key: crate::state::session::access::KeyProgress::default(),
             has_written_seconds: false,
             database,
         };

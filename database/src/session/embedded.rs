@@ -7,8 +7,8 @@ use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::{Datum, text};
 
-use super::api::{CopyStep, ExecuteOptions, Execution, RowsTag, SessionApi};
 use super::client::Session;
+use crate::state::session::api::{CopyStep, ExecuteOptions, Execution, RowsTag, SessionApi};
 
 /// The collected result of one statement.
 #[derive(Clone, Debug)]

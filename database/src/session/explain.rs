@@ -10,12 +10,13 @@ use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, Bound, Explain, ExplainFormat};
 use rotabase_queries::types::Datum;
 
-use super::access::Measuring;
-use super::api::{Execution, ResultRows, RowsTag};
-use super::bind::plan_part;
-use super::bound::BoundStatement;
 use super::client::Session;
-use crate::read::{blocking_for, reading};
+use crate::state::blocking::blocking_for;
+use crate::state::session::access::Measuring;
+use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::bound::BoundStatement;
+use crate::statement::bind::plan_part;
+use crate::statement::read::reading;
 
 impl Session {
     /// Executes EXPLAIN. `bound` is the whole statement, including the EXPLAIN.

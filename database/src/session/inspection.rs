@@ -5,7 +5,7 @@ use rotabase_queries::error::{Result, SqlError};
 
 use super::client::Session;
 use super::embedded::Reply;
-pub use crate::transaction::open::{Side, WrittenRows};
+pub use crate::state::session::open_transaction::{Side, WrittenRows};
 
 impl Session {
     /// Returns the keys of the rows that the open transaction has written.

@@ -7,9 +7,9 @@ use std::borrow::Cow;
 use rotabase_queries::catalog::SessionRow;
 use rotabase_queries::sql::{Effect, Utility};
 
-use super::bound::SessionStatement;
 use super::client::Session;
-use super::redaction::without_password;
+use crate::state::session::bound::SessionStatement;
+use crate::state::session::redaction::without_password;
 
 /// The `tracing` target of session log entries. They are written regardless of `log_level`, because their own settings
 /// enable them.

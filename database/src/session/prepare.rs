@@ -9,15 +9,16 @@ use rotabase_queries::plan::{Expr, OutputColumn, is_quick_expression};
 use rotabase_queries::sql::{self, Bound, Execute, Prepare, Statement, Utility};
 use rotabase_queries::types::{Datum, PgType};
 
-use super::api::{Execution, Prepared};
-use super::bind::{bind, bind_prepared, bound_form, is_current};
-use super::bound::{BoundStatement, SessionStatement};
 use super::client::Session;
-use super::planning_thread::{before_statement, briefly, parse};
-use super::settings::SessionSettings;
-use super::templates::find_verbatim;
-use crate::read::{blocking, exec_context};
-use crate::transaction::Status;
+use crate::state::blocking::blocking;
+use crate::state::session::api::{Execution, Prepared};
+use crate::state::session::bound::{BoundStatement, SessionStatement};
+use crate::state::session::settings::SessionSettings;
+use crate::state::session::transaction::Status;
+use crate::statement::bind::planning_thread::{before_statement, briefly, parse};
+use crate::statement::bind::templates::find_verbatim;
+use crate::statement::bind::{bind, bind_prepared, bound_form, is_current};
+use crate::statement::read::exec_context;
 
 /// Wraps a statement of a simple query, which is bound just before it runs.
 pub(crate) fn unbound(statement: SessionStatement) -> Arc<Prepared<SessionStatement>> {

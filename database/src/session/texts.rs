@@ -8,9 +8,9 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::types::text::{self, ReadContext};
 use rotabase_queries::types::{Datum, PgType};
 
-use super::api::{CopyOut, ExecuteOptions, Execution, SessionApi};
 use super::client::Session;
 use super::embedded::Reply;
+use crate::state::session::api::{CopyOut, ExecuteOptions, Execution, SessionApi};
 
 /// The options for the last statement of an implicit transaction.
 const LAST: ExecuteOptions = ExecuteOptions { row_limit: 0, ends_transaction: true };

@@ -7,12 +7,12 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use uuid::Uuid;
 
-use super::access::Access;
-use super::api::Severity;
 use super::client::Session;
-use crate::database::Consistency;
-use crate::read::{blocking_for, permit};
-use crate::roles::Privilege;
+use crate::state::blocking::{blocking_for, permit};
+use crate::state::node::Consistency;
+use crate::state::roles::Privilege;
+use crate::state::session::access::Access;
+use crate::state::session::api::Severity;
 
 /// The maximum number of violations listed in the notice.
 const NAMED_MAX: usize = 10;

@@ -19,7 +19,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::Metadata;
@@ -33,12 +32,19 @@ use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
 use uuid::Uuid;
 
 use super::new_leg_ids;
-use super::open::{CommitRequest, OpenTransaction, PendingEvent, command_of};
-use crate::read::{blocking, lock_rows};
-use crate::session::access::Access;
-use crate::session::running;
-use crate::session::submit_error::SubmitError;
-use crate::sqlstate;
+use super::open_write::{CHUNK_DEADLINE, COMMIT_DEADLINE};
+use super::row_locks::lock_rows;
+use super::submit::note_stored;
+use crate::state::blocking::blocking;
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::{
+    CommitRequest, OpenTransaction, PendingEvent, command_of,
+};
+use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
+use crate::state::sqlstate;
+use crate::transaction::unique_keys;
 
 /// The maximum number of requests that a single-shard transaction submits in one step.
 const STEP_REQUESTS_MAX: usize = 1024;
@@ -49,12 +55,6 @@ const CHUNK_REQUESTS: usize = 4096;
 
 /// The maximum number of attempts on the checked path. An attempt can fail because of a leader change or a row lock.
 const CHECKS_MAX: usize = 4;
-
-/// The maximum time that deciding one chunk may wait for other statements.
-const CHUNK_DEADLINE: Duration = Duration::from_secs(60);
-
-/// The maximum time for storing a fully decided transaction.
-const STORE_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// The start of the search for sentinel ids. A shard's sentinel is the first rotation id from here on that hashes to
 /// the shard.
@@ -105,7 +105,7 @@ pub(crate) async fn commit_transaction(
     let finished = Arc::new(finished);
     match store_finished(access, &finished, statement).await {
         Ok(outcome) => {
-            access.note_stored(&outcome);
+            note_stored(access, &outcome);
             Ok(())
         }
         Err(error) => {
@@ -168,18 +168,15 @@ async fn store_at_known_versions(
     let node = access.database.node();
     let shard_of = |id: &AggregateId| node.shard_of(id);
     let requests = finished.requests_at_known_versions(&shard_of)?;
-    let alone = requests.len() <= STEP_REQUESTS_MAX
+    let is_one_step = requests.len() <= STEP_REQUESTS_MAX
         && same_shard(&requests, &shard_of)
         && !finished.has_unique_keys(access);
-    if alone {
+    if is_one_step {
         // The transaction fits in one log entry of one shard, which decides and stores it in one step.
         let timeouts = running::write_timeouts(statement.timeout());
-        let metadata = finished.metadata(access);
-        let stored = if has_locked {
-            node.execute(requests, metadata, timeouts).await
-        } else {
-            node.execute_computed(requests, metadata, timeouts).await
-        };
+        let (requests, metadata) = ((requests, LegIdSource::Generated), finished.metadata(access));
+        let stored =
+            unique_keys::execute(&access.database, requests, metadata, timeouts, !has_locked).await;
         return stored.map_err(|error| unstored(error, moves, statement));
     }
     let mut write = node.begin(finished.metadata(access));
@@ -246,7 +243,7 @@ async fn store(
     }
     statement.check()?;
     // The commit can no longer be cancelled, so that the client learns its outcome.
-    let stored = write.commit(STORE_DEADLINE).await;
+    let stored = write.commit(COMMIT_DEADLINE).await;
     stored.map_err(|error| unstored(error, moves, statement))
 }
 

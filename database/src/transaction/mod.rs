@@ -1,17 +1,23 @@
-//! Transactions: BEGIN, COMMIT and savepoints ([`control`]), the uncommitted reads and writes of an open transaction
-//! ([`open`]), and their validation and storage ([`commit`]).
+//! Layer 4: the write path. Every statement hands its commands to [`submit()`], and COMMIT stores those of a transaction
+//! ([`store`]). Only this layer sends commands to the shards.
 
+pub(crate) mod assignments;
+pub(crate) mod cascade;
 mod commit;
-mod control;
-mod current;
 mod deferred;
-mod modes;
+pub(crate) mod idempotency;
+pub(crate) mod leg_id_repair;
+pub(crate) mod modes;
 mod new_leg_ids;
-pub(crate) mod open;
-mod store;
+pub(crate) mod open_write;
+pub(crate) mod row_locks;
+pub(crate) mod store;
+mod submit;
+mod time_zone_names;
+pub(crate) mod unique_keys;
 
-pub(crate) use current::{Status, Transaction};
 pub(crate) use deferred::{check_deferred, preview_versions};
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };
+pub(crate) use submit::{Commands, Pipeline, submit};

@@ -3,12 +3,11 @@
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Isolation, TransactionModes};
 
-use super::open::Modes;
-use crate::read::check_present;
-use crate::session::access::Access;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::Modes;
 
 /// Returns the session's default modes for a new transaction.
-pub(super) fn default_modes(access: &Access) -> Modes {
+pub(crate) fn default_modes(access: &Access) -> Modes {
     let isolation = match access.settings.get("default_transaction_isolation") {
         Ok("serializable") => Isolation::Serializable,
         Ok("repeatable read") => Isolation::RepeatableRead,
@@ -37,7 +36,7 @@ pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> R
 }
 
 /// Changes the modes of the open transaction, if there is one.
-pub(super) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<()> {
+pub(crate) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<()> {
     check_modes(access, modes)?;
     let Some(txn) = access.transaction.open_mut() else { return Ok(()) };
     let too_late = |what: &str| {
@@ -85,7 +84,7 @@ fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
 }
 
 /// Copies the open transaction's modes into the `transaction_*` settings.
-pub(super) fn show_modes(access: &mut Access) {
+pub(crate) fn show_modes(access: &mut Access) {
     let Some(modes) = access.transaction.open().map(|txn| txn.modes) else { return };
     let on = |is_on| if is_on { "on" } else { "off" };
     for (name, value) in [
@@ -181,4 +180,15 @@ fn isolation_name(isolation: Isolation) -> &'static str {
         Isolation::RepeatableRead => "repeatable read",
         Isolation::Serializable => "serializable",
     }
+}
+
+/// Fails with 25006 if `rotabase.as_of` is set.
+fn check_present(access: &Access, command: &str) -> Result<()> {
+    if access.settings.as_of().is_none() {
+        return Ok(());
+    }
+    let message = format!("cannot execute {command} while rotabase.as_of is set");
+    Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message)
+        .with_detail("The session is reading the schedule as of a past point in time.")
+        .with_hint("Run RESET rotabase.as_of first."))
 }

@@ -6,12 +6,14 @@ use rotabase_queries::error::Result;
 use rotabase_queries::projection::LegIdChanges;
 use rotabase_raft::{Write, WriteError};
 
-use super::open::CommitRequest;
-use crate::leg_ids::{self, LegIdSource};
-use crate::read::blocking;
-use crate::session::access::Access;
-use crate::session::running;
-use crate::{sqlstate, unique_keys};
+use crate::state::blocking::blocking;
+use crate::state::node::leg_ids;
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::CommitRequest;
+use crate::state::session::running;
+use crate::state::sqlstate;
+use crate::transaction::unique_keys;
 
 /// Checks the idempotency key of a decided transaction, and the ids of the legs that it inserts. The outer error ends the
 /// transaction. The inner one is handled like any other failure of the write.

@@ -8,21 +8,21 @@ use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
 use tokio::time::Instant;
 
 use super::commit::commit_transaction;
-use super::open::OpenTransaction;
-use crate::database::{Database, schedule_resolve_pending};
-use crate::definitions::{CommitInfo, Pending};
-use crate::idempotency::statements::{confirm_unused, explain_failure, record_key};
-use crate::session::access::Access;
-use crate::session::catalog::CatalogChanges;
-use crate::session::running;
-use crate::sqlstate;
+use crate::state::definitions::{CommitInfo, Pending};
+use crate::state::node::{Database, schedule_resolve_pending};
+use crate::state::session::access::Access;
+use crate::state::session::catalog::CatalogChanges;
+use crate::state::session::open_transaction::OpenTransaction;
+use crate::state::session::running;
+use crate::state::sqlstate;
+use crate::transaction::idempotency::statements::{confirm_unused, explain_failure, record_key};
 
 /// The delay before retrying a catalog change that lost a race with another node.
 const RETRY: Duration = Duration::from_millis(20);
 
 /// Stores a transaction's events and its catalog changes, either both or neither. Reports a used idempotency key in
 /// place of any other result.
-pub(super) async fn store_transaction(
+pub(crate) async fn store_transaction(
     access: &mut Access,
     txn: Option<OpenTransaction>,
     statement: &running::Statement,

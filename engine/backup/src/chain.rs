@@ -13,6 +13,7 @@ use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::sort::SharedSort as _;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -193,7 +194,7 @@ impl Location {
                 all.push(newest);
             }
         }
-        all.sort_by_key(|newest| newest.at);
+        all.sort_shared_by_key(|newest| newest.at);
         Ok(all)
     }
 

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use rotabase_engine::env::Clock;
+use rotabase_engine::sort::SharedSort as _;
 
 use crate::steady_clock::SteadyClock;
 
@@ -66,7 +67,7 @@ impl LeaderFitness {
         self.others_have_room.store(any(false), Ordering::Release);
         self.others_are_full.store(any(true), Ordering::Release);
         let mut ahead: Vec<i64> = others.iter().map(|(ahead, _)| *ahead).collect();
-        ahead.sort_unstable();
+        ahead.sort_shared();
         let opposing = self.most_agree_without(&ahead);
         let median = ahead.get(ahead.len() / 2).copied().unwrap_or(0);
         self.offset.store(opposing.unwrap_or(median).saturating_neg(), Ordering::Release);

@@ -24,6 +24,7 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::sort::SharedSort as _;
 
 use super::control::ClusterState;
 use super::voter_placement::Voters;
@@ -232,7 +233,7 @@ impl Replicas {
         };
         let mut others: Vec<ReplicaId> =
             self.voters.iter().filter(|it| !is_target(it)).copied().collect();
-        others.sort_by_key(rank);
+        others.sort_shared_by_key(rank);
         others.truncate(count);
         others
     }
@@ -316,7 +317,7 @@ pub(super) async fn balance<D: Domain>(
     let uneven = if lost { UNEVEN_WHILE_LOST } else { UNEVEN };
     let mut candidates: Vec<_> = node.inner.shards.iter().filter(|shard| shard.leads()).collect();
     // Transfer the oldest leadership first, so that an operator's recent transfer is not undone.
-    candidates.sort_by_key(|shard| shard.leadership.load(Ordering::Relaxed));
+    candidates.sort_shared_by_key(|shard| shard.leadership.load(Ordering::Relaxed));
     for shard in candidates {
         let Some(replicas) = Replicas::of(&shard) else { continue };
         let stays = voters.get(usize::from(shard.id.0));

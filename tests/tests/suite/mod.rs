@@ -37,7 +37,6 @@ mod hidden_apis;
 mod histories;
 mod idempotency;
 mod idle;
-mod import_cycles;
 mod isolation;
 mod jsonb;
 mod keywords;

@@ -8,7 +8,20 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("raft", &["rotabase-engine"]),
     ("raft/base2histogram", &[]),
     ("queries/values", &[]),
-    ("queries", &["rotabase-engine", "rotabase-values"]),
+    ("queries/projection", &["rotabase-engine", "rotabase-values"]),
+    ("queries/executor", &["rotabase-engine", "rotabase-values", "rotabase-projection"]),
+    ("queries/planning", BELOW_SQL),
+    ("queries/sql", BELOW_SQL),
+    (
+        "queries",
+        &[
+            "rotabase-values",
+            "rotabase-projection",
+            "rotabase-executor",
+            "rotabase-planning",
+            "rotabase-sql",
+        ],
+    ),
     ("engine/backup", &["rotabase-engine"]),
     ("engine/ssim", &["rotabase-engine"]),
     (
@@ -35,6 +48,22 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ),
 ];
 
+const BELOW_SQL: &[&str] =
+    &["rotabase-engine", "rotabase-values", "rotabase-projection", "rotabase-executor"];
+
+/// The layers of `database/src`, from the top. Each may import only itself and later ones.
+const DATABASE_LAYERS: [&str; 5] = ["api", "session", "statement", "transaction", "state"];
+
+/// The calls that send commands to the shards, which only the layer `transaction` may contain.
+const SUBMITTING_CALLS: [&str; 6] = [
+    "node.begin(",
+    "node().begin(",
+    "node.execute",
+    "node().execute",
+    ".store_computed(",
+    "unique_keys::execute(",
+];
+
 /// The workspace crates that each test or benchmark crate may depend on. The black-box tests link no product code.
 const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
     ("tests", &[]),
@@ -48,6 +77,7 @@ const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
             "rotabase-tests",
         ],
     ),
+    ("tests/model", &["rotabase-engine"]),
     ("tests/unify", &[]),
     ("benches", &["rotabase-tests"]),
 ];
@@ -56,7 +86,7 @@ const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
 const HOMES: &[(&[&str], &[&str])] = &[
     (&["engine"], &["rocksdb::"]),
     (&["raft"], &["openraft::"]),
-    (&["queries"], &["sqlparser::"]),
+    (&["queries/sql"], &["sqlparser::"]),
     (&["engine/backup"], &["object_store::", "zstd::"]),
     (&["database"], &["tokio_postgres::"]),
     (&["console"], &["maud::", "tower_http::", "calamine::", "quick_xml::", "rust_xlsxwriter::"]),
@@ -95,7 +125,7 @@ fn files(directory: &Path, kinds: &[&str], found: &mut Vec<PathBuf>) {
     found.sort();
 }
 
-pub(super) fn sources_of(crate_name: &str) -> Vec<(PathBuf, String)> {
+fn sources_of(crate_name: &str) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     sources(&root().join(crate_name).join("src"), &mut found);
     assert!(!found.is_empty(), "{crate_name} has sources");
@@ -163,13 +193,33 @@ fn external_libraries_are_confined_to_their_crates() {
             path.display()
         );
     }
-    for (path, text) in sources_of("queries") {
-        let at_home = path.components().any(|it| it.as_os_str() == "sql");
+}
+
+#[test]
+fn database_layers_import_downward() {
+    for (path, text) in sources_of("database").iter().filter(|(path, _)| !path.ends_with("lib.rs"))
+    {
+        let within: Vec<_> =
+            path.strip_prefix(root().join("database/src")).expect("a source").iter().collect();
+        let layer = DATABASE_LAYERS.iter().position(|layer| within[0] == *layer);
+        let layer = layer.unwrap_or_else(|| panic!("{} is in no layer", path.display()));
+        let code: String =
+            text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        for rest in code.split("crate::").skip(1).filter(|_| layer > 0) {
+            let module = rest.split(|it: char| !it.is_alphanumeric() && it != '_').next();
+            let is_below = module.is_some_and(|it| DATABASE_LAYERS[layer..].contains(&it));
+            assert!(is_below, "{} imports crate::{}", path.display(), module.unwrap_or_default());
+        }
+        let to_root = "super::".repeat(within.len() - usize::from(path.ends_with("mod.rs")));
         assert!(
-            at_home || !text.contains("sqlparser::"),
-            "{} names sqlparser; only sql does",
+            !code.contains(&format!("use {to_root}")),
+            "{} leaves its layer with super",
             path.display()
         );
+        let code: String = code.split_whitespace().collect();
+        for call in SUBMITTING_CALLS.iter().filter(|_| within[0] != "transaction") {
+            assert!(!code.contains(call), "{} bypasses submit with {call}", path.display());
+        }
     }
 }
 
@@ -213,7 +263,8 @@ fn values_crate_does_not_use_relations() {
 
 #[test]
 fn time_and_randomness_are_passed_in() {
-    for name in ["engine", "engine/ssim", "raft", "queries/values", "queries"] {
+    let read_side = MAY_USE.iter().map(|(name, _)| *name).filter(|it| it.starts_with("queries"));
+    for name in read_side.chain(["engine", "engine/ssim", "raft"]) {
         for (path, text) in sources_of(name) {
             // tokio's clock is allowed, because the simulation controls it.
             let text = text.replace("tokio::time::Instant::now", "");

@@ -5,6 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use rotabase_engine::db::Db;
+use rotabase_engine::sort::SharedSort as _;
 
 use super::error::CliError;
 use crate::config::{self, Config};
@@ -55,7 +56,7 @@ fn refuse_other_files(data: &Path) -> Result<(), CliError> {
             others.push(name);
         }
     }
-    others.sort();
+    others.sort_shared();
     let Some(first) = others.first() else { return Ok(()) };
     Err(CliError::Directory(format!(
         "directory \"{}\" exists but is not empty: it contains \"{first}\"{}, and no database. Specify an empty or \

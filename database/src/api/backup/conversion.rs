@@ -1,0 +1,78 @@
+//! Turns a stopped node's log into that of a single-node database with whole transactions only. Restore, promotion and
+//! recovery share this step.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use rotabase_engine::env::Clock;
+use rotabase_engine::log::LogStore;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::delete_projections;
+use rotabase_raft::DirectoryStore;
+use rotabase_raft::torn::{AffectedTransaction, RepairEffect, TornRepair};
+use uuid::Uuid;
+
+use crate::state::node::PROJECTIONS_DIRECTORY;
+use crate::state::sqlstate::utc;
+
+/// Converts the log `store` of the directory `data`, and closes it. `reopen` opens it again. Returns the transactions that
+/// were dropped or kept in part.
+pub(super) async fn convert(
+    data: &Path,
+    mut store: Arc<DirectoryStore>,
+    reopen: impl FnOnce() -> Result<Arc<DirectoryStore>>,
+    (cluster, clock): (Uuid, Arc<dyn Clock>),
+) -> Result<Vec<AffectedTransaction>> {
+    let repair = TornRepair::plan(store.log_store())?;
+    if !repair.transactions().is_empty() {
+        store.close();
+        delete_projections(&data.join(PROJECTIONS_DIRECTORY))?;
+        repair.apply(store.log_store(), cluster.as_u64_pair().1)?;
+        drop(store);
+        store = reopen()?;
+    }
+    let converted = rotabase_raft::rebootstrap(&store, cluster, clock).await;
+    store.close();
+    converted.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
+    Ok(repair.transactions().to_vec())
+}
+
+/// Returns the torn transactions of a full node's log whose missing entries exist on no node. With `is_alone`, no other
+/// node has the log, so these are all torn ones.
+#[doc(hidden)]
+pub fn torn_for_good(log: &LogStore, is_alone: bool) -> Result<Vec<AffectedTransaction>> {
+    let mut torn = TornRepair::plan(log)?.transactions().to_vec();
+    torn.retain(|it| it.effect != RepairEffect::DroppedAsDependent);
+    torn.retain(|it| is_alone || it.precedes_conversion);
+    Ok(torn)
+}
+
+/// Names a transaction for an operator.
+#[doc(hidden)]
+pub fn name_transaction(transaction: &AffectedTransaction) -> String {
+    let AffectedTransaction { user, events, .. } = transaction;
+    let at = utc(transaction.timestamp.microseconds());
+    match transaction.id {
+        Some(id) => {
+            format!("transaction {id} of {at} (role \"{user}\", {events} surviving events)")
+        }
+        None => format!("a transaction of {at} ({events} surviving events)"),
+    }
+}
+
+/// Describes the effect of a conversion on a transaction, in one line.
+#[doc(hidden)]
+pub fn describe_effect(transaction: &AffectedTransaction) -> String {
+    let name = name_transaction(transaction);
+    match transaction.effect {
+        RepairEffect::DroppedAsTorn => {
+            format!("dropped {name}: some of its log entries are missing")
+        }
+        RepairEffect::DroppedAsDependent => {
+            format!("dropped {name}: it builds on a dropped transaction")
+        }
+        RepairEffect::KeptInPart => format!(
+            "kept part of {name}: some of its log entries are missing, but later writes build on it"
+        ),
+    }
+}

@@ -1,0 +1,41 @@
+//! Backup, restore, log archiving and disaster recovery.
+//!
+//! - [`take`] streams the log from a node, as a read replica does, and appends it to a backup ([`rotabase_backup`]).
+//! - [`restore()`] creates a data directory from a backup, up to a recovery target.
+//! - [`promotion`] converts the directory of a read replica or a surviving cluster member into a single-node database.
+//! - [`completeness`] records up to when a node's log is complete, which bounds the data loss of such a conversion.
+//! - [`archive`] moves the oldest log entries to an archive.
+//! - [`client`] runs statements over the same kind of connection, for `rotabase workload`.
+
+pub(crate) mod archive;
+mod client;
+mod conninfo;
+mod conversion;
+mod deprecated;
+mod error;
+pub(crate) mod promotion;
+mod restore;
+mod run;
+mod source;
+mod tls;
+
+pub use archive::{attach as attach_archive, check_readable as check_archive_readable};
+pub use client::Client;
+pub use conversion::{describe_effect, name_transaction, torn_for_good};
+#[expect(deprecated, reason = "released programs use these names")]
+pub use deprecated::{Complete, Copy, CopyError, Saved, Until, Wanted, examine, make_database};
+pub use promotion::{
+    Survivor, SurvivorKind, check_archive, convert_to_single_node, convert_with_archive,
+    inspect_directory, planned_losses,
+};
+pub use restore::{RestoreOptions, RestoredDatabase, restore};
+pub use rotabase_backup::{
+    Backup, BackupError, BackupState, BackupSummary, Location, LocationError, RecoveryTarget,
+    RestoreTarget,
+};
+pub use rotabase_raft::torn::{AffectedTransaction, RepairEffect};
+pub use run::{FOLLOW_INTERVAL, take};
+pub use source::Source;
+
+pub use crate::state::node::archive_options::ArchiveOptions;
+pub use crate::state::node::completeness::CompletenessRecord;

@@ -1,0 +1,147 @@
+//! Converts a surviving data directory into a single-node database. The directory belongs to a read replica, or to a
+//! cluster member after permanent quorum loss.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use rotabase_engine::env::{Clock, Random};
+use rotabase_engine::log::{LogOptions, LogStore};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::torn::{self, AffectedTransaction, TornRepair};
+use rotabase_raft::{DirectoryStore, NodeType};
+
+use super::archive::{attach, check_readable};
+use super::conversion::{convert, describe_effect};
+use super::restore::io_error;
+use crate::state::cluster::{CLUSTER_DIRECTORY, is_member};
+use crate::state::node::archive_options::ArchiveOptions;
+use crate::state::node::completeness::CompletenessRecord;
+use crate::state::node::{FailurePolicy, LOG_DIRECTORY};
+
+/// The kind of node that a data directory belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SurvivorKind {
+    /// A single-node database, which needs no conversion.
+    SingleNode,
+    /// A read replica.
+    Replica,
+    /// A member of a cluster.
+    Member,
+}
+
+/// A summary of a surviving data directory.
+#[derive(Clone, Debug)]
+pub struct Survivor {
+    /// The kind of node that it belongs to.
+    pub kind: SurvivorKind,
+    /// The cluster ID.
+    pub database: String,
+    /// The time up to which its log is known to be complete, if recorded.
+    pub complete: Option<CompletenessRecord>,
+    /// The time of the newest event, in microseconds since 2000-01-01 UTC.
+    pub newest: Option<i64>,
+    /// Whether its oldest log entries are in an archive.
+    pub has_archived: bool,
+}
+
+/// Inspects the data directory of a stopped node.
+pub fn inspect_directory(data: &Path) -> Result<Survivor> {
+    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    reject_write_node(&store, data)?;
+    let kind = if rotabase_raft::is_read_replica(&store)? {
+        SurvivorKind::Replica
+    } else if is_member(data) {
+        SurvivorKind::Member
+    } else {
+        SurvivorKind::SingleNode
+    };
+    let newest = store.newest_event_time()?.map(rotabase_engine::env::Timestamp::microseconds);
+    let (complete, database) =
+        (CompletenessRecord::read(data), store.identity().cluster.to_string());
+    Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
+}
+
+/// Fails if the log belongs to a write node, which lacks some shards.
+fn reject_write_node(store: &LogStore, data: &Path) -> Result<()> {
+    if rotabase_raft::recorded_node_type(store)? == NodeType::Full {
+        return Ok(());
+    }
+    let message = format!(
+        "data directory \"{}\" belongs to a write node, which stores only some shards",
+        data.display()
+    );
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_hint("Use the data directory of a full node, or restore a backup."))
+}
+
+/// Checks that an archive holds the entries that the log in a stopped node's directory has dropped.
+pub fn check_archive(data: &Path, archive: Option<&ArchiveOptions>) -> Result<()> {
+    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    attach(&store, archive)?;
+    check_readable(&store)
+}
+
+/// Returns the transactions that the conversion of a stopped node's directory would drop or keep in part.
+pub fn planned_losses(
+    data: &Path,
+    archive: Option<&ArchiveOptions>,
+) -> Result<Vec<AffectedTransaction>> {
+    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    attach(&store, archive)?;
+    Ok(TornRepair::plan(&store)?.transactions().to_vec())
+}
+
+/// Returns whether an earlier release converted this log and left torn transactions in it. Each log is read only once.
+pub(crate) async fn is_left_torn(store: &DirectoryStore) -> Result<bool> {
+    if !torn::may_be_torn(store.log_store())? {
+        return Ok(false);
+    }
+    let log = Arc::clone(store.log_store());
+    match crate::state::blocking::blocking(move || Ok(TornRepair::plan(&log))).await? {
+        Ok(repair) if !repair.transactions().is_empty() => return Ok(true),
+        Ok(_) => torn::record_whole(store).await?,
+        // The database may well be usable without its archive, or with a corrupt old entry.
+        Err(error) => tracing::warn!(%error, "could not check the log for torn transactions"),
+    }
+    Ok(false)
+}
+
+/// Converts a directory into a single-node database with a new cluster ID. Every entry in its log counts as committed,
+/// except for the transactions of [`planned_losses`], which are logged as warnings. Members and replicas of the old
+/// database are rejected.
+pub async fn convert_to_single_node(
+    data: &Path,
+    clock: Arc<dyn Clock>,
+    random: &dyn Random,
+) -> Result<()> {
+    convert_with_archive(data, None, clock, random).await
+}
+
+/// Like [`convert_to_single_node`], for a log whose oldest entries may be in an archive.
+pub async fn convert_with_archive(
+    data: &Path,
+    archive: Option<&ArchiveOptions>,
+    clock: Arc<dyn Clock>,
+    random: &dyn Random,
+) -> Result<()> {
+    let (log, failures) = (data.join(LOG_DIRECTORY), FailurePolicy::poison());
+    let open = || {
+        let store = DirectoryStore::open(&log, &LogOptions::default(), failures.on_fatal())?;
+        reject_write_node(store.log_store(), data)?;
+        attach(store.log_store(), archive)?;
+        Ok(store)
+    };
+    let cluster = random.uuid_v7(clock.now_microseconds());
+    for transaction in convert(data, open()?, open, (cluster, clock)).await? {
+        tracing::warn!("{}", describe_effect(&transaction));
+    }
+    failures.check()?;
+    // Remove the cluster state last, so that an interrupted conversion can be repeated.
+    let cluster = data.join(CLUSTER_DIRECTORY);
+    if cluster.exists() {
+        std::fs::remove_dir_all(&cluster)
+            .map_err(|error| io_error("remove the state of the old cluster", &error))?;
+    }
+    CompletenessRecord::forget(data);
+    Ok(())
+}

@@ -1,0 +1,172 @@
+//! Restores a backup as a single-node database with a new cluster ID.
+//!
+//! The log is written to a subdirectory, verified and then moved into place. An interrupted restore therefore leaves no
+//! database that could be opened.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rotabase_backup::{Backup, RestoreSummary, RestoreTarget};
+use rotabase_engine::db::{DbOptions, StoreError};
+use rotabase_engine::env::{Clock, Random};
+use rotabase_engine::log::{Identity, LogOptions, LogStore};
+use rotabase_engine::schedule::Schedule;
+use rotabase_engine::verify;
+use rotabase_engine::writer::WriteTask;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::DirectoryStore;
+use rotabase_raft::torn::AffectedTransaction;
+
+use super::conversion::convert;
+use super::error::backup_error;
+use crate::state::node::{LOG_DIRECTORY, make_directory};
+use crate::state::roles::CATALOG_FILE;
+
+/// The subdirectory that holds the log until the restore is complete.
+const UNFINISHED_DIRECTORY: &str = "restoring";
+
+/// The size of both the block cache and the write buffers during a restore.
+const STORAGE_BYTES: usize = 128 << 20;
+
+/// The options of a restore.
+#[derive(Clone, Debug)]
+pub struct RestoreOptions {
+    /// The recovery target and the upper bound for timestamps.
+    pub wanted: RestoreTarget,
+    /// The new data directory, which must be empty or absent.
+    pub data: PathBuf,
+    /// The wall clock.
+    pub clock: Arc<dyn Clock>,
+    /// The source of randomness for the new cluster ID.
+    pub random: Arc<dyn Random>,
+}
+
+/// The result of a restore.
+#[derive(Clone, Debug)]
+pub struct RestoredDatabase {
+    /// A summary of the restored data.
+    pub restored: RestoreSummary,
+    /// The report from verifying the restored log.
+    pub report: verify::VerifyReport,
+    /// The transactions up to the recovery target that were not restored whole, because the backup lacks log entries.
+    pub losses: Vec<AffectedTransaction>,
+}
+
+/// Restores a backup into a new data directory.
+pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<RestoredDatabase> {
+    let data = &options.data;
+    refuse_used(data)?;
+    make_directory(data)?;
+    let unfinished = data.join(UNFINISHED_DIRECTORY);
+    if unfinished.exists() {
+        std::fs::remove_dir_all(&unfinished).map_err(failed("remove an unfinished restore"))?;
+    }
+    std::fs::create_dir_all(&unfinished).map_err(failed("create the directory"))?;
+    let log = unfinished.join(LOG_DIRECTORY);
+    let (mut restored, mut losses) = write_log(copy, options, &log).await?;
+    // A backup normally ends with transactions that were in flight. They are later than the time that it covers.
+    let is_covered = |it: &AffectedTransaction| Some(it.timestamp.microseconds()) <= copy.at();
+    if !losses.iter().any(|it| it.precedes_conversion || is_covered(it)) {
+        losses.clear();
+    }
+    let report = verify_log(&log)?;
+    restored.events = report.events;
+    if let Some(catalog) = &restored.catalog {
+        write_durably(&data.join(CATALOG_FILE), catalog.as_bytes())
+            .map_err(failed("write roles and views"))?;
+    }
+    std::fs::rename(&log, data.join(LOG_DIRECTORY)).map_err(failed("move the log into place"))?;
+    std::fs::remove_dir(&unfinished).map_err(failed("remove the restore's working directory"))?;
+    sync_directory(data).map_err(failed("sync the directory"))?;
+    Ok(RestoredDatabase { restored, report, losses })
+}
+
+async fn write_log(
+    copy: &Backup,
+    options: &RestoreOptions,
+    log: &Path,
+) -> Result<(RestoreSummary, Vec<AffectedTransaction>)> {
+    let cluster = copy.database().parse().map_err(|_| {
+        let message = format!("invalid cluster ID in backup: \"{}\"", copy.database());
+        SqlError::new(SqlState::DATA_CORRUPTED, message)
+    })?;
+    let db = DbOptions {
+        cache_bytes: STORAGE_BYTES,
+        write_buffer_bytes: STORAGE_BYTES,
+        ..DbOptions::default()
+    };
+    let create = Some(Identity { cluster, shards: copy.shards() });
+    let log_options = LogOptions { create, db, ..LogOptions::default() };
+    let failure = Arc::new(Mutex::new(None));
+    let open = || {
+        let noted = Arc::clone(&failure);
+        let on_fatal = Box::new(move |error: &StoreError| *noted.lock() = Some(error.clone()));
+        Ok(DirectoryStore::open(log, &log_options, on_fatal)?)
+    };
+    let store: Arc<DirectoryStore> = open()?;
+    let name = options.random.uuid_v7(options.clock.now_microseconds());
+    let (_, random) = name.as_u64_pair();
+    let restored = copy.restore_as_fork(&options.wanted, random, |shard, rows| {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        // A write error surfaces when the next task is submitted, or in the check after closing.
+        store.writer().submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) })
+    });
+    let restored = restored.await.map_err(backup_error)?;
+    let losses = convert(&options.data, store, open, (name, Arc::clone(&options.clock))).await?;
+    match failure.lock().take() {
+        Some(error) => Err(error.into()),
+        None => Ok((restored, losses)),
+    }
+}
+
+/// Verifies every checksum in the restored log, and that each aggregate's versions are consecutive.
+fn verify_log(log: &Path) -> Result<verify::VerifyReport> {
+    let store = LogStore::open(log, &LogOptions::default())?;
+    let report = verify::verify::<Schedule>(&store, 1)?;
+    if report.is_sound() {
+        return Ok(report);
+    }
+    let problems = report.problems;
+    let message = format!("restored database failed verification: {problems} problems");
+    let first = report.first_problems.first().cloned().unwrap_or_default();
+    Err(SqlError::new(SqlState::DATA_CORRUPTED, message).with_detail(first))
+}
+
+/// Rejects a directory that is not empty. Ignores `lost+found` and the remainder of an interrupted restore.
+fn refuse_used(data: &Path) -> Result<()> {
+    let entries = match std::fs::read_dir(data) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+        entries => entries.map_err(|error| io_error("read the directory", &error))?,
+    };
+    for entry in entries {
+        let name = entry.map_err(|error| io_error("read the directory", &error))?.file_name();
+        if ![UNFINISHED_DIRECTORY, "lost+found"].iter().any(|ours| name == *ours) {
+            let message = format!("directory \"{}\" is not empty", data.display());
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .with_hint("Restore into a new directory, and start the server with --data."));
+        }
+    }
+    Ok(())
+}
+
+fn failed(what: &'static str) -> impl Fn(std::io::Error) -> SqlError {
+    move |error| io_error(what, &error)
+}
+
+pub(super) fn io_error(what: &str, error: &std::io::Error) -> SqlError {
+    SqlError::new(SqlState::IO_ERROR, format!("could not {what}: {error}"))
+}
+
+fn write_durably(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    use std::io::Write as _;
+    let mut file = std::fs::File::create(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()
+}
+
+fn sync_directory(path: &Path) -> std::io::Result<()> {
+    std::fs::File::open(path)?.sync_all()
+}

@@ -1,0 +1,36 @@
+//! The handle of a database, its configuration and its files.
+
+use futures::future::BoxFuture;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::schedule::Schedule;
+use rotabase_raft::{Outcome, Request, WriteError};
+
+pub use crate::api::open::repair::needs_repair;
+use crate::state::node::leg_ids::LegIdSource;
+pub use crate::state::node::{
+    COMMAND_DEADLINE, Consistency, DATABASE_NAME, DIRECTORY_MODE, Database, DatabaseConfig,
+    HISTORY_RETENTION_DEFAULT, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, QUERIES_MAX,
+    SHARDS_OF_CLUSTER, SHARDS_OF_ONE_NODE, SessionDefaults, is_database_name, make_directory,
+    new_runtime,
+};
+use crate::transaction::unique_keys::execute_for_node;
+
+impl Database {
+    /// Executes domain commands atomically, bypassing SQL.
+    pub async fn execute_commands(
+        &self,
+        requests: Vec<Request<Schedule>>,
+        metadata: Metadata,
+    ) -> Result<Outcome, WriteError<Schedule>> {
+        self.executing_commands(requests, metadata).await
+    }
+
+    #[inline(never)]
+    fn executing_commands(
+        &self,
+        requests: Vec<Request<Schedule>>,
+        metadata: Metadata,
+    ) -> BoxFuture<'_, Result<Outcome, WriteError<Schedule>>> {
+        Box::pin(execute_for_node(self, (requests, LegIdSource::Client), metadata))
+    }
+}

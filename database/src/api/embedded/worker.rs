@@ -1,0 +1,467 @@
+//! The task that owns the session of one connection and serves its requests in order.
+
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::types::text::ReadContext;
+use rotabase_queries::types::{Datum, binary, text};
+use tokio::sync::{mpsc, watch};
+
+use super::messages::{
+    Action, GuardFlag, Mailbox, Mode, NOTICES_MAX, Outcome, Request, Response, Source, closed,
+};
+use super::row::{Column, Row, client_type};
+use super::statement::{Description, Parameter, Statement};
+use crate::session::client::Session;
+use crate::state::node::FailurePolicy;
+use crate::state::panics::catch_async_panic;
+use crate::state::session::api::{
+    CopyOut, CopyStep, ExecuteOptions, Execution, Prepared, ResultRows, RowsTag, STATEMENTS_MAX,
+    SessionApi,
+};
+
+type Plan = Arc<Prepared<<Session as SessionApi>::Statement>>;
+
+const LAST_STATEMENT: ExecuteOptions = ExecuteOptions { row_limit: 0, ends_transaction: true };
+
+pub(super) struct Worker {
+    session: Session,
+    mailbox: Arc<Mailbox>,
+    /// The prepared statements. Those that the caller has dropped are removed when another one is prepared.
+    plans: Vec<(Weak<Description>, Plan)>,
+    /// The open transaction and its savepoints, outermost first.
+    levels: Vec<Level>,
+}
+
+/// A transaction or savepoint that has a guard.
+struct Level {
+    guard: GuardFlag,
+    is_savepoint: bool,
+}
+
+/// The worker's end of a request.
+struct Caller {
+    responses: mpsc::Sender<Result<Response>>,
+    stop: watch::Receiver<bool>,
+    failures: FailurePolicy,
+}
+
+impl Caller {
+    /// Waits until the request is abandoned or the database is poisoned.
+    async fn interrupted(&self) {
+        tokio::select! {
+            () = self.abandoned() => {}
+            () = self.failures.poisoned() => {}
+        }
+    }
+
+    /// Waits until the caller drops the request or the database closes.
+    async fn abandoned(&self) {
+        let mut stop = self.stop.clone();
+        tokio::select! {
+            () = self.responses.closed() => {}
+            _ = stop.wait_for(|stop| *stop) => {}
+        }
+    }
+
+    fn check(&self) -> Result<()> {
+        if self.responses.is_closed() || *self.stop.borrow() { Err(cancelled()) } else { Ok(()) }
+    }
+
+    /// Awaits a future that is safe to drop, unless the request is interrupted.
+    async fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T> {
+        tokio::select! {
+            biased;
+            value = future => Ok(value),
+            () = self.interrupted() => Err(cancelled()),
+        }
+    }
+
+    async fn send(&self, response: Response) -> Result<()> {
+        self.wait(self.responses.send(Ok(response))).await?.map_err(|_| cancelled())
+    }
+
+    /// Sends the last response. The error of an interrupted statement is replaced by the cause of the interruption.
+    async fn respond(&self, result: Result<Response>) {
+        let result = result.map_err(|error| match error.state {
+            SqlState::QUERY_CANCELED | SqlState::ADMIN_SHUTDOWN if *self.stop.borrow() => closed(),
+            SqlState::QUERY_CANCELED | SqlState::ADMIN_SHUTDOWN => {
+                self.failures.check().err().unwrap_or(error)
+            }
+            _ => error,
+        });
+        tokio::select! {
+            biased;
+            _ = self.responses.send(result) => {}
+            () = self.abandoned() => {}
+        }
+    }
+}
+
+impl Worker {
+    pub(super) fn new(session: Session, mailbox: Arc<Mailbox>) -> Self {
+        Self { session, mailbox, plans: Vec::new(), levels: Vec::new() }
+    }
+
+    /// Serves requests until the connection is dropped or the database closes.
+    pub(super) async fn run(
+        mut self,
+        mut requests: mpsc::Receiver<Request>,
+        mut stop: watch::Receiver<bool>,
+    ) {
+        loop {
+            let request = tokio::select! {
+                biased;
+                _ = stop.wait_for(|stop| *stop) => break,
+                () = self.mailbox.guard_dropped.notified() => None,
+                request = requests.recv() => match request {
+                    Some(request) => Some(request),
+                    None => break,
+                },
+            };
+            self.roll_back_dropped().await;
+            // Test this after the rollback. A request of a dropped transaction was dropped before its guard, and must
+            // not run outside the transaction.
+            if let Some(request) = request.filter(|request| !request.responses.is_closed()) {
+                let failures = self.session.access.database.shared().failures.clone();
+                let caller = Caller { responses: request.responses, stop: stop.clone(), failures };
+                self.serve(request.action, &caller).await;
+            }
+        }
+        self.session.close().await;
+    }
+
+    /// Performs an action to its end, and cancels its statement if the request is interrupted.
+    async fn serve(&mut self, action: Action, caller: &Caller) {
+        let is_cancellable = matches!(action, Action::Prepare(_) | Action::Run(..));
+        let cancel = self.session.cancel_handle();
+        self.session.client_waits(true);
+        let result = {
+            let mut performing = pin!(catch_async_panic(self.perform(action, caller)));
+            tokio::select! {
+                biased;
+                result = &mut performing => result,
+                () = caller.interrupted(), if is_cancellable => {
+                    cancel();
+                    performing.await
+                }
+            }
+        };
+        self.session.client_waits(false);
+        let result = result.inspect_err(|_| self.session.fail()).flatten();
+        // This publishes a changed `application_name` in `pg_stat_activity`.
+        self.session.take_parameter_changes();
+        self.forward_notices();
+        caller.respond(result).await;
+    }
+
+    async fn perform(&mut self, action: Action, caller: &Caller) -> Result<Response> {
+        self.session.follow_server();
+        let done = |()| Response::Done(Outcome::default());
+        match action {
+            Action::Prepare(sql) => {
+                let prepared = self.prepare(&sql).await;
+                self.finish(prepared).await.map(Response::Prepared)
+            }
+            Action::Run(source, mode) => {
+                let outcome = self.run_source(source, mode, caller).await;
+                self.finish(outcome).await.map(Response::Done)
+            }
+            Action::Begin(guard) => self.begin(guard).await.map(done),
+            Action::Commit(guard) => self.commit(&guard).await.map(done),
+            Action::Rollback(guard) => self.roll_back(&guard).await.map(done),
+            Action::AwaitNotification => self.await_notification(caller).await.map(done),
+        }
+    }
+
+    /// Ends the implicit transaction. An error rolls it back, and fails an explicit transaction.
+    async fn finish<T>(&mut self, result: Result<T>) -> Result<T> {
+        if result.is_err() {
+            self.session.fail();
+        }
+        let synced = self.session.sync().await;
+        result.and_then(|value| synced.map(|()| value))
+    }
+
+    fn forward_notices(&mut self) {
+        let mut notices = self.mailbox.notices.lock();
+        notices.extend(self.session.take_notices());
+        let excess = notices.len().saturating_sub(NOTICES_MAX);
+        notices.drain(..excess);
+    }
+
+    async fn await_notification(&mut self, caller: &Caller) -> Result<()> {
+        if self.session.transaction_status() != b'I' {
+            let message = "cannot wait for notifications inside a transaction";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message)
+                .with_hint("Commit or roll back the transaction first."));
+        }
+        let wakeup = self.session.wakeup();
+        while self.mailbox.notifications.lock().is_empty() {
+            let received = self.session.take_notifications();
+            if received.is_empty() {
+                caller.wait(wakeup.notified()).await?;
+            }
+            self.mailbox.notifications.lock().extend(received);
+        }
+        Ok(())
+    }
+}
+
+/// Statements.
+impl Worker {
+    async fn prepare(&mut self, sql: &str) -> Result<Statement> {
+        self.plans.retain(|(description, _)| description.strong_count() > 0);
+        if self.plans.len() >= STATEMENTS_MAX {
+            let message = format!("connection already has {STATEMENTS_MAX} prepared statements");
+            return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message)
+                .with_hint("Drop the statements that are no longer needed."));
+        }
+        let plan = self.session.prepare(sql, &[]).await?;
+        let description = Arc::new(Description {
+            parameters: plan.parameters.iter().copied().map(client_type).collect(),
+            columns: Column::describe(plan.columns.as_deref().unwrap_or_default()),
+        });
+        self.plans.push((Arc::downgrade(&description), plan));
+        Ok(Statement(description))
+    }
+
+    fn plan_of(&self, statement: &Statement) -> Result<Plan> {
+        let address = Arc::as_ptr(&statement.0);
+        let found = self.plans.iter().rev().find(|(it, _)| std::ptr::eq(it.as_ptr(), address));
+        found.map(|(_, plan)| Arc::clone(plan)).ok_or_else(|| {
+            let message = "statement was prepared on another connection";
+            SqlError::new(SqlState::INVALID_SQL_STATEMENT_NAME, message)
+                .with_hint("Prepare it on this connection.")
+        })
+    }
+
+    fn decode(&self, plan: &Plan, parameters: &[Parameter]) -> Result<Vec<Datum>> {
+        let settings = self.session.settings();
+        let context = ReadContext { settings: &settings, now: self.session.transaction_time() };
+        let mut values = Vec::with_capacity(parameters.len());
+        for (index, (parameter, ty)) in parameters.iter().zip(&plan.parameters).enumerate() {
+            let value = match parameter {
+                Parameter::Null => Ok(Datum::Null),
+                Parameter::Binary(bytes) => binary::read(*ty, bytes),
+                Parameter::Text(bytes) => (settings.encoding.decode(bytes))
+                    .and_then(|value| text::read(*ty, &value, &context)),
+            };
+            values.push(value.map_err(|mut error| {
+                error.context.get_or_insert_with(|| format!("parameter ${}", index + 1));
+                error
+            })?);
+        }
+        Ok(values)
+    }
+
+    /// Runs the statements of `source` in one transaction, and returns the outcome of the last one.
+    async fn run_source(&mut self, source: Source, mode: Mode, caller: &Caller) -> Result<Outcome> {
+        let (mut plans, values) = match source {
+            Source::Text(sql) => (self.session.parse_cancellable(&sql).await?, Vec::new()),
+            Source::Prepared(statement, parameters) => {
+                let plan = self.plan_of(&statement)?;
+                let values = self.decode(&plan, &parameters)?;
+                (vec![plan], values)
+            }
+        };
+        let last = plans.pop();
+        let is_copy = matches!(mode, Mode::CopyIn(_) | Mode::CopyOut);
+        // Reject another kind of statement before it can change data.
+        if is_copy && last.as_ref().is_none_or(|plan| plan.command != "COPY") {
+            return Err(wrong_method());
+        }
+        for plan in plans {
+            caller.check()?;
+            let execution = self.session.execute(&plan, Vec::new(), ExecuteOptions::default());
+            let execution = execution.await?;
+            self.complete(execution, Mode::Count, caller).await?;
+            self.forward_notices();
+        }
+        caller.check()?;
+        let execution = match last {
+            Some(plan) => self.session.execute(&plan, values, LAST_STATEMENT).await?,
+            None => Execution::Empty,
+        };
+        self.complete(execution, mode, caller).await
+    }
+
+    /// Exchanges the data of a statement that has started.
+    async fn complete(
+        &mut self,
+        execution: Execution,
+        mode: Mode,
+        caller: &Caller,
+    ) -> Result<Outcome> {
+        let streamed = match (execution, mode) {
+            (Execution::CopyIn(_), Mode::CopyIn(input)) => {
+                return self.copy_in(input, caller).await;
+            }
+            (Execution::CopyOut(copy), Mode::CopyOut) => {
+                caller.send(Response::Started(Arc::default())).await?;
+                self.copy_out(copy, caller).await
+            }
+            (Execution::CopyIn(_) | Execution::CopyOut(_), _)
+            | (_, Mode::CopyIn(_) | Mode::CopyOut) => return Err(wrong_method()),
+            (Execution::Rows(rows), Mode::Stream) => read_rows(rows, &Mode::Stream, caller).await,
+            (Execution::Rows(rows), mode) => return read_rows(rows, &mode, caller).await,
+            (execution, mode) => {
+                if matches!(mode, Mode::Stream) {
+                    caller.send(Response::Started(Arc::default())).await?;
+                }
+                let Execution::Done(tag) = execution else { return Ok(Outcome::default()) };
+                return Ok(outcome_of(&tag));
+            }
+        };
+        // A caller may stop reading a stream early, which must not fail its transaction.
+        let is_dropped = caller.responses.is_closed() && self.session.transaction_status() == b'T';
+        if is_dropped { Ok(Outcome::default()) } else { streamed }
+    }
+
+    async fn copy_in(
+        &mut self,
+        mut input: mpsc::Receiver<Vec<u8>>,
+        caller: &Caller,
+    ) -> Result<Outcome> {
+        caller.send(Response::Started(Arc::default())).await?;
+        loop {
+            let chunk = caller.wait(input.recv()).await?.ok_or_else(cancelled)?;
+            if chunk.is_empty() {
+                return Ok(outcome_of(&self.session.copy_done(LAST_STATEMENT).await?));
+            }
+            if self.session.copy_data(&chunk)? {
+                self.session.copy_drain().await?;
+            }
+        }
+    }
+
+    async fn copy_out(&mut self, mut copy: CopyOut, caller: &Caller) -> Result<Outcome> {
+        loop {
+            match copy.source.next().await? {
+                CopyStep::Rows(rows) => caller.send(Response::CopyData(rows)).await?,
+                CopyStep::Done(tag) => {
+                    self.mailbox.notices.lock().extend(copy.source.take_notices());
+                    return Ok(outcome_of(&tag));
+                }
+            }
+        }
+    }
+}
+
+/// Transactions and savepoints that have a guard.
+impl Worker {
+    /// Runs transaction control statements.
+    async fn control(&mut self, statements: &[&str]) -> Result<()> {
+        for sql in statements {
+            for plan in self.session.parse(sql)? {
+                let executed = self.session.execute(&plan, Vec::new(), LAST_STATEMENT).await;
+                self.finish(executed.map(drop)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn begin(&mut self, guard: GuardFlag) -> Result<()> {
+        let is_savepoint = self.session.transaction_status() != b'I';
+        let savepoint = format!("SAVEPOINT {}", savepoint_name(self.levels.len()));
+        self.control(&[if is_savepoint { &savepoint } else { "BEGIN" }]).await?;
+        self.levels.push(Level { guard, is_savepoint });
+        Ok(())
+    }
+
+    fn depth_of(&self, guard: &GuardFlag) -> Result<usize> {
+        let depth = self.levels.iter().position(|level| Arc::ptr_eq(&level.guard, guard));
+        depth.ok_or_else(|| SqlError::internal("transaction guard has no open transaction"))
+    }
+
+    async fn commit(&mut self, guard: &GuardFlag) -> Result<()> {
+        let depth = self.depth_of(guard)?;
+        if self.session.transaction_status() == b'E' {
+            self.roll_back_level(depth).await?;
+            let message = "transaction was rolled back, because one of its statements failed";
+            return Err(SqlError::new(SqlState::IN_FAILED_SQL_TRANSACTION, message).with_hint(
+                "To continue after an error, run the statement in a nested transaction.",
+            ));
+        }
+        let release = format!("RELEASE SAVEPOINT {}", savepoint_name(depth));
+        let sql = if self.levels[depth].is_savepoint { &release } else { "COMMIT" };
+        self.levels.truncate(depth);
+        self.control(&[sql]).await
+    }
+
+    async fn roll_back(&mut self, guard: &GuardFlag) -> Result<()> {
+        let depth = self.depth_of(guard)?;
+        self.roll_back_level(depth).await
+    }
+
+    /// Rolls back the level at `depth`, with the levels inside it.
+    async fn roll_back_level(&mut self, depth: usize) -> Result<()> {
+        let is_savepoint = self.levels[depth].is_savepoint;
+        self.levels.truncate(depth);
+        if self.session.transaction_status() == b'I' {
+            return Ok(());
+        }
+        if !is_savepoint {
+            return self.control(&["ROLLBACK"]).await;
+        }
+        let name = savepoint_name(depth);
+        let (undo, release) =
+            (format!("ROLLBACK TO SAVEPOINT {name}"), format!("RELEASE SAVEPOINT {name}"));
+        self.control(&[&undo, &release]).await
+    }
+
+    async fn roll_back_dropped(&mut self) {
+        let dropped = self.levels.iter().position(|level| level.guard.load(Ordering::Acquire));
+        // An error leaves the transaction failed, so its changes cannot be committed.
+        if let Some(depth) = dropped
+            && let Err(error) = self.roll_back_level(depth).await
+        {
+            tracing::debug!(%error, "could not roll back a dropped transaction");
+        }
+    }
+}
+
+/// Reads a result to its end, and streams, collects or only counts its rows.
+async fn read_rows(mut result: ResultRows, mode: &Mode, caller: &Caller) -> Result<Outcome> {
+    let columns = Column::describe(&result.columns);
+    if matches!(mode, Mode::Stream) {
+        caller.send(Response::Started(Arc::clone(&columns))).await?;
+    }
+    let mut outcome = Outcome::default();
+    while let Some(batch) = result.next_batch().await? {
+        outcome.count += u64::try_from(batch.rows).unwrap_or(0);
+        if !matches!(mode, Mode::Count) {
+            let rows = batch.iter().map(|row| Row::encode(&columns, &result.columns, row));
+            outcome.rows.extend(rows);
+        }
+        if matches!(mode, Mode::Stream) {
+            caller.send(Response::Rows(std::mem::take(&mut outcome.rows))).await?;
+        }
+    }
+    if let RowsTag::Fixed(tag) = &result.tag {
+        outcome.count = outcome_of(tag).count;
+    }
+    Ok(outcome)
+}
+
+/// Returns the outcome of a statement with a command tag such as `INSERT 0 3`.
+fn outcome_of(tag: &str) -> Outcome {
+    let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
+    Outcome { count: count.unwrap_or(0), rows: Vec::new() }
+}
+
+fn savepoint_name(depth: usize) -> String {
+    format!("rotabase_transaction_{depth}")
+}
+
+fn cancelled() -> SqlError {
+    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement because its caller dropped it")
+}
+
+fn wrong_method() -> SqlError {
+    SqlError::unsupported("statement cannot run through this method").with_hint(
+        "Use copy_in for COPY FROM STDIN, copy_out for COPY TO STDOUT, and execute or query for other statements.",
+    )
+}

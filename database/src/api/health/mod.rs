@@ -1,0 +1,342 @@
+//! Monitors an open database. Provides liveness, readiness and metrics, starts repairs of corruption, and signals
+//! failures that require the server to close the database.
+
+mod lag;
+mod metrics;
+mod process;
+mod report;
+mod stall;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_queries::projection::ProjectionStatus;
+use tokio::sync::watch;
+
+use self::lag::ProjectionLag;
+use self::report::CommitSamples;
+pub use self::report::{Connectivity, UpstreamState};
+use self::stall::Stalls;
+use crate::api::metrics::Metrics;
+use crate::api::open::repair::{Corruption, needs_repair};
+use crate::state::cluster::is_marked_for_repair;
+use crate::state::node::Database;
+pub use crate::state::node::report::{NodeReport, StreamReport};
+
+/// The interval between health checks.
+const PERIOD: Duration = Duration::from_millis(100);
+
+/// How long an incomplete transaction may block the projections before a warning is logged.
+const HELD_BACK_MAX: Duration = Duration::from_secs(10);
+
+/// How long a shard may lack a leader before the node reports not ready, provided that it reaches the voters. This
+/// keeps the node ready during ordinary leader changes.
+const LEADERLESS_MAX: Duration = Duration::from_secs(3);
+
+/// How long a shard may lack a leader while the node is partitioned from the voters. It is short because detecting the
+/// partition has already taken time.
+const PARTITIONED_MAX: Duration = Duration::from_millis(200);
+
+/// The pause between two requests for the leaders' commit positions.
+const BARRIER_RETRY: Duration = Duration::from_secs(1);
+
+/// The node's status as reported by the health endpoints.
+pub trait Health: Send + Sync + 'static {
+    /// Returns an error from which the node cannot recover by itself, or `None` if it is live.
+    fn failed(&self) -> Option<String>;
+
+    /// Returns `Ok` if the node can serve statements, and the reason otherwise.
+    fn is_ready(&self) -> Result<(), String>;
+
+    /// Returns the time by which the projections lag behind the log.
+    fn lag(&self) -> Duration;
+}
+
+/// Tracks how long incomplete transactions have blocked the projections.
+#[derive(Debug, Default)]
+struct BlockedProjections {
+    /// The last applied index of each blocked shard, and the time since which it has not changed.
+    behind: BTreeMap<ShardId, (LogIndex, Instant)>,
+    /// Whether the warning has been logged.
+    reported: bool,
+}
+
+impl BlockedProjections {
+    fn look(&mut self, projections: &ProjectionStatus) {
+        let now = Instant::now();
+        let before = std::mem::take(&mut self.behind);
+        for (shard, folded, committed) in &projections.shards {
+            if projections.open_transactions > 0 && folded < committed {
+                let since = before.get(shard).filter(|(then, _)| then == folded);
+                let since = since.map_or(now, |(_, since)| *since);
+                self.behind.insert(*shard, (*folded, since));
+            }
+        }
+        let late = |since: &Instant| now.duration_since(*since) >= HELD_BACK_MAX;
+        if !self.behind.values().any(|(_, since)| late(since)) {
+            self.reported = false;
+        } else if !std::mem::replace(&mut self.reported, true) {
+            let shards: Vec<u16> = projections.awaited.iter().map(|(shard, _)| shard.0).collect();
+            let transactions = projections.open_transactions;
+            tracing::warn!(
+                transactions,
+                ?shards,
+                "transactions are not yet visible: waiting for their log entries in these shards"
+            );
+        }
+    }
+}
+
+/// Tracks whether the node can reach the leaders of all shards.
+#[derive(Debug, Default)]
+struct Leaders {
+    /// The last time at which all leaders were reachable.
+    reached: Option<Instant>,
+    /// A shard without a reachable leader, and whether this node is partitioned from its voters.
+    missing: Option<(ShardId, bool)>,
+}
+
+impl Leaders {
+    fn look(&mut self, missing: Option<(ShardId, bool)>) {
+        self.missing = missing;
+        if missing.is_none() {
+            self.reached = Some(Instant::now());
+        }
+    }
+
+    /// Returns a shard that has lacked a reachable leader for so long that the node is not ready.
+    fn missed(&self) -> Option<ShardId> {
+        let (shard, is_cut_off) = self.missing?;
+        let timeout = if is_cut_off { PARTITIONED_MAX } else { LEADERLESS_MAX };
+        let is_passing = self.reached.is_some_and(|reached| reached.elapsed() < timeout);
+        (!is_passing).then_some(shard)
+    }
+}
+
+/// The health of a database, refreshed several times per second by a background task.
+#[derive(Debug)]
+pub struct DatabaseHealth {
+    database: Database,
+    lag: Mutex<ProjectionLag>,
+    held_back: Mutex<BlockedProjections>,
+    leaders: Mutex<Leaders>,
+    stalls: Mutex<Stalls>,
+    commits: Mutex<CommitSamples>,
+    /// The server's version, for the node's report.
+    version: OnceLock<String>,
+    /// Corruption in the log or its index.
+    log_corruption: Mutex<Option<String>>,
+    /// Corruption in the projections, until their rebuild has finished.
+    projections_corruption: Mutex<Option<String>>,
+    failure: watch::Sender<Option<String>>,
+}
+
+impl DatabaseHealth {
+    /// Starts to watch a database until the handle is dropped.
+    pub fn start(database: Database, metrics: &Metrics) -> Arc<Self> {
+        let (failure, _) = watch::channel(None);
+        let watched = Arc::new(Self {
+            database,
+            lag: Mutex::new(ProjectionLag::new(Instant::now())),
+            held_back: Mutex::default(),
+            leaders: Mutex::default(),
+            stalls: Mutex::default(),
+            commits: Mutex::default(),
+            version: OnceLock::new(),
+            log_corruption: Mutex::default(),
+            projections_corruption: Mutex::default(),
+            failure,
+        });
+        let weak = Arc::downgrade(&watched);
+        tokio::spawn(async move {
+            let mut ticks = tokio::time::interval(PERIOD);
+            loop {
+                ticks.tick().await;
+                let Some(watched) = weak.upgrade() else { return };
+                watched.look();
+            }
+        });
+        if watched.database.shared().membership().is_some() {
+            let weak = Arc::downgrade(&watched);
+            watched.database.spawn_task(|database, stop| fetch_barrier(database, weak, stop));
+        }
+        metrics::register(&watched, metrics);
+        process::register(metrics, &watched.database.shared().config.path);
+        watched.look();
+        watched
+    }
+
+    /// Waits until the database has failed and must be closed. Returns the reason.
+    pub async fn wait_for_failure(&self) -> String {
+        let mut failure = self.failure.subscribe();
+        let seen = failure.wait_for(Option::is_some).await.ok().and_then(|failure| failure.clone());
+        seen.unwrap_or_default()
+    }
+
+    /// Whether the database has failed because of corruption that reopening it repairs.
+    pub fn is_closing_for_repair(&self) -> bool {
+        self.failure.borrow().is_some() && needs_repair(&self.database.shared().config.path)
+    }
+
+    fn look(&self) {
+        let projections = self.database.projections().status();
+        self.measure_lag();
+        self.held_back.lock().look(&projections);
+        let node = self.database.node();
+        self.commits.lock().observe(Instant::now(), node.metrics());
+        let leaderless = node.leaderless().next();
+        self.leaders.lock().look(leaderless.map(|shard| (shard, node.is_cut_off_from(shard))));
+        let (required, shown) = (
+            self.database.shared().acknowledged_positions(),
+            self.database.projections().positions(),
+        );
+        if !self.database.is_write_node() {
+            self.stalls.lock().observe(required, &node.applied(), (&shown, &projections));
+        }
+        self.repair_projections(projections.corruption);
+        self.repair_log();
+        let failed_shard = self.database.shards().into_iter().find_map(|shard| shard.error);
+        let failure = projections.failure.map(|error| error.to_string()).or(failed_shard);
+        if let Some(failure) = failure {
+            self.fail(failure);
+        }
+    }
+
+    /// Records the first failure, which makes the server close the database.
+    fn fail(&self, reason: String) {
+        if self.failure.borrow().is_none() {
+            self.failure.send_replace(Some(reason));
+        }
+    }
+
+    /// Starts to rebuild corrupt projections in the background.
+    fn repair_projections(&self, corruption: Option<String>) {
+        let before =
+            std::mem::replace(&mut *self.projections_corruption.lock(), corruption.clone());
+        let Some(what) = corruption.filter(|corruption| before.as_ref() != Some(corruption)) else {
+            return;
+        };
+        tracing::error!(what, "projections are corrupt; rebuilding them from the log");
+        if let Err(error) = self.database.projections().rebuild() {
+            self.fail(format!("could not rebuild the corrupt projections: {error}"));
+        }
+    }
+
+    /// Handles corruption in the log or its index. Makes the server close the database if reopening it repairs the
+    /// corruption or lets writes resume. Otherwise logs the corruption once.
+    fn repair_log(&self) {
+        let Some(what) = self.database.node().corruption() else { return };
+        let data = &self.database.shared().config.path;
+        if is_marked_for_repair(data) || Corruption::of(data).affects_index() {
+            return self.fail(format!("log or its index is corrupt: {what}"));
+        }
+        if self.log_corruption.lock().is_some() {
+            return;
+        }
+        match self.database.note_corrupt_log(&what) {
+            Ok(true) => return self.fail(format!("log is corrupt: {what}")),
+            Ok(false) => tracing::error!(
+                what,
+                "log is corrupt, and no other node has a copy of it; serving the readable data"
+            ),
+            Err(error) => {
+                tracing::error!(what, %error, "log is corrupt; could not schedule its repair");
+            }
+        }
+        *self.log_corruption.lock() = Some(what);
+    }
+
+    /// Returns the time since which the projections lack entries that the leaders have committed.
+    fn measure_lag(&self) -> Duration {
+        let projections = self.database.projections();
+        let mut committed = self.database.node().leader_commits();
+        // A node that has just started may not have received any announcement yet.
+        committed.merge(&self.stalls.lock().barrier);
+        self.lag.lock().measure(Instant::now(), committed, |it| projections.reached(it))
+    }
+}
+
+/// Requests the leaders' commit positions until they respond, as the first statement on a member does.
+async fn fetch_barrier(
+    database: Database,
+    health: Weak<DatabaseHealth>,
+    mut stop: watch::Receiver<bool>,
+) {
+    let fetching = async {
+        let barrier = loop {
+            match database.read_barrier().await {
+                Ok(barrier) => break barrier,
+                Err(_) => tokio::time::sleep(BARRIER_RETRY).await,
+            }
+        };
+        if let Some(health) = health.upgrade() {
+            health.stalls.lock().barrier = barrier;
+        }
+    };
+    tokio::select! {
+        () = fetching => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+}
+
+impl Health for DatabaseHealth {
+    fn failed(&self) -> Option<String> {
+        // Report the node as live while it closes for a repair, so that a supervisor does not kill it.
+        if self.is_closing_for_repair() {
+            return None;
+        }
+        self.failure.borrow().clone().or_else(|| self.log_corruption.lock().clone())
+    }
+
+    fn is_ready(&self) -> Result<(), String> {
+        if let Some(reason) = self.failure.borrow().clone() {
+            return Err(reason);
+        }
+        if let Some(what) = self.projections_corruption.lock().as_ref() {
+            return Err(format!("projections are corrupt and are being rebuilt: {what}"));
+        }
+        match self.database.replica() {
+            Some(replica) if !replica.is_readable() => {
+                return Err("the replica has not caught up yet".to_owned());
+            }
+            Some(replica) => {
+                if let Some(reason) = replica.refused() {
+                    return Err(reason);
+                }
+            }
+            None => {
+                if let Some(rollback) = self.database.rollback() {
+                    return Err(format!("{rollback}. {}", rollback.remedy()));
+                }
+                if self.database.is_removed() {
+                    return Err("this node was removed from the cluster".to_owned());
+                }
+                if let Some(seconds) = self.database.excessive_clock_offset() {
+                    return Err(crate::state::sqlstate::wrong_clock(seconds).message);
+                }
+                if let Some(claim) = self.database.claimed() {
+                    return Err(format!(
+                        "{claim}, but this data directory does not contain that node's data"
+                    ));
+                }
+                if let Some(shard) = self.leaders.lock().missed() {
+                    return Err(format!("shard {shard} has no leader reachable from this node"));
+                }
+            }
+        }
+        if !self.database.projections().status().complete {
+            return Err("projections have not caught up yet".to_owned());
+        }
+        self.stalls.lock().stalled().map_or(Ok(()), Err)
+    }
+
+    fn lag(&self) -> Duration {
+        if let Some(replica) = self.database.replica() {
+            return replica.lag(self.database.projections()).time.unwrap_or(Duration::MAX);
+        }
+        self.measure_lag()
+    }
+}

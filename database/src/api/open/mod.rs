@@ -1,0 +1,555 @@
+//! Opens and closes a database: assembles its components, and starts and stops its background tasks.
+
+pub(crate) mod repair;
+mod upgrade_notices;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use parking_lot::{Mutex, RwLock};
+use rotabase_backup::Archive;
+use rotabase_engine::db::{Db, DiskReserve, StoreError};
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::feed::Feed;
+use rotabase_engine::log::{Identity, LogStore};
+use rotabase_engine::position::{Positions, SharedPositions};
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::catalog::{System, with_system_relations};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::{
+    Folded, ProjectionOptions, Projections, Retention, delete_projections,
+};
+use rotabase_raft::cluster::{BOOTSTRAP_NODE, Cluster};
+use rotabase_raft::router::Router;
+use rotabase_raft::{
+    DirectoryStore, Environment, Node, NodeConfig, NodeError, NodeType, schedule_node,
+};
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, oneshot, watch};
+use uuid::Uuid;
+
+use super::open::repair::{Corruption, repair};
+use crate::api::backup::promotion::{convert_with_archive, is_left_torn};
+use crate::state::env::are_on_one_disk;
+use crate::state::node::acknowledged::Acknowledged;
+use crate::state::node::channels::Channels;
+use crate::state::node::config::{DatabaseConfig, QUERIES_MAX};
+use crate::state::node::copy_progress::Progress;
+use crate::state::node::files;
+use crate::state::node::files::{
+    DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, db_options, make_directory, open_log,
+};
+use crate::state::node::handle::{Database, DatabaseState};
+use crate::state::node::leg_ids::unapplied::UnappliedLegIds;
+use crate::state::node::memory_guard::MemoryGuard;
+use crate::state::node::owner::{Owner, TemporaryDirectory};
+use crate::state::node::pending_catalog::{resolve_pending, schedule_resolve_pending};
+use crate::state::node::storage_failure::FailurePolicy;
+use crate::state::node::system::RunningSystem;
+use crate::state::node::template_cache::Templates;
+use crate::state::node::watch::Watcher;
+use crate::state::panics::panic_error;
+use crate::state::replica::Replica;
+use crate::state::roles::ObjectStore;
+use crate::state::sqlstate::utc;
+use crate::state::write_node::time_zones;
+use crate::state::write_node::time_zones::TimeZoneCopies;
+
+/// How often an offline check looks at the progress of the projections.
+const PROGRESS_POLL: Duration = Duration::from_millis(20);
+
+/// How long an offline check waits for projections that lack part of a transaction.
+const STALLED_MAX: Duration = Duration::from_secs(3);
+
+/// How often an open is retried after it has found corruption: once each for the log, the index and the projections.
+const REPAIRS_MAX: usize = 3;
+
+/// The opened components from which a [`Database`] is assembled.
+struct Parts {
+    reserve: Arc<DiskReserve>,
+    failures: FailurePolicy,
+    replica: Option<Arc<Replica>>,
+    membership: Option<Cluster>,
+    log: Arc<LogStore>,
+    archive: Option<Arc<Archive>>,
+    node: Node<Schedule>,
+}
+
+impl Database {
+    /// Opens the database in a directory, creating it if it does not exist.
+    pub async fn open(path: impl AsRef<Path>) -> Result<Self> {
+        Self::open_with(DatabaseConfig::new(path.as_ref())).await
+    }
+
+    /// Opens a database with a configuration.
+    pub async fn open_with(config: DatabaseConfig) -> Result<Self> {
+        Self::opening_embedded(config, None).await
+    }
+
+    /// Creates an empty database in the system's temporary directory, for example for a test. It is deleted when it
+    /// closes.
+    pub async fn temporary() -> Result<Self> {
+        let directory = TemporaryDirectory::create(DIRECTORY_MODE)?;
+        Self::opening_embedded(DatabaseConfig::new(&directory.0), Some(directory)).await
+    }
+
+    /// Opens a database on the current runtime, which must come from [`crate::state::node::new_runtime`]. A failed write to the log
+    /// aborts the process, and dropping the handle does not close the database.
+    #[doc(hidden)]
+    pub async fn open_for_server(config: DatabaseConfig) -> Result<Self> {
+        Self::open_for_statements(config, FailurePolicy::Abort).await
+    }
+
+    async fn open_for_statements(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
+        let database = Self::opening(config, failures).await?;
+        crate::transaction::leg_id_repair::start(&database).await;
+        Ok(database)
+    }
+
+    /// Opens a database on its own runtime.
+    #[inline(never)]
+    fn opening_embedded(
+        config: DatabaseConfig,
+        directory: Option<TemporaryDirectory>,
+    ) -> BoxFuture<'static, Result<Self>> {
+        Box::pin(async move {
+            let (sender, opened) = oneshot::channel();
+            let owner = Owner::start(directory, |close| Self::run_embedded(config, sender, close))?;
+            let database = opened.await.map_err(|_| panic_error())??;
+            Ok(Self { owner: Some(Arc::new(owner)), ..database })
+        })
+    }
+
+    /// Opens a database, sends it to `opened`, and closes it when `close` is set.
+    async fn run_embedded(
+        config: DatabaseConfig,
+        opened: oneshot::Sender<Result<Self>>,
+        mut close: watch::Receiver<bool>,
+    ) {
+        // Only an open that waits for other nodes is interrupted. Any other one completes, and then closes cleanly.
+        let may_wait = config.replica.is_some() || config.peer.is_some();
+        let result = tokio::select! {
+            result = Self::open_for_statements(config, FailurePolicy::poison()) => result,
+            _ = close.wait_for(|close| *close), if may_wait => return,
+        };
+        let _ = opened.send(result.clone());
+        if let Ok(database) = result {
+            let _ = close.wait_for(|close| *close).await;
+            database.close_directory().await;
+        }
+    }
+
+    /// Opens a database for an offline check, and waits until its projections have caught up with its log. Duplicate leg ids
+    /// of older releases are not repaired, so that they can be reported.
+    #[doc(hidden)]
+    pub async fn open_for_inspection(config: DatabaseConfig) -> Result<Self> {
+        let database = Self::opening(config, FailurePolicy::Abort).await?;
+        let (projections, applied) = (database.projections(), database.node().applied());
+        let (mut folded, mut stalled) = (Folded::default(), Duration::ZERO);
+        // Stop waiting if the projections stall. The log of a stopped member or replica may lack part of a transaction,
+        // and the projections can then never catch up.
+        while !projections.reached(&applied) && stalled < STALLED_MAX {
+            tokio::time::sleep(PROGRESS_POLL).await;
+            let status = projections.status();
+            if status.failure.is_some() {
+                break;
+            }
+            let is_stalled = status.open_transactions > 0 && status.folded == folded;
+            stalled = if is_stalled { stalled + PROGRESS_POLL } else { Duration::ZERO };
+            folded = status.folded;
+        }
+        Ok(database)
+    }
+
+    /// Boxes the future, like all futures that other crates await, so that those crates do not compile its body again.
+    #[inline(never)]
+    fn opening(
+        config: DatabaseConfig,
+        failures: FailurePolicy,
+    ) -> BoxFuture<'static, Result<Self>> {
+        Box::pin(Self::open_with_repair(config, failures))
+    }
+
+    /// Opens the database. Repairs corruption that is already recorded, or that the open itself finds.
+    async fn open_with_repair(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
+        crate::state::write_node::startup::check_config(&config)?;
+        make_directory(&config.path)?;
+        let mut repairs = 0;
+        repair(&config).await?;
+        loop {
+            let known = Corruption::of(&config.path);
+            let error = match Self::open_directory(config.clone(), failures.for_new_attempt()).await
+            {
+                Err(error) if repairs < REPAIRS_MAX => error,
+                opened => return opened,
+            };
+            if Corruption::of(&config.path) == known {
+                if repairs > 0 || !is_of_corrupt_log(&config, &error) {
+                    return Err(error);
+                }
+                crate::state::cluster::mark_for_repair(&config.path, &error.message)
+                    .map_err(|_| error)?;
+            }
+            repairs += 1;
+            super::open::repair::repair_after_failed_open(&config).await?;
+        }
+    }
+
+    async fn open_directory(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
+        super::open::upgrade_notices::announce(&config);
+        let reserve = files::reserve(&config)?;
+        let replica =
+            config.replica.clone().map(|options| Replica::new(options, Arc::clone(&config.clock)));
+        let (store, membership) = match &config.peer {
+            Some(peer) => {
+                let (store, membership) =
+                    crate::state::cluster::open(&config, &reserve, &failures, peer).await?;
+                (store, Some(membership))
+            }
+            None => (open_store(&config, &reserve, &failures).await?, None),
+        };
+        let log = Arc::clone(store.log_store());
+        let archive = match store.node_type()? {
+            NodeType::Full => crate::api::backup::archive::attach(&log, config.archive.as_ref())?,
+            NodeType::Write => None,
+        };
+        if is_only_copy(&config, membership.as_ref()) && is_left_torn(&store).await? {
+            tracing::warn!(
+                "an earlier recovery left torn transactions in the log; repeating the recovery"
+            );
+            if let Some(membership) = membership {
+                membership.close().await;
+                drop(membership);
+                super::open::repair::wait_for_system_shard(&config.path).await;
+            }
+            store.close();
+            drop((store, log, archive));
+            let (archive, clock) = (config.archive.as_ref(), Arc::clone(&config.clock));
+            convert_with_archive(&config.path, archive, clock, &*config.random).await?;
+            return Self::opening(config, failures).await;
+        }
+        let node = match open_node(&config, store, membership.as_ref()).await {
+            Ok(node) => node,
+            Err(error) => {
+                if let Some(membership) = &membership {
+                    // Release the peer port for the next attempt.
+                    membership.close().await;
+                }
+                return Err(error);
+            }
+        };
+        let database = Self::assemble(
+            config,
+            Parts { reserve, failures, replica, membership, log, archive, node },
+        )?;
+        database.begin().await?;
+        Ok(database)
+    }
+
+    /// Opens the projections and builds the state that sessions share.
+    fn assemble(config: DatabaseConfig, parts: Parts) -> Result<Self> {
+        let Parts { reserve, failures, replica, membership, log, archive, node } = parts;
+        let channels = Arc::<Channels>::default();
+        let options = || ProjectionOptions {
+            db: db_options(&config, &reserve, &failures),
+            retention: retention(&config),
+            past_bytes_max: config.past_bytes_max,
+            packed_bytes_max: config.packed_bytes_max(),
+            on_failure: failures.on_projection_failure(),
+            violations: Some(Arc::<Channels>::clone(&channels)),
+            clock: Some(Arc::clone(&config.clock)),
+        };
+        let path = config.path.join(PROJECTIONS_DIRECTORY);
+        let projections = match node.node_type() {
+            NodeType::Full => open_projections(&path, node.feed(), options)?,
+            NodeType::Write => Projections::absent(&path, node.shards())?,
+        };
+        let base =
+            with_system_relations(crate::statement::flight_series::all_relations(&projections));
+        let running = RunningSystem::new(config.clock.now_microseconds());
+        let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
+        let sessions = Arc::default();
+        let (guard, memory) = MemoryGuard::with_pool(config.memory_limit(), &sessions);
+        let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
+        let shared = DatabaseState {
+            _watcher: Watcher::start(&reserve, &config, guard)?,
+            runtime: Handle::current(),
+            failures,
+            time_zones: time_zones_before(&acknowledged, node.shards()),
+            time_zone_copies: TimeZoneCopies::default(),
+            acknowledged,
+            node,
+            cluster: log.identity().cluster,
+            backed_up: AtomicI64::new(0),
+            reporter: std::sync::OnceLock::new(),
+            objects: ObjectStore::open(&config.path)?.with_origins(&origins),
+            origins,
+            log,
+            archive,
+            replica,
+            membership,
+            following: Mutex::default(),
+            tasks: Mutex::default(),
+            stop: watch::Sender::new(false),
+            projections,
+            queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+            spill_reserve: are_on_one_disk(&std::env::temp_dir(), &config.path)
+                .then(|| Arc::clone(&reserve)),
+            reserve,
+            spill_directory: Arc::from(std::env::temp_dir()),
+            copies: Progress::default(),
+            sessions,
+            channels,
+            advisory: Arc::default(),
+            memory,
+            templates: Templates::default(),
+            unapplied_leg_ids: UnappliedLegIds::default(),
+            system: Arc::new(System::new(Arc::<RunningSystem>::clone(&running))),
+            running: Arc::clone(&running),
+            settling: AtomicBool::new(false),
+            catalog: RwLock::new(Arc::new(base.clone())),
+            base,
+            generation: AtomicU64::new(0),
+            private_generation: AtomicU64::new(1 << 63),
+            defaults: RwLock::new(Arc::new(config.session_defaults())),
+            defaults_revision: AtomicU64::new(0),
+            config,
+        };
+        let database = Self { shared: Arc::new(shared), owner: None };
+        running.attach(&database.shared);
+        database.refresh_catalog();
+        Ok(database)
+    }
+
+    /// Starts the background tasks. A single node also resolves the catalog changes that a crash left pending.
+    async fn begin(&self) -> Result<()> {
+        self.start_backup_tasks();
+        match (self.shared.membership.clone(), self.shared.replica.clone()) {
+            (Some(membership), _) => self.start_cluster_tasks(membership).await,
+            (None, Some(replica)) => {
+                let task = tokio::spawn(crate::state::replica::follow(self.clone(), replica));
+                *self.shared.following.lock() = Some(task);
+                Ok(())
+            }
+            (None, None) => resolve_pending(self, true).await,
+        }
+    }
+
+    /// Starts the tasks that record how current the local data is and that archive the log. They stop when the database
+    /// closes.
+    fn start_backup_tasks(&self) {
+        if self.is_write_node() {
+            return;
+        }
+        if self.shared.replica.is_some() || self.shared.membership.is_some() {
+            self.spawn_task(crate::state::node::completeness::note);
+        }
+        let archive = self.shared.archive.clone();
+        if let (Some(archive), Some(options)) = (archive, self.shared.config.archive.clone()) {
+            let log = Arc::clone(&self.shared.log);
+            self.spawn_task(|database, stop| {
+                crate::api::backup::archive::run(database, log, archive, options, stop)
+            });
+        }
+    }
+
+    /// Starts managing the shards together with the other members, and replicating roles and views.
+    async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
+        schedule_node::reconcile(&membership, &self.shared.node);
+        crate::state::cluster::publish_initial_catalog(self, &membership).await?;
+        crate::state::cluster::attach(self, &membership);
+        self.spawn_task(crate::state::cluster::publish_origins);
+        time_zones::start(self);
+        crate::transaction::idempotency::lookup::serve_write_nodes(self);
+        let following =
+            crate::state::cluster::follow(self.clone(), membership, self.shared.stop.subscribe());
+        *self.shared.following.lock() = Some(tokio::spawn(following));
+        if !self.shared.objects.current().pending.is_empty() {
+            schedule_resolve_pending(self);
+        }
+        Ok(())
+    }
+
+    /// Spawns a background task. [`Database::close`] signals the task through its argument and waits for it.
+    pub(crate) fn spawn_task<F>(&self, task: impl FnOnce(Self, watch::Receiver<bool>) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let task = task(self.without_owner(), self.shared.stop.subscribe());
+        let task = self.shared.runtime.spawn(task);
+        let mut tasks = self.shared.tasks.lock();
+        tasks.retain(|task| !task.is_finished());
+        tasks.push(task);
+    }
+
+    /// Cancels the statements of all connections, finishes in-flight writes, flushes cached data and closes the files.
+    ///
+    /// Connections then fail with SQLSTATE 57P01. The directory can be opened again as soon as no clone of this handle
+    /// and no session remains.
+    pub async fn close(self) {
+        match self.owner() {
+            Some(owner) => {
+                drop(self);
+                owner.close().await;
+            }
+            None => self.closing().await,
+        }
+    }
+
+    #[inline(never)]
+    fn closing(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.close_directory())
+    }
+
+    async fn close_directory(self) {
+        if let Some(replica) = self.replica() {
+            replica.stop();
+        }
+        if let Some(membership) = &self.shared.membership {
+            membership.transfer_leadership().await;
+        }
+        self.shared.stop.send_replace(true);
+        let following = self.shared.following.lock().take();
+        if let Some(following) = following {
+            // A panic in the task has already been reported.
+            let _ = following.await;
+        }
+        let tasks = std::mem::take(&mut *self.shared.tasks.lock());
+        for task in tasks {
+            let _ = task.await;
+        }
+        self.shared.node.shutdown().await;
+        if let Some(membership) = &self.shared.membership {
+            membership.close().await;
+        }
+        let projections = Arc::clone(&self.shared.projections);
+        // The final flush blocks.
+        let _ = tokio::task::spawn_blocking(move || projections.shutdown()).await;
+    }
+}
+
+/// Opens the Raft node as a single node, a cluster member or a read replica.
+async fn open_node(
+    config: &DatabaseConfig,
+    store: Arc<DirectoryStore>,
+    membership: Option<&Cluster>,
+) -> Result<Node<Schedule>> {
+    let (node_config, transport) = match membership {
+        Some(membership) => (membership.node_config(), membership.transport()),
+        None => {
+            let node_config = crate::state::cluster::alone(&store, &config.path)?;
+            let transport = Router::new().attach(node_config.node_address.id);
+            (node_config, transport)
+        }
+    };
+    let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
+    let environment = Environment { store, transport, clock, random };
+    let node_config = NodeConfig { clock_offset_max: config.clock_offset_max, ..node_config };
+    let node = schedule_node::open(node_config, environment, config.replica.is_some()).await;
+    let node = node.map_err(|error| match error {
+        NodeError::Store(error) => error.into(),
+        error => SqlError::new(SqlState::IO_ERROR, error.to_string()),
+    })?;
+    warn_of_times_ahead(config, &node);
+    Ok(node)
+}
+
+/// Returns whether this node is writable and no other member has its log.
+fn is_only_copy(config: &DatabaseConfig, membership: Option<&Cluster>) -> bool {
+    match membership {
+        Some(cluster) => {
+            cluster.node_address().id == BOOTSTRAP_NODE && cluster.state().members.len() == 1
+        }
+        None => config.replica.is_none() && !crate::state::cluster::is_member(&config.path),
+    }
+}
+
+/// Logs a warning if the log contains future timestamps, which means that the clock was or is wrong.
+fn warn_of_times_ahead(config: &DatabaseConfig, node: &Node<Schedule>) {
+    let (now, newest) = (config.clock.now_microseconds(), node.newest_time().microseconds());
+    if u128::try_from(newest.saturating_sub(now)).unwrap_or(0) > config.clock_offset_max.as_micros()
+    {
+        tracing::warn!(
+            clock = %utc(now),
+            newest = %utc(newest),
+            "the log contains changes with future timestamps: the system clock is wrong or was wrong earlier"
+        );
+    }
+}
+
+/// Returns whether an open failed because of corruption that other nodes may be able to repair.
+fn is_of_corrupt_log(config: &DatabaseConfig, error: &SqlError) -> bool {
+    error.state == SqlState::DATA_CORRUPTED && crate::state::cluster::has_repair_source(config)
+}
+
+/// Opens the projections. Corrupt ones are deleted and rebuilt from the log.
+fn open_projections(
+    path: &Path,
+    feed: Arc<dyn Feed>,
+    options: impl Fn() -> ProjectionOptions,
+) -> Result<Arc<Projections>> {
+    match Projections::open(path, Arc::clone(&feed), options()) {
+        Err(StoreError::Corrupted(what)) => {
+            tracing::warn!(
+                what,
+                "could not open the corrupt projections; rebuilding them from the log"
+            );
+            delete_projections(path)?;
+            Ok(Projections::open(path, feed, options())?)
+        }
+        opened => Ok(opened?),
+    }
+}
+
+/// Returns the initial record of acknowledged writes. A single node has all earlier ones in its log. A member may have
+/// acknowledged writes that have not reached its own disk. A replica acknowledges none.
+fn acknowledged_before(node: &Node<Schedule>, is_replica: bool, is_member: bool) -> Acknowledged {
+    let before = if is_replica { Positions::default() } else { node.applied() };
+    Acknowledged::new(node.shards(), &before, !is_member)
+}
+
+/// Returns the initial value of `DatabaseState::time_zones`: all acknowledged positions, because any earlier write may
+/// have changed an airport's time zone.
+fn time_zones_before(acknowledged: &Acknowledged, shards: u16) -> SharedPositions {
+    let positions = SharedPositions::start(shards);
+    positions.merge(&acknowledged.positions());
+    positions
+}
+
+/// Converts `history_retention` into the projections' retention policy.
+fn retention(config: &DatabaseConfig) -> Retention {
+    let microseconds = u64::try_from(config.history_retention.as_micros()).unwrap_or(u64::MAX);
+    let now = config.clock.now_microseconds();
+    let after = now.saturating_sub(i64::try_from(microseconds).unwrap_or(i64::MAX));
+    Retention { microseconds: Some(microseconds), after: Timestamp::from_microseconds(after) }
+}
+
+/// Opens the log of a single node or a replica, creating it if it does not exist.
+async fn open_store(
+    config: &DatabaseConfig,
+    reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
+) -> Result<Arc<DirectoryStore>> {
+    let path = config.path.join(LOG_DIRECTORY);
+    let create = match &config.replica {
+        _ if Db::exists(&path) => None,
+        // A replica's log takes the cluster ID and shard count of its upstream.
+        Some(options) => {
+            let hello = crate::state::replica::fetch_hello(options).await?;
+            crate::state::replica::seeding::begin(&config.path)?;
+            let cluster = hello.cluster.parse().map_err(|_| {
+                let message = format!("invalid cluster ID \"{}\"", hello.cluster);
+                SqlError::new(SqlState::DATA_CORRUPTED, message)
+            })?;
+            Some(Identity { cluster, shards: hello.shards })
+        }
+        None => {
+            let cluster = config.random.uuid_v7(config.clock.now_microseconds());
+            Some(Identity { cluster, shards: config.shards_of_new() })
+        }
+    };
+    open_log(config, reserve, failures, create)
+}

@@ -1,0 +1,244 @@
+//! BEGIN, COMMIT, ROLLBACK and savepoints, and the implicit transaction of statements that are sent together.
+//!
+//! This module also commits or rolls back the session's other transactional state: settings, cursors, notifications,
+//! catalog changes and locks.
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{Bound, TransactionModes, Utility};
+
+use crate::session::client::Session;
+use crate::state::session::api::Execution;
+use crate::state::session::open_transaction::{Modes, OpenTransaction, SavepointState};
+use crate::state::session::running;
+use crate::state::session::transaction::Status;
+use crate::transaction::idempotency::statements::{clear_if_spent, warn_if_unused};
+use crate::transaction::modes::{default_modes, set_modes, show_modes};
+use crate::transaction::store::store_transaction;
+
+impl Session {
+    /// Executes BEGIN or START TRANSACTION.
+    pub(crate) fn begin(&mut self, modes: TransactionModes) -> Result<()> {
+        if !self.access.transaction.is_idle() {
+            let message = "there is already a transaction in progress";
+            self.access.notices.warn(SqlState::ACTIVE_SQL_TRANSACTION, message);
+        } else if !self.access.transaction.make_explicit() {
+            self.open_transaction(default_modes(&self.access), false);
+        }
+        set_modes(&mut self.access, modes)
+    }
+
+    fn open_transaction(&mut self, modes: Modes, implicit: bool) {
+        self.access.settings.enter_transaction();
+        self.portals.begin_transaction();
+        let memory = &self.access.resources.memory_pool;
+        let txn = OpenTransaction::new(self.access.now(), modes, implicit, memory);
+        self.access.transaction.begin(txn);
+    }
+
+    /// Starts an implicit transaction if the statement needs one, for example because more statements follow in the
+    /// same query string or pipeline, or because it is SERIALIZABLE.
+    ///
+    /// An [`OpenTransaction`] is created only for a statement that accesses data. A preceding SET therefore does not prevent a
+    /// single write from being submitted directly.
+    pub(crate) fn begin_implicit(&mut self, bound: &Bound, in_sequence: bool) {
+        if self.access.transaction.open().is_some() {
+            return;
+        }
+        let is_transaction = in_sequence
+            || matches!(bound, Bound::Truncate(tables) if tables.deletes.len() > 1)
+            || self.access.names.are_changed()
+            || self.access.settings.is_serializable();
+        if is_transaction && needs_open_transaction(bound) {
+            self.open_transaction(default_modes(&self.access), true);
+        } else if in_sequence && sets_something(bound) {
+            self.access.settings.enter_transaction();
+        }
+    }
+
+    /// Commits the implicit transaction, if there is one.
+    pub(crate) async fn commit_implicit(&mut self) -> Result<()> {
+        if !self.access.transaction.is_idle() || !self.access.in_transaction() {
+            return Ok(());
+        }
+        if self.access.settings.has_local_idempotency_key() {
+            warn_if_unused(&mut self.access);
+        }
+        let statement = self.running.begin(self.access.settings.statement_timeout());
+        Box::pin(self.commit_open(&statement)).await
+    }
+
+    /// Rolls back the implicit transaction, if there is one.
+    pub(crate) fn drop_implicit(&mut self) {
+        if self.access.transaction.is_idle() && self.access.in_transaction() {
+            self.access.transaction.end();
+            self.transaction_ended(false);
+        }
+    }
+
+    /// Executes COMMIT or END.
+    pub(crate) async fn commit(
+        &mut self,
+        chain: bool,
+        statement: &running::Statement,
+    ) -> Result<Execution> {
+        match self.access.transaction.status() {
+            Status::Idle if chain => return Err(no_transaction_error("COMMIT AND CHAIN")),
+            Status::Idle => {
+                let message = "there is no transaction in progress";
+                self.access.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
+                if self.access.in_transaction() {
+                    self.commit_open(statement).await?;
+                }
+            }
+            Status::Failed => {
+                self.roll_back(chain)?;
+                return Ok(Execution::Done("ROLLBACK".to_owned()));
+            }
+            Status::Open => {
+                let modes = self.access.transaction.open().map(|txn| txn.modes);
+                self.commit_open(statement).await?;
+                self.chain(modes.filter(|_| chain));
+            }
+        }
+        Ok(Execution::Done("COMMIT".to_owned()))
+    }
+
+    /// Commits the open transaction. The transaction ends even if the commit fails.
+    async fn commit_open(&mut self, statement: &running::Statement) -> Result<()> {
+        let txn = self.access.transaction.end();
+        // Include the notifications of the transaction's last statement.
+        let result = match self.listening.take_requested() {
+            Ok(()) => store_transaction(&mut self.access, txn, statement).await,
+            Err(error) => Err(error),
+        };
+        self.transaction_ended(result.is_ok());
+        result
+    }
+
+    /// Commits or rolls back the session's transactional state and releases its locks.
+    fn transaction_ended(&mut self, committed: bool) {
+        self.access.forget_definitions();
+        self.access.settings.leave_transaction(committed);
+        self.access.key.transaction_writes = false;
+        clear_if_spent(&mut self.access);
+        self.portals.end_transaction(committed);
+        self.access.transaction.unlock_rows();
+        self.access.transaction.unlock_advisory();
+        self.entry.end_transaction(committed);
+        if committed {
+            self.listening.commit();
+        } else {
+            self.listening.roll_back();
+        }
+    }
+
+    /// Executes ROLLBACK or ABORT.
+    pub(crate) fn roll_back(&mut self, chain: bool) -> Result<()> {
+        if self.access.transaction.is_idle() {
+            if chain {
+                return Err(no_transaction_error("ROLLBACK AND CHAIN"));
+            }
+            let message = "there is no transaction in progress";
+            self.access.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
+            self.drop_implicit();
+            return Ok(());
+        }
+        let modes = self.access.transaction.end().map(|txn| txn.modes);
+        self.transaction_ended(false);
+        self.chain(modes.filter(|_| chain));
+        Ok(())
+    }
+
+    /// Implements AND CHAIN: starts a new transaction with the given modes, if any.
+    fn chain(&mut self, modes: Option<Modes>) {
+        if let Some(modes) = modes {
+            self.open_transaction(modes, false);
+            show_modes(&mut self.access);
+        }
+    }
+
+    fn explicit_transaction(&mut self, command: &str) -> Result<&mut OpenTransaction> {
+        let txn = self.access.transaction.open_mut().filter(|txn| !txn.implicit);
+        txn.ok_or_else(|| no_transaction_error(command))
+    }
+
+    /// Executes SAVEPOINT.
+    pub(crate) fn savepoint(&mut self, name: &str) -> Result<()> {
+        let before = SavepointState {
+            settings: self.access.settings.save(),
+            cursors: self.portals.opened(),
+            definitions: self.access.names.changes(),
+        };
+        self.explicit_transaction("SAVEPOINT")?.savepoint(name.to_owned(), before)?;
+        self.listening.savepoint(name.to_owned());
+        Ok(())
+    }
+
+    /// Executes RELEASE SAVEPOINT.
+    pub(crate) fn release(&mut self, name: &str) -> Result<()> {
+        if self.explicit_transaction("RELEASE SAVEPOINT")?.release(name) {
+            return Ok(());
+        }
+        Err(no_savepoint(name))
+    }
+
+    /// Executes ROLLBACK TO SAVEPOINT.
+    pub(crate) fn roll_back_to(&mut self, name: &str) -> Result<()> {
+        let txn = self.explicit_transaction("ROLLBACK TO SAVEPOINT")?;
+        let before = txn.roll_back_to(name).ok_or_else(|| no_savepoint(name))?;
+        if let Some(system) = self.access.names.undo_since(before.definitions)? {
+            self.access.settings.show_objects(system);
+        }
+        self.access.settings.restore(&before.settings);
+        self.portals.close_since(before.cursors);
+        self.listening.roll_back_to(name);
+        self.access.transaction.recover();
+        Ok(())
+    }
+}
+
+/// Returns whether a statement needs an [`OpenTransaction`] when it runs in an implicit transaction.
+fn needs_open_transaction(bound: &Bound) -> bool {
+    matches!(
+        bound,
+        Bound::Query(_)
+            | Bound::Insert(_)
+            | Bound::Update(_)
+            | Bound::Delete(_)
+            | Bound::CopyFrom(_)
+            | Bound::Execute(_)
+            | Bound::With(_)
+            | Bound::Truncate(_)
+            | Bound::Call(_)
+            | Bound::DeclareCursor(_)
+            | Bound::Utility(
+                Utility::Notify { .. }
+                    | Utility::Listen(_)
+                    | Utility::Unlisten(_)
+                    | Utility::SetTransaction(_)
+            )
+    )
+}
+
+/// Returns whether a statement changes settings or definitions, which must be rolled back if a later statement fails.
+fn sets_something(bound: &Bound) -> bool {
+    use Utility::{Reset, ResetAll, Set, SetSessionCharacteristics};
+    match bound {
+        Bound::CreateView(_) | Bound::Skipped(_) => true,
+        Bound::Utility(Set(_) | Reset(_) | ResetAll | SetSessionCharacteristics(_)) => true,
+        Bound::Utility(utility) => utility.writes(),
+        _ => false,
+    }
+}
+
+fn no_transaction_error(command: &str) -> SqlError {
+    let message = format!("{command} can only be used in transaction blocks");
+    SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+}
+
+fn no_savepoint(name: &str) -> SqlError {
+    SqlError::new(
+        SqlState::INVALID_SAVEPOINT_SPECIFICATION,
+        format!("savepoint \"{name}\" does not exist"),
+    )
+}

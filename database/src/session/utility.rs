@@ -1,0 +1,115 @@
+//! Dispatches utility statements: transaction control, settings, cursors, notifications, roles and views.
+
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
+use rotabase_queries::sql::{Discard, Utility};
+
+use crate::session::client::Session;
+use crate::state::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
+use crate::state::roles::Privilege;
+use crate::state::session::access::Access;
+use crate::state::session::api::Execution;
+use crate::state::session::portals::no_cursor;
+use crate::state::session::running;
+use crate::statement::utility::{define, settings};
+use crate::transaction::idempotency::statements::explain_failure;
+use crate::transaction::{check_deferred, follow_defaults, set_characteristics, set_transaction};
+
+impl Session {
+    /// Executes a statement that needs no plan.
+    pub(crate) async fn utility(
+        &mut self,
+        utility: &Utility,
+        statement: &running::Statement,
+    ) -> Result<Execution> {
+        let access = &mut self.access;
+        match utility {
+            Utility::Begin(modes, _) => self.begin(*modes)?,
+            Utility::Commit { chain } => return self.commit(*chain, statement).await,
+            Utility::Rollback { chain } => self.roll_back(*chain)?,
+            Utility::Savepoint(name) => self.savepoint(name)?,
+            Utility::Release(name) => self.release(name)?,
+            Utility::RollbackTo(name) => self.roll_back_to(name)?,
+            Utility::SetTransaction(modes) => set_transaction(access, *modes)?,
+            Utility::SetSessionCharacteristics(modes) => set_characteristics(access, *modes)?,
+            Utility::Set(set) => settings::set(access, set)?,
+            Utility::Reset(name) => {
+                access.settings.reset(name)?;
+                follow_defaults(access);
+            }
+            Utility::ResetAll => {
+                access.settings.reset_all()?;
+                follow_defaults(access);
+            }
+            Utility::Show(name) if name.eq_ignore_ascii_case(INSTANT_BARRIER) => {
+                return settings::show_instant_barrier(access, statement).await;
+            }
+            Utility::Show(name) if name.eq_ignore_ascii_case(BACKED_UP) => {
+                return settings::note_backup(access);
+            }
+            Utility::Show(name) if name.eq_ignore_ascii_case(BARRIER) => {
+                return settings::show_barrier(access, statement).await;
+            }
+            Utility::Show(name) => return settings::show(access, name),
+            Utility::ShowAll => return settings::show_all(access),
+            Utility::Discard(what) => self.discard(*what)?,
+            Utility::Fetch(fetch) => return self.fetch_rows(fetch).await,
+            Utility::Move(fetch) => return self.skip_rows(fetch).await,
+            Utility::Close(Some(name)) => {
+                if !self.portals.close(name) {
+                    return Err(no_cursor(name));
+                }
+            }
+            Utility::Close(None) => self.portals.clear(),
+            Utility::Deallocate(Some(name)) => {
+                self.statements.get(name)?;
+                self.statements.remove(name);
+            }
+            Utility::Deallocate(None) => self.statements.clear(),
+            Utility::Listen(channel) => {
+                // The violations channel reveals the rows of the view with the same name, so it requires the same
+                // privilege.
+                if channel == VIOLATIONS_CHANNEL {
+                    access.names.check_privilege(Privilege::Select, PUBLIC, VIOLATIONS_CHANNEL)?;
+                }
+                self.listening.listen(channel)?;
+            }
+            Utility::Unlisten(channel) => self.listening.unlisten(channel.as_deref())?,
+            Utility::Notify { channel, payload } => notify(access, channel, payload)?,
+            Utility::Nothing("SET CONSTRAINTS") => {
+                if let Err(error) = check_deferred(access, statement).await {
+                    return Err(explain_failure(access, error, statement).await);
+                }
+            }
+            Utility::Nothing(_) => {}
+            _ => {
+                define(access, utility)?;
+                self.log_definition(utility);
+            }
+        }
+        Ok(Execution::Done(utility.tag().to_owned()))
+    }
+
+    fn discard(&mut self, what: Discard) -> Result<()> {
+        if what != Discard::All {
+            return Ok(());
+        }
+        if !self.access.transaction.is_idle() || self.access.in_transaction() {
+            let message = "DISCARD ALL cannot run inside a transaction block";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        self.portals.clear();
+        self.statements.clear();
+        self.listening.unlisten(None)?;
+        self.access.transaction.unlock_all_advisory();
+        self.access.settings.reset("session_authorization")?;
+        self.access.settings.reset_all()?;
+        follow_defaults(&mut self.access);
+        Ok(())
+    }
+}
+
+fn notify(access: &Access, channel: &str, payload: &str) -> Result<()> {
+    access.settings.shared().notifications.request(channel, payload, || access.names.is_superuser())
+}

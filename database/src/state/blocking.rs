@@ -1,0 +1,37 @@
+//! Runs slow work on Tokio's blocking threads, and limits the number of concurrent queries.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::state::panics::panic_error;
+use crate::state::session::running;
+
+/// Runs `work` on a blocking thread and converts a panic into an error.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(result) => result,
+        Err(error) if error.is_panic() => Err(panic_error()),
+        Err(error) => Err(SqlError::internal(format!("statement worker thread failed: {error}"))),
+    }
+}
+
+/// Like [`blocking`], for a part of a running statement. A cancellation is reported with its reason.
+pub(crate) async fn blocking_for<T: Send + 'static>(
+    statement: &running::Statement,
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    blocking(statement.watched(work)).await.map_err(|error| statement.explain(error))
+}
+
+/// Waits for a permit to run a query. The wait can be cancelled.
+pub(crate) async fn permit(
+    permits: &Arc<Semaphore>,
+    statement: &running::Statement,
+) -> Result<OwnedSemaphorePermit> {
+    let permit = statement.wait(Arc::clone(permits).acquire_owned()).await?;
+    permit.map_err(|_| SqlError::new(SqlState::ADMIN_SHUTDOWN, "the server is shutting down"))
+}

@@ -1,0 +1,196 @@
+//! Repairs a corrupt log by rewriting it while the database is closed.
+//!
+//! ```text
+//! a read finds corruption ──▶ marker file DAMAGED ──▶ the node closes and reopens
+//!                                                         │
+//!        log ──copied, with entries from peers──▶ log.mended ──renamed──▶ log
+//! ```
+//!
+//! A member fetches unreadable entries from other members. A read replica truncates its log at the first unreadable
+//! entry and receives the rest through normal replication. A single node has no source to repair from.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+use rotabase_engine::db::{Db, DbOptions, StoreError};
+use rotabase_engine::log::LogRow;
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::repair::{EntrySource, RepairReport};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::cluster::RepairSource;
+
+use super::member::{is_member, others};
+use crate::state::node::{DatabaseConfig, LOG_DIRECTORY};
+
+/// The name of the marker file that describes the corruption. It stays in the data directory until the log is repaired.
+const MARKER_FILE: &str = "DAMAGED";
+
+/// The repair source of a read replica. It returns no entries, because replication later resends everything after the
+/// truncated log.
+struct Upstream;
+
+impl EntrySource for Upstream {
+    fn rows(&mut self, _: ShardId, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        Ok(Vec::new())
+    }
+}
+
+/// Returns whether the database is a replica or a cluster member, and so can fetch lost log entries from other nodes.
+pub(crate) fn has_repair_source(config: &DatabaseConfig) -> bool {
+    config.replica.is_some() || (config.peer.is_some() && is_member(&config.path))
+}
+
+/// Durably marks the log for repair at the next open. `what` describes the corruption.
+pub(crate) fn mark_for_repair(data: &Path, what: &str) -> io::Result<()> {
+    fs::write(data.join(MARKER_FILE), format!("{what}\n"))?;
+    sync(data)
+}
+
+/// Returns whether the log in the data directory is marked for repair.
+pub fn is_marked_for_repair(data: &Path) -> bool {
+    data.join(MARKER_FILE).exists()
+}
+
+/// The former name of [`is_marked_for_repair`].
+#[deprecated(note = "use `is_marked_for_repair`")]
+pub fn is_corrupt(data: &Path) -> bool {
+    is_marked_for_repair(data)
+}
+
+/// Removes the repair marker, if it exists.
+pub(crate) fn clear_repair_marker(data: &Path) -> Result<()> {
+    if !is_marked_for_repair(data) {
+        return Ok(());
+    }
+    fs::remove_file(data.join(MARKER_FILE))
+        .map_err(|error| failed("finish the repair of the log", &error))
+}
+
+/// Repairs the corrupt log of a database for which [`has_repair_source`] holds.
+pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
+    let end = || clear_repair_marker(&config.path);
+    let wanted = Arc::new(());
+    let Some(missing) = source(config, &wanted)? else {
+        // No peer can help. Opening the log reports the corruption to the caller.
+        return end();
+    };
+    if !is_marked_for_repair(&config.path) {
+        // Write the marker file first, so that the next start finishes the directory swap if a crash interrupts it.
+        let noted = mark_for_repair(&config.path, "a table file of the log is corrupt");
+        noted.map_err(|error| failed("begin the repair of the log", &error))?;
+    }
+    if config.replica.is_some() {
+        crate::state::replica::seeding::begin(&config.path)?;
+    }
+    let what = fs::read_to_string(config.path.join(MARKER_FILE)).unwrap_or_default();
+    tracing::warn!(what = what.trim(), "log is corrupt; repairing it from other nodes");
+    let directories = Directories::of(&config.path);
+    let report = if directories.finish_exchange()? {
+        None
+    } else {
+        Some(copy(&directories, missing).await?)
+    };
+    if report.is_some() {
+        directories.exchange()?;
+    }
+    end()?;
+    let RepairReport { copied, fetched } = report.unwrap_or_default();
+    tracing::warn!(copied, fetched, "log repaired: corrupt entries were fetched from other nodes");
+    Ok(())
+}
+
+/// Returns the source of the missing entries, or `None` if this node is the cluster's only member.
+fn source(
+    config: &DatabaseConfig,
+    wanted: &Arc<()>,
+) -> Result<Option<Box<dyn EntrySource + Send>>> {
+    let Some(peer) = config.peer.as_ref().filter(|_| config.replica.is_none()) else {
+        return Ok(Some(Box::new(Upstream)));
+    };
+    let (members, here) = others(&config.path)?;
+    let (security, wanted) = (Arc::clone(&peer.security), Arc::downgrade(wanted));
+    let members = RepairSource::new(members, here, security, wanted);
+    if members.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(members)))
+}
+
+async fn copy(
+    directories: &Directories,
+    mut missing: Box<dyn EntrySource + Send>,
+) -> Result<RepairReport> {
+    let (from, to) = (directories.log.clone(), directories.repaired.clone());
+    let copying = move || {
+        rotabase_engine::repair::repair_log(&from, &to, &DbOptions::default(), &mut *missing)
+    };
+    let copied = tokio::task::spawn_blocking(copying).await;
+    let copied = copied.map_err(|error| SqlError::internal(error.to_string()))?;
+    copied.map_err(|error| {
+        let error = SqlError::from(error);
+        let message = format!("could not repair the log: {}", error.message);
+        SqlError::new(error.state, message).with_detail(
+            "Remove the node from its cluster with `rotabase cluster remove`, empty its directory, and start it \
+             with --join. It then receives all data from the other nodes.",
+        )
+    })
+}
+
+/// The paths that a repair uses: the log, its repaired copy, and the temporary name of the corrupt log.
+struct Directories {
+    data: PathBuf,
+    log: PathBuf,
+    repaired: PathBuf,
+    corrupt: PathBuf,
+}
+
+impl Directories {
+    fn of(data: &Path) -> Self {
+        let at = |name: &str| data.join(name);
+        let (repaired, corrupt) = (at("log.mended"), at("log.damaged"));
+        Self { data: data.to_owned(), log: at(LOG_DIRECTORY), repaired, corrupt }
+    }
+
+    /// Completes a directory swap that a crash interrupted, and removes leftover directories. Returns whether the
+    /// repaired log is already in place.
+    fn finish_exchange(&self) -> Result<bool> {
+        let is_cut_short = !Db::exists(&self.log) && self.corrupt.exists();
+        if is_cut_short {
+            self.rename(&self.repaired, &self.log)?;
+        }
+        let is_repaired = self.corrupt.exists();
+        remove(&self.corrupt)?;
+        remove(&self.repaired)?;
+        Ok(is_repaired)
+    }
+
+    /// Replaces the log with its repaired copy.
+    fn exchange(&self) -> Result<()> {
+        self.rename(&self.log, &self.corrupt)?;
+        self.rename(&self.repaired, &self.log)?;
+        remove(&self.corrupt)
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> Result<()> {
+        let renamed = fs::rename(from, to).and_then(|()| sync(&self.data));
+        renamed.map_err(|error| failed(&format!("rename \"{}\"", from.display()), &error))
+    }
+}
+
+fn sync(directory: &Path) -> io::Result<()> {
+    fs::File::open(directory)?.sync_all()
+}
+
+fn remove(directory: &Path) -> Result<()> {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(failed(&format!("remove \"{}\"", directory.display()), &error))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+fn failed(what: &str, error: &io::Error) -> SqlError {
+    SqlError::new(SqlState::IO_ERROR, format!("could not {what}: {error}"))
+}

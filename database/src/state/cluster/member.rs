@@ -1,0 +1,270 @@
+//! Opens a data directory as a cluster member, bootstrapping or joining the cluster first if necessary.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::db::{Db, DbOptions, DiskReserve};
+use rotabase_engine::log::{Identity, LogOptions};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::cluster::{
+    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ask, ask_time,
+    join_as, known_members,
+};
+use rotabase_raft::config::Timing;
+use rotabase_raft::net::{self, Members, Network};
+use rotabase_raft::type_config::{NodeAddress, NodeId};
+use rotabase_raft::{DirectoryStore, NodeConfig, NodeType};
+use tokio::net::TcpListener;
+
+use super::options::PeerOptions;
+use crate::state::node::{DatabaseConfig, FailurePolicy, LOG_DIRECTORY, open_log};
+use crate::state::sqlstate::utc;
+
+/// The subdirectory of a data directory that stores the cluster state (the system shard).
+pub const CLUSTER_DIRECTORY: &str = "cluster";
+
+/// The delay before a failed join request is retried.
+const JOIN_PAUSE: Duration = Duration::from_millis(500);
+
+/// The size in bytes of each of the system shard's caches and its write buffer. The shard holds little data.
+const CONTROL_BYTES: usize = 2 << 20;
+
+/// Returns whether the data directory belongs to a cluster member.
+pub fn is_member(data: &Path) -> bool {
+    Db::exists(&data.join(CLUSTER_DIRECTORY))
+}
+
+/// Returns the configuration for opening a node without contacting any peers.
+pub(crate) fn alone(store: &DirectoryStore, data: &Path) -> Result<NodeConfig> {
+    let config = NodeConfig::default();
+    if !is_member(data) {
+        return Ok(config);
+    }
+    // A member opened offline is only inspected, and must not lead any shard.
+    let id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    Ok(NodeConfig {
+        node_address: NodeAddress { id, address: String::new() },
+        joins: true,
+        ..config
+    })
+}
+
+/// Opens the node's log and its cluster membership. Bootstraps or joins a cluster if the node is not yet a member.
+pub(crate) async fn open(
+    config: &DatabaseConfig,
+    reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
+    peer: &PeerOptions,
+) -> Result<(Arc<DirectoryStore>, Cluster)> {
+    if config.replica.is_some() {
+        let message = "a read replica cannot be a cluster member";
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+    }
+    let listener = TcpListener::bind(&peer.address).await.map_err(|error| {
+        let message = format!("could not listen on {}: {error}", peer.address);
+        SqlError::new(SqlState::IO_ERROR, message)
+    })?;
+    let address = advertised_address(&peer.address, &listener);
+    let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
+    let Admission { cluster, shards, node_id, members, level } = admission;
+    let control = open_control(&config.path, failures, cluster)?;
+    let identity = net::Identity { cluster, shards, node_id };
+    let network = Network::start(&identity, listener, Arc::clone(&peer.security));
+    network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
+    network.raise_level(level);
+    network.record_rollback_in(&control.shard_log()).map_err(SqlError::from)?;
+    network.set_disk_reserve(Arc::clone(reserve));
+    let options = ClusterOptions {
+        node_address: NodeAddress { id: node_id, address },
+        members: members.into_iter().collect(),
+        timing: Timing::RoundTrip(config.peer_round_trip_ms),
+        clock_offset_max: config.clock_offset_max,
+    };
+    let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
+    let cluster = Cluster::open(options, Arc::new(network), control, clock, random).await;
+    let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
+    if store.began_empty().map_err(SqlError::from)? {
+        // A node that began without events may be a member of another cluster that was started without its
+        // disk mounted. Watch for that cluster's attempts to reach it.
+        cluster.watch_foreign_claims().await;
+    }
+    Ok((store, cluster))
+}
+
+/// Returns the address to advertise to peers. Port 0 is replaced by the port that the OS assigned.
+fn advertised_address(address: &str, listener: &TcpListener) -> String {
+    match (address.rsplit_once(':'), listener.local_addr()) {
+        (Some((host, "0")), Ok(bound)) => format!("{host}:{}", bound.port()),
+        _ => address.to_owned(),
+    }
+}
+
+/// Opens or creates the log, and returns it with this node's identity in the cluster.
+async fn open_data(
+    config: &DatabaseConfig,
+    reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
+    peer: &PeerOptions,
+    address: &str,
+) -> Result<(Arc<DirectoryStore>, Admission)> {
+    let exists = Db::exists(&config.path.join(LOG_DIRECTORY));
+    if let (false, Some(seed)) = (exists, &peer.join) {
+        let admission = ask_to_join(config, peer, seed, address).await?;
+        let (cluster, shards) = (admission.cluster, admission.shards);
+        let store = open_log(config, reserve, failures, Some(Identity { cluster, shards }))?;
+        // Persist the node id, so that after a crash here the node keeps it instead of bootstrapping a new cluster.
+        store
+            .claim_as(admission.node_id, config.node_type.unwrap_or_default())
+            .await
+            .map_err(SqlError::from)?;
+        return Ok((store, admission));
+    }
+    let new = || {
+        let cluster = config.random.uuid_v7(config.clock.now_microseconds());
+        Identity { cluster, shards: config.shards_of_new() }
+    };
+    let store = open_log(config, reserve, failures, (!exists).then(new))?;
+    let node_id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    if exists && peer.join.is_some() && node_id == BOOTSTRAP_NODE && !is_member(&config.path) {
+        let data = config.path.display();
+        let message = format!("data directory \"{data}\" already contains a database");
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+            .with_hint("Use an empty data directory to join a cluster."));
+    }
+    // `rotabase init` and a start without a peer address leave log entries, but only events make a directory a database
+    // that is worth serving at another member's address.
+    let bootstraps = node_id == BOOTSTRAP_NODE && !is_member(&config.path);
+    if bootstraps && store.log_store().newest_event_time()?.is_none() {
+        store.record_bootstrap().await.map_err(SqlError::from)?;
+    }
+    let Identity { cluster, shards } = store.log_store().identity();
+    Ok((store, Admission { cluster, shards, node_id, members: Vec::new(), level: 0 }))
+}
+
+/// Requests admission from `seed`, retrying until it accepts or rejects this node.
+async fn ask_to_join(
+    config: &DatabaseConfig,
+    peer: &PeerOptions,
+    seed: &str,
+    address: &str,
+) -> Result<Admission> {
+    let token = config.random.next_u64();
+    let node_type = config.node_type.unwrap_or_default();
+    let mut may_join = false;
+    loop {
+        match ask_time(seed, &*peer.security).await {
+            Ok(there) => check_clock(config, seed, there)?,
+            // The join request below reports the connection error.
+            Err(error) => tracing::debug!(seed, %error, "could not read the seed node's clock"),
+        }
+        let asked = async {
+            if !may_join {
+                reject_member_address(peer, seed, address, node_type).await?;
+                may_join = true;
+            }
+            join_as(seed, &*peer.security, address.to_owned(), token, node_type).await
+        };
+        match asked.await {
+            Ok(admission) => {
+                let node = admission.node_id.0;
+                tracing::info!(node, seed, "admitted to the cluster");
+                return Ok(admission);
+            }
+            Err(error) if error.kind() == ErrorKind::Other => {
+                let message = format!("{seed} rejected this node's join request: {error}");
+                return Err(SqlError::new(SqlState::CANNOT_CONNECT_NOW, message));
+            }
+            Err(error) => tracing::info!(seed, %error, "could not send the join request"),
+        }
+        tokio::time::sleep(JOIN_PAUSE).await;
+    }
+}
+
+/// Fails if the local clock differs from the seed's by more than `clock_offset_max`, because this node would record
+/// wrong timestamps.
+fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Result<()> {
+    let (here, Some(there)) = (config.clock.now_microseconds(), there) else { return Ok(()) };
+    if u128::from(here.abs_diff(there)) <= config.clock_offset_max.as_micros() {
+        return Ok(());
+    }
+    let (here, there) = (utc(here), utc(there));
+    let seconds = config.clock_offset_max.as_secs();
+    Err(SqlError::new(
+        SqlState::CANNOT_CONNECT_NOW,
+        format!("cannot join the cluster: this node's clock reads {here}, but the clock of {seed} reads {there}"),
+    )
+    .with_hint(format!("Synchronize the clocks. They may differ by at most {seconds} seconds (clock_offset_max).")))
+}
+
+/// Fails if a member already has `address`. In that case this node is that member, but has lost its data directory.
+async fn reject_member_address(
+    peer: &PeerOptions,
+    seed: &str,
+    address: &str,
+    node_type: NodeType,
+) -> io::Result<()> {
+    let answer = ask(seed, &*peer.security, &AdminRequest::Status).await?;
+    let Ok(AdminResponse::Status(status)) = answer else { return Ok(()) };
+    let Some(member) = status.members.iter().find(|member| member.address == address) else {
+        return Ok(());
+    };
+    let node = member.node_id;
+    // The last full node cannot be removed until its replacement has joined, and any of several lost ones may be it.
+    let mut full_nodes = status.members.iter().filter(|it| it.node_type == NodeType::Full);
+    let are_full = node_type == NodeType::Full && member.node_type == NodeType::Full;
+    // Neither can a voter without which write nodes would delete their logs.
+    let has_write_nodes =
+        status.members.iter().any(|it| it.node_type == NodeType::Write && it.node_id != node);
+    let voters = status.members.iter().filter(|it| !it.draining).count();
+    let is_needed_voter =
+        has_write_nodes && !member.draining && voters <= status.placement.system.len();
+    if (are_full && full_nodes.all(|it| !it.connected)) || (is_needed_voter && !member.connected) {
+        tracing::warn!(
+            "replacing node {node}, which the cluster cannot spare; run `rotabase cluster remove {node} --peer {seed}` afterwards"
+        );
+        return Ok(());
+    }
+    Err(io::Error::other(format!(
+        "{address} is the address of node {node}, whose data is not in this directory. If its disk is not mounted, mount \
+         it. If it is lost, run `rotabase cluster remove {node} --peer {seed}` and start this node again"
+    )))
+}
+
+/// Returns the members that a stopped node last knew, and the node's own id.
+pub(super) fn others(data: &Path) -> Result<(Members, NodeId)> {
+    // The store is only read.
+    let store = open_control_as(data, &FailurePolicy::poison(), None)?;
+    let members = known_members(&store).map_err(SqlError::from)?;
+    let here = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    store.shard_log().shutdown();
+    Ok((members, here))
+}
+
+/// Opens the system shard's storage, creating it if necessary.
+fn open_control(
+    data: &Path,
+    failures: &FailurePolicy,
+    cluster: uuid::Uuid,
+) -> Result<Arc<DirectoryStore>> {
+    let is_new = !Db::exists(&data.join(CLUSTER_DIRECTORY));
+    open_control_as(data, failures, is_new.then_some(Identity { cluster, shards: 1 }))
+}
+
+fn open_control_as(
+    data: &Path,
+    failures: &FailurePolicy,
+    create: Option<Identity>,
+) -> Result<Arc<DirectoryStore>> {
+    let path = data.join(CLUSTER_DIRECTORY);
+    let db = DbOptions {
+        logs_warnings: failures.may_abort(),
+        cache_bytes: CONTROL_BYTES,
+        write_buffer_bytes: CONTROL_BYTES,
+        ..DbOptions::default()
+    };
+    let options = LogOptions { create, db, ..LogOptions::default() };
+    let store = DirectoryStore::open(&path, &options, failures.on_fatal())?;
+    Ok(store.with_aggregate_bytes(CONTROL_BYTES))
+}

@@ -1,0 +1,81 @@
+//! Periodically records the time up to which a node's log is complete. If the node becomes the only survivor, this time
+//! bounds the data loss.
+
+use std::path::Path;
+use std::time::Duration;
+
+use rotabase_engine::position::Positions;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use super::Database;
+
+const FILE_NAME: &str = "complete.json";
+
+/// The interval between updates of the file.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// A time up to which a node's log has every committed entry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CompletenessRecord {
+    /// Microseconds since 2000-01-01 UTC.
+    pub at: i64,
+    /// The committed positions at that time, as a position token.
+    positions: String,
+}
+
+impl CompletenessRecord {
+    /// Reads the record from a data directory. Returns `None` if it is missing or unreadable.
+    pub fn read(data: &Path) -> Option<Self> {
+        serde_json::from_slice(&std::fs::read(data.join(FILE_NAME)).ok()?).ok()
+    }
+
+    pub(crate) fn forget(data: &Path) {
+        // Ignore errors, because the record is only informational.
+        let _ = std::fs::remove_file(data.join(FILE_NAME));
+    }
+
+    /// Replaces the file atomically. No sync is needed: a crash leaves an older record, which is still true.
+    fn write(&self, data: &Path) -> std::io::Result<()> {
+        let next = data.join(format!("{FILE_NAME}.next"));
+        std::fs::write(&next, serde_json::to_vec(self)?)?;
+        std::fs::rename(next, data.join(FILE_NAME))
+    }
+}
+
+/// Updates the record until the node is closed. A single-node database needs none, because its log is always complete.
+pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
+    let mut ticks = tokio::time::interval(INTERVAL);
+    let mut noted = None;
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => {}
+            _ = stop.wait_for(|stop| *stop) => return,
+        }
+        let Some((at, positions)) = had(&database).await else { continue };
+        let complete = CompletenessRecord { at, positions: positions.to_string() };
+        if noted.as_ref() == Some(&complete) {
+            continue;
+        }
+        if let Err(error) = complete.write(&database.shared().config.path) {
+            tracing::debug!(%error, "could not record the log's completeness marker");
+        }
+        noted = Some(complete);
+    }
+}
+
+/// Returns a time and the positions committed by then, once the local log covers those positions.
+async fn had(database: &Database) -> Option<(i64, Positions)> {
+    if let Some(replica) = database.replica() {
+        return replica.heard();
+    }
+    let at = database.node().now_microseconds();
+    let positions = database.read_barrier().await.ok()?;
+    for _ in 0..20 {
+        if database.node().applied().covers(&positions) {
+            return Some((at, positions));
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    None
+}

@@ -1,0 +1,211 @@
+//! The options with which the server or an embedding program opens a database.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::db::{Disk, OPEN_FILES_DEFAULT};
+use rotabase_engine::env::{Clock, Random};
+use rotabase_queries::projection::PAST_BYTES_DEFAULT;
+use rotabase_raft::node::CLOCK_OFFSET_DEFAULT;
+use serde::{Deserialize, Serialize};
+
+use super::archive_options::ArchiveOptions;
+use crate::state::cluster::{NodeType, PeerOptions};
+use crate::state::env::{SystemClock, SystemRandom};
+use crate::state::replica::ReplicaOptions;
+
+/// The maximum number of queries that run concurrently on worker threads. Further queries wait. Queries that run
+/// directly on their connection's task do not count.
+pub const QUERIES_MAX: usize = 16;
+
+/// The maximum time that a command waits to be committed, unless `statement_timeout` is shorter.
+pub const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
+
+/// The name by which clients connect to the server's only database.
+pub const DATABASE_NAME: &str = "rotabase";
+
+/// The default databases of PostgreSQL, accepted as aliases because tools connect to them first.
+const DATABASE_ALIASES: [&str; 2] = ["postgres", "template1"];
+
+/// Returns whether `name` is the database's name or one of its aliases.
+pub fn is_database_name(name: &str) -> bool {
+    name == DATABASE_NAME || DATABASE_ALIASES.contains(&name)
+}
+
+/// The default for [`DatabaseConfig::history_retention`].
+pub const HISTORY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
+
+/// The default for [`DatabaseConfig::idempotency_key_retention`].
+const IDEMPOTENCY_KEY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
+
+/// The default shard count of a single-node database. With one shard, concurrent commands share one log entry
+/// (`docs/internals/decisions/0019-one-shard-for-one-node.md`).
+pub const SHARDS_OF_ONE_NODE: u16 = 1;
+
+/// The default shard count of a cluster, large enough to spread leadership evenly over several nodes.
+pub const SHARDS_OF_CLUSTER: u16 = 16;
+
+/// The consistency level of reads: which writes a SELECT is guaranteed to see.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Consistency {
+    /// Sees at least every write that was acknowledged to any session of this node.
+    #[default]
+    Session,
+    /// Sees the current state of the projections, without waiting.
+    Eventual,
+    /// Sees every write that any node acknowledged before the query began.
+    Strong,
+}
+
+impl Consistency {
+    /// Returns the level's name as a value of `rotabase.consistency`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Session => "session",
+            Self::Eventual => "eventual",
+            Self::Strong => "strong",
+        }
+    }
+}
+
+/// The initial settings and limits of sessions. They can be changed while the database is open.
+#[derive(Clone, Debug)]
+pub struct SessionDefaults {
+    /// The default of `rotabase.consistency`.
+    pub consistency: Consistency,
+    /// The defaults of other settings, as name and value pairs.
+    pub settings: Vec<(String, String)>,
+    /// The memory limit in bytes for one statement's sorts and hash tables.
+    pub work_bytes: usize,
+    /// The size limit in bytes for one statement's temporary files.
+    pub spill_bytes: u64,
+}
+
+impl SessionDefaults {
+    /// Returns the setting defaults, including `rotabase.consistency`, keyed by lowercase name.
+    pub(crate) fn by_name(&self) -> BTreeMap<String, String> {
+        let consistency = self.consistency.name().to_owned();
+        let settings =
+            self.settings.iter().map(|(name, value)| (name.to_lowercase(), value.clone()));
+        std::iter::once(("rotabase.consistency".to_owned(), consistency)).chain(settings).collect()
+    }
+}
+
+/// The configuration for opening a database.
+#[derive(Clone, Debug)]
+pub struct DatabaseConfig {
+    /// The data directory. It is created if it does not exist.
+    pub path: PathBuf,
+    /// The number of shards of a new database, 1 to 1024. Defaults to [`SHARDS_OF_CLUSTER`] if [`DatabaseConfig::peer`]
+    /// is set, and to [`SHARDS_OF_ONE_NODE`] otherwise.
+    pub shards: Option<u16>,
+    /// The memory budget in bytes for the storage engine's block caches and write buffers.
+    pub storage_cache_bytes: usize,
+    /// The maximum number of open files, for the log and for the projections each.
+    pub open_files_max: i32,
+    /// The memory in bytes that the process may use. Statements, cursors and transactions share half of it. With 0, the
+    /// default, it is the memory of the host or of the process's cgroup.
+    pub memory_limit_bytes: u64,
+    /// The size in bytes of the aggregate cache.
+    pub aggregate_cache_bytes: usize,
+    /// The memory limit in bytes for one statement's sorts and hash tables.
+    pub work_bytes: usize,
+    /// The size limit in bytes for one statement's temporary files.
+    pub spill_bytes: u64,
+    /// How long earlier row versions are kept, so that time travel queries need not replay the log.
+    pub history_retention: Duration,
+    /// How long after a change its idempotency key rejects another transaction. Defaults to 7 days.
+    pub idempotency_key_retention: Duration,
+    /// The disk space limit in bytes for the past snapshots that time travel queries build.
+    pub past_bytes_max: u64,
+    /// The disk space in bytes to keep free. Writes are rejected while less is free. Defaults to 1 GiB, or to 5% of the
+    /// disk if that is less.
+    pub disk_reserve: Option<u64>,
+    /// A custom source of free-space measurements. By default the file system is queried.
+    pub disk: Option<Arc<dyn Disk>>,
+    /// The maximum tolerated clock offset. A clock that is further off is treated as wrong.
+    pub clock_offset_max: Duration,
+    /// The longest round-trip time between cluster nodes, in milliseconds. Raft's timeouts scale with it.
+    pub peer_round_trip_ms: u16,
+    /// The default of `rotabase.consistency` for sessions.
+    pub consistency: Consistency,
+    /// The initial settings of every session, as name and value pairs.
+    pub session_defaults: Vec<(String, String)>,
+    /// The upstream nodes to replicate from, if this node is a read replica.
+    pub replica: Option<ReplicaOptions>,
+    /// The archive to which old log entries move. With `None`, the whole log stays on the local disk.
+    pub archive: Option<ArchiveOptions>,
+    /// The peer settings, if this node is a cluster member.
+    pub peer: Option<PeerOptions>,
+    /// The type with which a new node joins its cluster. `None` selects the recorded type of an existing node, and
+    /// [`NodeType::Full`] for a new one.
+    pub node_type: Option<NodeType>,
+    /// The wall clock.
+    pub clock: Arc<dyn Clock>,
+    /// The source of random numbers.
+    pub random: Arc<dyn Random>,
+}
+
+impl DatabaseConfig {
+    /// Returns the number of shards to use when creating the database.
+    pub(crate) fn shards_of_new(&self) -> u16 {
+        let default = if self.peer.is_some() { SHARDS_OF_CLUSTER } else { SHARDS_OF_ONE_NODE };
+        self.shards.unwrap_or(default)
+    }
+
+    /// Returns the memory limit of the packed legs: an eighth of the node's, and at least the default.
+    pub(crate) fn packed_bytes_max(&self) -> usize {
+        let share = usize::try_from(self.memory_limit() / 8).unwrap_or(usize::MAX);
+        share.max(rotabase_queries::projection::PACKED_BYTES_DEFAULT)
+    }
+
+    /// Returns the memory in bytes that the process may use.
+    pub(crate) fn memory_limit(&self) -> u64 {
+        match self.memory_limit_bytes {
+            0 => crate::state::node::host_memory::available_bytes(),
+            bytes => bytes,
+        }
+    }
+
+    /// Returns the session defaults that apply when the database is opened.
+    pub(crate) fn session_defaults(&self) -> SessionDefaults {
+        SessionDefaults {
+            consistency: self.consistency,
+            settings: self.session_defaults.clone(),
+            work_bytes: self.work_bytes,
+            spill_bytes: self.spill_bytes,
+        }
+    }
+
+    /// Returns the default configuration for the data directory `path`, with the system clock.
+    pub fn new(path: impl Into<PathBuf>) -> Self {
+        Self {
+            path: path.into(),
+            shards: None,
+            storage_cache_bytes: 128 << 20,
+            open_files_max: OPEN_FILES_DEFAULT,
+            memory_limit_bytes: 0,
+            aggregate_cache_bytes: 128 << 20,
+            work_bytes: 256 << 20,
+            spill_bytes: 16 << 30,
+            history_retention: HISTORY_RETENTION_DEFAULT,
+            idempotency_key_retention: IDEMPOTENCY_KEY_RETENTION_DEFAULT,
+            past_bytes_max: PAST_BYTES_DEFAULT,
+            disk_reserve: None,
+            disk: None,
+            clock_offset_max: CLOCK_OFFSET_DEFAULT,
+            peer_round_trip_ms: rotabase_raft::config::ROUND_TRIP_DEFAULT_MS,
+            consistency: Consistency::default(),
+            session_defaults: Vec::new(),
+            replica: None,
+            archive: None,
+            peer: None,
+            node_type: None,
+            clock: Arc::new(SystemClock),
+            random: Arc::new(SystemRandom::default()),
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! The layout of a data directory, and functions that create it and open its log.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
+use std::sync::Arc;
+
+use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, StoreError};
+use rotabase_engine::log::{Identity, LogOptions};
+use rotabase_engine::writer::OnFatal;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::DirectoryStore;
+
+use super::config::DatabaseConfig;
+use super::storage_failure::FailurePolicy;
+use crate::state::env::FileSystem;
+
+/// The subdirectory of a data directory that stores the log.
+pub const LOG_DIRECTORY: &str = "log";
+
+/// The permissions of a data directory: accessible only to its owner.
+pub const DIRECTORY_MODE: u32 = 0o700;
+
+/// The subdirectory of a data directory that stores the projections.
+pub const PROJECTIONS_DIRECTORY: &str = "projections";
+
+/// Creates a data directory if it does not exist. Only its owner gets access, because it contains password verifiers.
+pub fn make_directory(path: &Path) -> Result<()> {
+    let made = || {
+        if path.is_dir() {
+            return Ok(());
+        }
+        if let Some(parent) = path.parent() {
+            std::fs::create_dir_all(parent)?;
+        }
+        DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path)
+    };
+    made().map_err(|error| {
+        let message = format!("could not create directory \"{}\": {error}", path.display());
+        SqlError::new(SqlState::IO_ERROR, message)
+    })
+}
+
+/// Creates the free-space reserve for the data directory, which must already exist.
+pub(crate) fn reserve(config: &DatabaseConfig) -> Result<Arc<DiskReserve>> {
+    let own = || -> Arc<dyn Disk> { Arc::new(FileSystem::of(&config.path)) };
+    let disk = config.disk.clone().unwrap_or_else(own);
+    DiskReserve::new(disk, config.disk_reserve).map_err(|error| {
+        let directory = config.path.display();
+        SqlError::from_file_error(
+            &format!("could not determine the free disk space of \"{directory}\""),
+            &error,
+        )
+    })
+}
+
+/// Returns the RocksDB options for the log or the projections. Each gets half of `storage_cache_bytes`.
+pub(crate) fn db_options(
+    config: &DatabaseConfig,
+    reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
+) -> DbOptions {
+    DbOptions {
+        logs_warnings: failures.may_abort(),
+        reserve: Some(Arc::clone(reserve)),
+        cache_bytes: config.storage_cache_bytes / 4,
+        write_buffer_bytes: config.storage_cache_bytes / 4,
+        open_files_max: config.open_files_max,
+        ..DbOptions::default()
+    }
+}
+
+/// Opens the log, or creates it with the identity `create`.
+pub(crate) fn open_log(
+    config: &DatabaseConfig,
+    reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
+    create: Option<Identity>,
+) -> Result<Arc<DirectoryStore>> {
+    let path = config.path.join(LOG_DIRECTORY);
+    let options =
+        LogOptions { create, db: db_options(config, reserve, failures), ..LogOptions::default() };
+    let store = DirectoryStore::open(&path, &options, on_log_failure(&config.path, failures))?;
+    if options.create.is_none() {
+        crate::state::write_node::startup::check_recorded(config, &store)?;
+    }
+    Ok(store.with_aggregate_bytes(config.aggregate_cache_bytes))
+}
+
+/// Handles a failed write to the log. If a compaction has found a corrupt table file, RocksDB rejects writes without
+/// starting them, so the disk's state is known. A server then closes normally and repairs the file when it reopens.
+fn on_log_failure(data: &Path, failures: &FailurePolicy) -> OnFatal {
+    let (data, fail) = (data.to_owned(), failures.on_fatal());
+    let may_abort = failures.may_abort();
+    Box::new(move |error: &StoreError| {
+        let files = Db::corrupt_files(&data.join(LOG_DIRECTORY));
+        let is_repairable = matches!(error, StoreError::Corrupted(message)
+            if files.iter().any(|file| message.contains(&file.name)));
+        let is_marked = is_repairable
+            && crate::state::cluster::mark_for_repair(&data, &error.to_string()).is_ok();
+        if !(is_marked && may_abort) {
+            fail(error);
+        }
+    })
+}

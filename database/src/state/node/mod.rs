@@ -1,0 +1,37 @@
+//! The state that all sessions of one node share, behind the handle [`Database`].
+
+pub(crate) mod acknowledged;
+pub(crate) mod advisory_locks;
+pub(crate) mod archive_options;
+pub(crate) mod channels;
+pub(crate) mod completeness;
+pub(crate) mod config;
+pub(crate) mod copy_progress;
+pub(crate) mod files;
+pub(crate) mod handle;
+pub(crate) mod host_memory;
+pub(crate) mod leg_ids;
+pub(crate) mod memory_guard;
+pub(crate) mod owner;
+pub(crate) mod pending_catalog;
+pub(crate) mod positions;
+pub(crate) mod report;
+pub(crate) mod session_registry;
+pub(crate) mod storage;
+pub(crate) mod storage_failure;
+pub(crate) mod system;
+pub(crate) mod template_cache;
+pub(crate) mod watch;
+
+pub use config::{
+    COMMAND_DEADLINE, Consistency, DATABASE_NAME, DatabaseConfig, HISTORY_RETENTION_DEFAULT,
+    QUERIES_MAX, SHARDS_OF_CLUSTER, SHARDS_OF_ONE_NODE, SessionDefaults, is_database_name,
+};
+pub(crate) use files::open_log;
+pub use files::{DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, make_directory};
+pub use handle::Database;
+pub(crate) use handle::DatabaseState;
+pub(crate) use owner::Owner;
+pub use owner::new_runtime;
+pub(crate) use pending_catalog::schedule_resolve_pending;
+pub(crate) use storage_failure::FailurePolicy;

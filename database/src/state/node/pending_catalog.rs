@@ -1,0 +1,85 @@
+//! Resolves pending changes to roles and views whose sessions ended during COMMIT. A change is applied if its
+//! transaction is in the log, and discarded otherwise.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use rotabase_engine::position::Positions;
+use rotabase_queries::error::{Result, SqlError};
+use uuid::Uuid;
+
+use super::config::COMMAND_DEADLINE;
+use super::handle::Database;
+use crate::state::definitions::Pending;
+use crate::state::sqlstate;
+
+/// The age at which a pending change counts as abandoned. By then its transaction has either committed or never will.
+const SETTLED_AFTER: Duration = Duration::from_secs(60);
+
+/// Resolves the changes abandoned by sessions of other nodes or by a crash. `at_once` ignores their age, which is safe
+/// on a single node that has just opened and has no sessions.
+pub(crate) async fn resolve_pending(database: &Database, at_once: bool) -> Result<()> {
+    if database.is_write_node() {
+        // The search needs the logs of all shards, so a full node resolves the change.
+        return Ok(());
+    }
+    let shared = database.shared();
+    let oldest = shared.config.clock.now_microseconds()
+        - i64::try_from(SETTLED_AFTER.as_micros()).unwrap_or(i64::MAX);
+    let left = shared.objects.current().pending.clone();
+    for pending in left.iter().filter(|pending| at_once || pending.since <= oldest) {
+        let is_stored = is_stored(database, pending).await?;
+        tracing::warn!(
+            transaction = pending.transaction,
+            is_stored,
+            "resolved a pending change of roles and views"
+        );
+        shared.objects.conclude(pending, is_stored)?;
+        database.refresh_catalog();
+    }
+    Ok(())
+}
+
+/// Returns whether the pending change's transaction was committed, by searching the shards' logs.
+async fn is_stored(database: &Database, pending: &Pending) -> Result<bool> {
+    let barrier = database.node().read_barrier(COMMAND_DEADLINE).await;
+    let barrier = barrier.map_err(sqlstate::write_error)?;
+    let unreadable = |_| SqlError::internal("could not parse the position of a transaction");
+    let after: Positions = pending.after.parse().map_err(unreadable)?;
+    let transaction = Uuid::parse_str(&pending.transaction).ok();
+    let mut subscription = database.subscribe(&after);
+    loop {
+        let entries = subscription.read().await?;
+        let mut metadata = entries.iter().flat_map(|committed| &committed.entry.metadata);
+        if metadata.any(|metadata| metadata.transaction == transaction) {
+            return Ok(true);
+        }
+        if entries.is_empty() {
+            if subscription.positions().covers(&barrier) {
+                return Ok(false);
+            }
+            subscription.changed().await?;
+        }
+    }
+}
+
+/// Spawns a task that resolves pending changes once they count as abandoned, unless such a task is already running.
+pub(crate) fn schedule_resolve_pending(database: &Database) {
+    let shared = Arc::clone(database.shared());
+    if shared.settling.swap(true, Ordering::AcqRel) {
+        return;
+    }
+    drop(shared);
+    let runtime = database.shared().runtime.clone();
+    let database = database.without_owner();
+    runtime.spawn(async move {
+        while !database.shared().objects.current().pending.is_empty() {
+            tokio::time::sleep(SETTLED_AFTER).await;
+            if let Err(error) = resolve_pending(&database, false).await {
+                tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
+            }
+        }
+        database.shared().settling.store(false, Ordering::Release);
+    });
+}

@@ -1,0 +1,127 @@
+//! Converts log positions to the public form that clients see, and rejects positions from another history.
+//!
+//! [`rotabase_engine::timeline`] explains how a public position identifies its history.
+
+use std::sync::Arc;
+
+use rotabase_engine::feed::Feed;
+use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::timeline::{NEW_ENTRY_EVENTS_MAX, Timeline};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::subscription::PositionToken;
+
+use super::Database;
+
+/// The highest ordinal at which an event position beyond the local log is taken to be of the current timeline. A higher
+/// one probably belongs to another timeline.
+const PLAUSIBLE_ORDINAL_MAX: usize = 1 << 12;
+
+impl Database {
+    /// Converts internal positions to those of a position token. They differ only for log entries that were written
+    /// after a restore, promotion or recovery.
+    pub fn public_positions(&self, positions: &Positions) -> Positions {
+        let feed = self.node().feed();
+        let (mut public, mut current) = (Positions::default(), None);
+        for (shard, position) in positions.iter() {
+            let timeline = feed.timeline(shard, position.index()).or_else(|| {
+                let current = current.get_or_insert_with(|| self.current_timelines());
+                current.get(usize::from(shard.0)).copied()
+            });
+            public.advance(shard, timeline.unwrap_or_default().to_public(position));
+        }
+        public
+    }
+
+    /// Converts a client's token to internal positions. Fails with 55000 if it belongs to another history. The local log
+    /// must have reached the token.
+    pub(crate) async fn internal_token(&self, token: PositionToken) -> Result<PositionToken> {
+        let feed: Arc<dyn Feed> = self.node().feed();
+        let convert = move || token.try_map(|shard, at| internal_position(&*feed, shard, at));
+        // The check can read a log entry from disk or from the archive.
+        let converted = tokio::task::spawn_blocking(convert).await;
+        converted
+            .map_err(|error| SqlError::internal(format!("could not check a position: {error}")))?
+    }
+
+    /// Returns whether the log positions of a token are in the local log.
+    pub(crate) fn has_entries_at(&self, positions: &Positions) -> bool {
+        self.node().applied().covers(positions)
+    }
+
+    /// Fails with 55000 if a position is beyond the end of its shard's committed log. Contacts the leaders or the upstream.
+    pub(crate) async fn require_committed(&self, positions: &Positions) -> Result<()> {
+        let mut committed = self.read_barrier().await?;
+        committed.merge(&self.node().applied());
+        let beyond =
+            positions.iter().find(|(shard, at)| at.index() > committed.get(*shard).index());
+        beyond.map_or(Ok(()), |(shard, position)| {
+            Err(other_history(format!("Position {position} is beyond the log of shard {shard}.")))
+        })
+    }
+
+    /// Returns whether a position beyond the local log may belong to another history, and not to a recent write.
+    pub(crate) fn may_be_foreign(&self, positions: &Positions) -> bool {
+        let applied = self.node().applied();
+        let mut beyond =
+            positions.iter().filter(|(shard, at)| *at > applied.get(*shard)).peekable();
+        if beyond.peek().is_none() {
+            return false;
+        }
+        let (current, is_derived) = (self.current_timelines(), !self.origins().is_empty());
+        beyond.any(|(shard, position)| {
+            let timeline = current.get(usize::from(shard.0)).copied().unwrap_or_default();
+            match timeline.to_internal(position) {
+                None => true,
+                // A fork by a release without timelines kept the original one.
+                Some(_) if timeline == Timeline::ORIGINAL => is_derived,
+                Some(at) => {
+                    at != Position::end_of(at.index()) && at.ordinal() > PLAUSIBLE_ORDINAL_MAX
+                }
+            }
+        })
+    }
+
+    /// Returns the timeline of each shard's next entries.
+    fn current_timelines(&self) -> Vec<Timeline> {
+        self.node().status().iter().map(|shard| Timeline::of_term(shard.term)).collect()
+    }
+}
+
+/// Returns whether all positions are of the original timeline in both the token and the log, which needs no read.
+pub(crate) fn is_original(feed: &dyn Feed, positions: &Positions) -> bool {
+    positions.iter().all(|(shard, position)| {
+        feed.timeline(shard, position.index()) == Some(Timeline::ORIGINAL)
+            && (position.ordinal() < NEW_ENTRY_EVENTS_MAX
+                || position == Position::end_of(position.index()))
+    })
+}
+
+fn internal_position(feed: &dyn Feed, shard: ShardId, public: Position) -> Result<Position> {
+    let index = public.index();
+    if index == LogIndex(0) {
+        return Ok(Position::START);
+    }
+    let foreign = || {
+        other_history(format!(
+            "Position {public} of shard {shard} was issued after the two histories diverged."
+        ))
+    };
+    let timeline = feed.timeline(shard, index).ok_or_else(foreign)?;
+    let position = timeline.to_internal(public).ok_or_else(foreign)?;
+    let is_unambiguous = position == Position::end_of(index)
+        || position.ordinal() == 0
+        || public.ordinal() < NEW_ENTRY_EVENTS_MAX;
+    if is_unambiguous {
+        return Ok(position);
+    }
+    let events = feed.entry(shard, index)?.map_or(0, |committed| committed.entry.events.len());
+    if position.ordinal() < events { Ok(position) } else { Err(foreign()) }
+}
+
+fn other_history(detail: String) -> SqlError {
+    let message = "position belongs to another history of this database";
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(detail).with_hint(
+        "The database was probably restored, promoted or recovered. Discard the position and start from a snapshot, \
+         for example with SUBSCRIBE TO leg_changes WITH SNAPSHOT.",
+    )
+}

@@ -1,0 +1,231 @@
+//! The registry of open sessions, which backs `pg_stat_activity` and `rotabase.sessions`.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
+
+use parking_lot::{Mutex, MutexGuard};
+use rotabase_queries::catalog::{CursorRow, PreparedRow, SessionRow};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::Statement;
+
+use crate::state::session::redaction::without_password;
+use crate::state::session::running::{CancelSignal, CancelState};
+
+/// All open sessions of a node, keyed by a serial number.
+#[derive(Debug, Default)]
+pub(crate) struct Registry {
+    /// The numbers of opened sessions, committed transactions and rolled-back transactions, in this order.
+    pub(crate) counts: [AtomicU64; 3],
+    sessions: Mutex<(u64, BTreeMap<u64, Arc<SessionActivity>>)>,
+}
+
+/// The identity and current activity of one session. Times are microseconds since 2000-01-01 UTC, or 0 if unset.
+#[derive(Debug)]
+pub(crate) struct SessionActivity {
+    pid: i32,
+    user: String,
+    database: String,
+    peer: Option<SocketAddr>,
+    connected_at: i64,
+    pub(crate) application_name: Mutex<String>,
+    statement: Mutex<Option<Arc<Statement>>>,
+    active: AtomicU8,
+    status: AtomicU8,
+    transaction_start: AtomicI64,
+    query_start: AtomicI64,
+    state_change: AtomicI64,
+    running: Arc<CancelState>,
+    tls: bool,
+    /// The prepared statements and cursors that the session last published for the catalog views.
+    open: Mutex<OpenObjects>,
+}
+
+/// The prepared statements and the cursors of a session.
+#[derive(Debug, Default)]
+pub(crate) struct OpenObjects {
+    pub(crate) prepared: Vec<PreparedRow>,
+    pub(crate) cursors: Vec<CursorRow>,
+}
+
+/// A session's registration. Dropping it removes the session from the registry.
+#[derive(Debug)]
+pub(crate) struct SessionEntry {
+    registry: Arc<Registry>,
+    number: u64,
+    known: Arc<SessionActivity>,
+}
+
+/// The connection details with which a session registers.
+#[derive(Debug)]
+pub(crate) struct Identity {
+    pub(crate) pid: i32,
+    pub(crate) user: String,
+    /// The role's connection limit, or `None` if it is unlimited.
+    pub(crate) sessions_max: Option<u32>,
+    pub(crate) database: String,
+    pub(crate) peer: Option<SocketAddr>,
+    pub(crate) tls: bool,
+    pub(crate) application_name: String,
+}
+
+impl Registry {
+    /// Registers a session. Fails with 53300 if its role has reached its connection limit.
+    pub(crate) fn enter(
+        self: &Arc<Self>,
+        identity: Identity,
+        now: i64,
+        running: Arc<CancelState>,
+    ) -> Result<SessionEntry> {
+        let Identity { pid, user, sessions_max, database, peer, tls, application_name } = identity;
+        let known = Arc::new(SessionActivity {
+            pid,
+            user,
+            database,
+            peer,
+            connected_at: now,
+            application_name: Mutex::new(application_name),
+            statement: Mutex::new(None),
+            active: AtomicU8::new(0),
+            status: AtomicU8::new(b'I'),
+            transaction_start: AtomicI64::new(0),
+            query_start: AtomicI64::new(0),
+            state_change: AtomicI64::new(now),
+            running,
+            tls,
+            open: Mutex::default(),
+        });
+        let mut sessions = self.sessions.lock();
+        if let Some(most) = sessions_max {
+            let held = sessions.1.values().filter(|other| other.user == known.user).count();
+            if held >= usize::try_from(most).unwrap_or(usize::MAX) {
+                let message = format!("too many connections for role \"{}\"", known.user);
+                return Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message));
+            }
+        }
+        self.counts[0].fetch_add(1, Ordering::Relaxed);
+        sessions.0 += 1;
+        let number = sessions.0;
+        sessions.1.insert(number, Arc::clone(&known));
+        Ok(SessionEntry { registry: Arc::clone(self), number, known })
+    }
+
+    /// Allocates a process id for an embedded session. It is negative, so it cannot collide with that of a protocol
+    /// client.
+    pub(crate) fn embedded_pid(&self) -> i32 {
+        let mut sessions = self.sessions.lock();
+        sessions.0 += 1;
+        -i32::try_from(sessions.0 % (1 << 31)).unwrap_or(i32::MAX)
+    }
+
+    /// Returns a row for each session, oldest first.
+    pub(crate) fn rows(&self) -> Vec<SessionRow> {
+        let sessions: Vec<Arc<SessionActivity>> =
+            self.sessions.lock().1.values().cloned().collect();
+        sessions.iter().map(|known| known.row()).collect()
+    }
+
+    /// Calls `look` with the prepared statements and cursors that session `pid` has published.
+    pub(crate) fn open<T: Default>(&self, pid: i32, look: impl FnOnce(&OpenObjects) -> T) -> T {
+        let sessions = self.sessions.lock();
+        let known = sessions.1.values().find(|known| known.pid == pid);
+        known.map(|known| look(&known.open.lock())).unwrap_or_default()
+    }
+
+    /// Returns the signals of all running statements.
+    pub(crate) fn running_statements(&self) -> Vec<Arc<CancelSignal>> {
+        self.sessions.lock().1.values().filter_map(|known| known.running.current()).collect()
+    }
+
+    /// Cancels the running statement of session `pid`. Returns whether that session exists.
+    pub(crate) fn cancel(&self, pid: i32) -> bool {
+        let sessions = self.sessions.lock();
+        let known = sessions.1.values().find(|known| known.pid == pid);
+        known.map(|known| known.running.cancel()).is_some()
+    }
+}
+
+impl SessionEntry {
+    /// Records the start of a statement.
+    pub(crate) fn begin(&self, statement: &Arc<Statement>, now: i64) {
+        *self.known.statement.lock() = Some(Arc::clone(statement));
+        self.known.active.store(1, Ordering::Relaxed);
+        self.known.query_start.store(now, Ordering::Relaxed);
+        self.known.state_change.store(now, Ordering::Relaxed);
+    }
+
+    /// Records the end of a statement, with the transaction status (`I`, `T` or `E`) and the start time of the open
+    /// transaction, if any.
+    pub(crate) fn end(&self, status: u8, transaction: Option<i64>, now: i64) {
+        self.known.transaction_start.store(transaction.unwrap_or(0), Ordering::Relaxed);
+        self.known.active.store(0, Ordering::Relaxed);
+        self.known.status.store(status, Ordering::Relaxed);
+        self.known.state_change.store(now, Ordering::Relaxed);
+    }
+
+    /// Locks the session's published list of prepared statements and cursors.
+    pub(crate) fn open(&self) -> MutexGuard<'_, OpenObjects> {
+        self.known.open.lock()
+    }
+
+    /// Returns the text of the current statement with passwords redacted.
+    pub(crate) fn statement(&self) -> String {
+        self.known.statement_text()
+    }
+
+    /// Returns the session's row in `pg_stat_activity`.
+    pub(crate) fn row(&self) -> SessionRow {
+        self.known.row()
+    }
+
+    /// Counts a committed or rolled-back transaction.
+    pub(crate) fn end_transaction(&self, committed: bool) {
+        self.registry.counts[if committed { 1 } else { 2 }].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Updates the session's `application_name`.
+    pub(crate) fn rename(&self, application_name: &str) {
+        application_name.clone_into(&mut self.known.application_name.lock());
+    }
+}
+
+impl Drop for SessionEntry {
+    fn drop(&mut self) {
+        self.registry.sessions.lock().1.remove(&self.number);
+    }
+}
+
+impl SessionActivity {
+    fn statement_text(&self) -> String {
+        let statement = self.statement.lock().clone();
+        statement.map(|it| without_password(it.text()).into_owned()).unwrap_or_default()
+    }
+
+    fn row(&self) -> SessionRow {
+        let time = |at: &AtomicI64| Some(at.load(Ordering::Relaxed)).filter(|at| *at != 0);
+        let state = match (self.active.load(Ordering::Relaxed), self.status.load(Ordering::Relaxed))
+        {
+            (1, _) => "active",
+            (_, b'T') => "idle in transaction",
+            (_, b'E') => "idle in transaction (aborted)",
+            _ => "idle",
+        };
+        SessionRow {
+            pid: self.pid,
+            user: self.user.clone(),
+            database: self.database.clone(),
+            application_name: self.application_name.lock().clone(),
+            client_address: self.peer.map(|peer| peer.ip().to_string()),
+            client_port: self.peer.map(|peer| i32::from(peer.port())),
+            tls: self.tls,
+            state: state.to_owned(),
+            connected_at: self.connected_at,
+            transaction_start: time(&self.transaction_start)
+                .or_else(|| time(&self.query_start).filter(|_| state == "active")),
+            query_start: time(&self.query_start),
+            state_change: time(&self.state_change),
+            query: self.statement_text(),
+        }
+    }
+}

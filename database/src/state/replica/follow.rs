@@ -1,0 +1,277 @@
+//! The replication task of a read replica. It streams log entries from an upstream, and fails over to the next one when
+//! the connection breaks.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::log::LogRow;
+use rotabase_engine::position::{Positions, ShardId};
+use rotabase_queries::error::SqlError;
+
+use super::options::ReplicaOptions;
+use super::seeding;
+use super::status::Replica;
+use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
+use crate::state::node::Database;
+use crate::state::node::completeness::CompletenessRecord;
+
+/// The initial reconnect delay. It doubles after each failure.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+
+/// The maximum reconnect delay.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// The read timeout of the stream. A healthy upstream sends heartbeats far more often.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+const _: () = assert!(
+    HEARTBEAT_INTERVAL.as_millis() * 10 < READ_TIMEOUT.as_millis(),
+    "the read timeout must tolerate late heartbeats"
+);
+
+/// The reason why replication from an upstream ended.
+#[derive(Debug, thiserror::Error)]
+enum FollowError {
+    #[error(transparent)]
+    Upstream(#[from] UpstreamError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("upstream belongs to another cluster")]
+    OtherCluster,
+    #[error("could not apply the upstream's roles and views: {0}")]
+    Catalog(String),
+    #[error(
+        "upstream's log has diverged from this replica's ({0}), possibly after a restore from a backup; if the \
+         upstream is correct, restart the replica with an empty data directory"
+    )]
+    OtherHistory(String),
+}
+
+impl FollowError {
+    /// Converts an append error. Entries that are incompatible with the local log mean that the upstream's history has
+    /// diverged.
+    fn of_rows(error: StoreError) -> Self {
+        match error {
+            StoreError::Incompatible(reason) => Self::OtherHistory(reason),
+            error => Self::Store(error),
+        }
+    }
+}
+
+/// Replicates from the configured upstreams, one at a time, until the replica is stopped.
+pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
+    let mut stopped = replica.stop.subscribe();
+    tokio::select! {
+        () = follow_for_ever(&database, &replica) => {}
+        _ = stopped.wait_for(|stopped| *stopped) => {}
+    }
+}
+
+async fn follow_for_ever(database: &Database, replica: &Replica) {
+    let mut pause = PAUSE_MIN;
+    for (failed_before, node) in replica.options.nodes.iter().cycle().enumerate() {
+        let mut heard = false;
+        let Err(error) = follow_node(database, replica, node, &mut heard).await;
+        let was_connected = replica.upstreams.lock().connected.take().is_some();
+        if matches!(error, FollowError::OtherHistory(_)) {
+            tracing::error!(node, %error, "could not replicate from upstream");
+            replica.upstreams.lock().refused = Some(format!("{node}: {error}"));
+        } else if let FollowError::Upstream(error) = &error
+            && let Some(refusal) = error.write_node_refusal("follow")
+        {
+            tracing::error!(node, hint = refusal.hint, "{refusal}");
+        } else if was_connected {
+            tracing::warn!(node, %error, "lost the connection to the upstream");
+        } else {
+            tracing::info!(node, %error, "could not replicate from upstream");
+        }
+        if failed_before + 1 >= replica.options.nodes.len() {
+            serve_stored_data(database, replica);
+        }
+        if heard {
+            pause = PAUSE_MIN;
+        }
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(PAUSE_MAX);
+    }
+}
+
+/// Lets a replica that has not caught up serve the data of its previous run, once the projections have applied it.
+fn serve_stored_data(database: &Database, replica: &Replica) {
+    let data = &database.shared().config.path;
+    if replica.is_readable() || seeding::is_incomplete(data) {
+        return;
+    }
+    let projections = database.projections().status();
+    // Wait for the projections to catch up with the log, unless an incomplete transaction blocks them. The log may end
+    // in the middle of one, and only an upstream can supply the rest.
+    if !projections.complete
+        || (projections.lag_entries() > 0 && projections.open_transactions == 0)
+    {
+        return;
+    }
+    let newest = database.node().newest_time().microseconds();
+    if let Some(at) =
+        CompletenessRecord::read(data).map(|it| it.at).or((newest > 0).then_some(newest))
+    {
+        replica.upstreams.lock().freshness.restore(at);
+    }
+    tracing::warn!("no upstream is available; serving the stored data");
+    replica.serves_stored.send_replace(true);
+}
+
+async fn follow_node(
+    database: &Database,
+    replica: &Replica,
+    node: &str,
+    heard: &mut bool,
+) -> Result<std::convert::Infallible, FollowError> {
+    let upstream = Upstream::connect(node, &replica.options).await?;
+    let had = database.node().newest();
+    let mut entries = upstream.entries(&database.node().resume()).await?;
+    let begun = tokio::time::Instant::now();
+    let progress = || (database.node().newest(), replica.heard().map(|(at, _)| at));
+    let mut before = progress();
+    loop {
+        let mut rows = EntryBatch::default();
+        for message in entries.next(READ_TIMEOUT).await? {
+            match message {
+                Message::Row(shard, row) => {
+                    if rows.shard != shard {
+                        rows.store(database).await?;
+                    }
+                    rows.shard = shard;
+                    rows.rows.push(row);
+                }
+                Message::Hello(hello) => handle_hello(database, replica, node, hello)?,
+                Message::Catalog(catalog) => take_catalog(database, &catalog)?,
+                Message::Heartbeat(at, positions) => {
+                    rows.store(database).await?;
+                    if !positions.covers(&had) {
+                        // This upstream may lag slightly behind the previous one, so give it time to catch up.
+                        if begun.elapsed() > READ_TIMEOUT {
+                            return Err(FollowError::OtherHistory(
+                                "the upstream's log is shorter".to_owned(),
+                            ));
+                        }
+                        continue;
+                    }
+                    replica.upstreams.lock().refused = None;
+                    replica.upstreams.lock().freshness.record_heartbeat(at, positions.clone());
+                    if !std::mem::replace(heard, true) {
+                        await_catching_up(database, replica, &positions);
+                    }
+                    replica.upstreams.lock().freshness.settle(database.projections());
+                }
+            }
+        }
+        rows.store(database).await?;
+        let after = progress();
+        if after != before {
+            replica.upstreams.lock().updated_at = Some(Instant::now());
+            before = after;
+        }
+    }
+}
+
+/// The interval at which a full disk is checked for free space.
+const DISK_FULL_RETRY: Duration = Duration::from_millis(200);
+
+/// A batch of one shard's log entries that are appended together.
+#[derive(Default)]
+struct EntryBatch {
+    shard: ShardId,
+    rows: Vec<LogRow>,
+}
+
+impl EntryBatch {
+    async fn store(&mut self, database: &Database) -> Result<(), FollowError> {
+        while !self.rows.is_empty() && database.shared().reserve.is_half_used() {
+            // Waiting loses nothing: the upstream keeps the entries and pauses the stream.
+            tokio::time::sleep(DISK_FULL_RETRY).await;
+        }
+        let appended = database.node().append(self.shard, std::mem::take(&mut self.rows)).await;
+        appended.map_err(FollowError::of_rows)
+    }
+}
+
+/// Handles the stream's first message: checks the cluster ID and shard count, and records the upstream as connected.
+fn handle_hello(
+    database: &Database,
+    replica: &Replica,
+    node: &str,
+    hello: Hello,
+) -> Result<(), FollowError> {
+    if hello.cluster != database.cluster().to_string() || hello.shards != database.node().shards() {
+        return Err(FollowError::OtherCluster);
+    }
+    tracing::info!(node, writable = hello.writable, "replicating from the upstream node");
+    let mut upstreams = replica.upstreams.lock();
+    upstreams.connected = Some(node.to_owned());
+    upstreams.writer = if hello.writable { Some(node.to_owned()) } else { hello.writer };
+    Ok(())
+}
+
+fn take_catalog(database: &Database, catalog: &[u8]) -> Result<(), FollowError> {
+    let refused = |error: SqlError| FollowError::Catalog(error.message);
+    if database.shared().objects.replace(catalog).map_err(refused)? {
+        database.refresh_catalog();
+    }
+    Ok(())
+}
+
+/// Spawns a task that marks the replica as caught up once its projections reach `target`, the upstream's positions at
+/// connection time.
+fn await_catching_up(database: &Database, replica: &Replica, target: &Positions) {
+    if replica.has_caught_up() {
+        return;
+    }
+    let caught_up = replica.caught_up.clone();
+    let data = database.shared().config.path.clone();
+    let projections = Arc::clone(database.projections());
+    let (reached, waiting) = tokio::sync::oneshot::channel();
+    let ready = Box::new(move |result: Result<(), StoreError>| drop(reached.send(result)));
+    let Ok(registered) = projections.wait_for(target, ready) else { return };
+    tokio::spawn(async move {
+        let _registered = registered;
+        if matches!(waiting.await, Ok(Ok(()))) {
+            seeding::end(&data);
+            caught_up.send_replace(true);
+        }
+    });
+}
+
+/// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until
+/// one responds. Fails if all of them are write nodes.
+pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlError> {
+    let mut pause = PAUSE_MIN;
+    loop {
+        let mut refusals = Vec::new();
+        for node in &options.nodes {
+            match introduce_by(node, options).await {
+                Ok(hello) => return Ok(hello),
+                Err(error) => {
+                    tracing::info!(node, %error, "could not replicate from upstream");
+                    refusals.extend(error.write_node_refusal("follow"));
+                }
+            }
+        }
+        if refusals.len() == options.nodes.len()
+            && let Some(refusal) = refusals.pop()
+        {
+            return Err(refusal);
+        }
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(PAUSE_MAX);
+    }
+}
+
+async fn introduce_by(node: &str, options: &ReplicaOptions) -> Result<Hello, UpstreamError> {
+    let upstream = Upstream::connect(node, options).await?;
+    let mut entries = upstream.entries(&Positions::default()).await?;
+    match entries.next(READ_TIMEOUT).await?.into_iter().next() {
+        Some(Message::Hello(hello)) => Ok(hello),
+        _ => Err(UpstreamError::Malformed("hello")),
+    }
+}

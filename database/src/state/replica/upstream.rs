@@ -1,0 +1,304 @@
+//! The PostgreSQL client through which replicas and backups read another node's log.
+//!
+//! `COPY (SUBSCRIBE TO rotabase.entries)` returns log entries interleaved with control messages. Control messages have
+//! shard -1 and their own [`Kind`].
+
+use std::io;
+use std::pin::Pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::stream::ReadyChunks;
+use futures::{Stream as _, StreamExt as _};
+use rotabase_engine::log::{Leader, LogRow, RowKind};
+use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use rotabase_queries::error::{SqlError, SqlState};
+use serde::{Deserialize, Serialize};
+use tokio::net::TcpStream;
+use tokio_postgres::binary_copy::{BinaryCopyOutRow, BinaryCopyOutStream};
+use tokio_postgres::types::Type;
+use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+
+use super::options::ReplicaOptions;
+use crate::state::node::DATABASE_NAME;
+use crate::state::write_node::refusal::is_refusal;
+
+/// The interval at which an upstream sends heartbeats.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The setting for which `SHOW` returns positions that cover all acknowledged writes. Replicas query it on their
+/// upstream.
+pub(crate) const BARRIER: &str = "rotabase.barrier";
+
+/// Like [`BARRIER`], but covers every change with a timestamp up to now, acknowledged or not.
+pub(crate) const INSTANT_BARRIER: &str = "rotabase.instant_barrier";
+
+/// The setting that a backup queries with `SHOW` to notify the node that it has saved all entries so far.
+pub(crate) const BACKED_UP: &str = "rotabase.backed_up";
+
+/// The timeout for establishing a connection.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The port used for an address that specifies none.
+const PORT_DEFAULT: u16 = 7432;
+
+/// The maximum number of messages per batch. Each is at most as large as a log entry.
+const MESSAGES_AT_ONCE: usize = 64;
+
+/// The type of a row in the `rotabase.entries` stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// A log entry.
+    Row(RowKind),
+    /// The first row, which identifies the upstream ([`Hello`]).
+    Hello,
+    /// The complete set of roles and views.
+    Catalog,
+    /// The writable node's positions at a point in time ([`Heartbeat`]).
+    Heartbeat,
+}
+
+impl Kind {
+    /// Returns the code that represents this kind in the stream.
+    pub(crate) fn number(self) -> i32 {
+        match self {
+            Self::Row(RowKind::Blank) => 0,
+            Self::Row(RowKind::Events) => 1,
+            Self::Row(RowKind::Membership) => 2,
+            Self::Hello => 10,
+            Self::Catalog => 11,
+            Self::Heartbeat => 12,
+        }
+    }
+
+    fn of(number: i32) -> Option<Self> {
+        let rows = [RowKind::Blank, RowKind::Events, RowKind::Membership].map(Self::Row);
+        let kinds = rows.into_iter().chain([Self::Hello, Self::Catalog, Self::Heartbeat]);
+        kinds.into_iter().find(|kind| kind.number() == number)
+    }
+}
+
+/// The first message of a replication stream, which identifies the upstream.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Hello {
+    /// The cluster ID, a UUID in text form.
+    pub(crate) cluster: String,
+    /// The number of shards.
+    pub(crate) shards: u16,
+    /// The address of the writable node, if the sender is a replica and knows it.
+    pub(crate) writer: Option<String>,
+    /// Whether the sender accepts writes.
+    pub(crate) writable: bool,
+    /// The cluster IDs of the databases that this one was derived from, most recent first.
+    #[serde(default)]
+    pub(crate) origins: Vec<String>,
+}
+
+/// The writable node's log positions at a time on its own clock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Heartbeat {
+    /// Microseconds since 2000-01-01 UTC.
+    pub(crate) at: i64,
+    /// The positions, as text.
+    pub(crate) positions: String,
+}
+
+/// A decoded row of the replication stream.
+#[derive(Debug)]
+pub(crate) enum Message {
+    Row(ShardId, LogRow),
+    Hello(Hello),
+    Catalog(Bytes),
+    Heartbeat(i64, Positions),
+}
+
+/// A failure of the connection to an upstream.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum UpstreamError {
+    #[error("could not connect: {0}")]
+    Connect(#[from] io::Error),
+    #[error("TLS handshake failed: {0}")]
+    Secure(io::Error),
+    #[error("{}", reason_of(.0))]
+    Protocol(#[from] tokio_postgres::Error),
+    #[error("upstream did not respond in time")]
+    Late,
+    #[error("upstream sent an invalid {0} message")]
+    Malformed(&'static str),
+    #[error("upstream closed the subscription")]
+    Ended,
+}
+
+impl UpstreamError {
+    /// Returns the error to report if the upstream is a write node. `action` is the verb for the attempted use of it.
+    pub(crate) fn write_node_refusal(&self, action: &str) -> Option<SqlError> {
+        let Self::Protocol(error) = self else { return None };
+        let error = error.as_db_error().filter(|it| is_refusal(it.code().code(), it.message()))?;
+        let message = format!("could not {action} the node: {}", error.message());
+        let hint = error.hint().unwrap_or("Connect to a full node.");
+        Some(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint(hint))
+    }
+}
+
+/// Formats a client error as the server's SQLSTATE and message, or else as the transport error with its cause.
+fn reason_of(error: &tokio_postgres::Error) -> String {
+    match error.as_db_error() {
+        Some(error) => format!("{}: {}", error.code().code(), error.message()),
+        None => match std::error::Error::source(error) {
+            Some(source) => format!("{error}: {source}"),
+            None => error.to_string(),
+        },
+    }
+}
+
+/// A connection to a node.
+#[derive(Debug)]
+pub(crate) struct Upstream {
+    client: Client,
+    connection: tokio::task::JoinHandle<()>,
+}
+
+impl Drop for Upstream {
+    fn drop(&mut self) {
+        self.connection.abort();
+    }
+}
+
+impl Upstream {
+    /// Connects to a node.
+    pub(super) async fn connect(
+        node: &str,
+        options: &ReplicaOptions,
+    ) -> Result<Self, UpstreamError> {
+        let (host, port) = address(node);
+        let mut config = tokio_postgres::Config::new();
+        config.user(&options.user).dbname(DATABASE_NAME);
+        config.application_name("rotabase replica");
+        if let Some(password) = &options.password {
+            config.password(password);
+        }
+        let connecting = async {
+            let socket = TcpStream::connect((host, port)).await?;
+            socket.set_nodelay(true)?;
+            let secured = options.security.client(socket, node).await;
+            let connection = secured.map_err(UpstreamError::Secure)?;
+            // TLS, if any, has already been negotiated.
+            Ok::<_, UpstreamError>(config.connect_raw(connection, NoTls).await?)
+        };
+        let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+        let (client, connection) = connected.map_err(|_| UpstreamError::Late)??;
+        Ok(Self::of(client, connection))
+    }
+
+    /// Wraps an established client, and spawns the task that drives its connection.
+    pub(crate) fn of(
+        client: Client,
+        connection: impl Future<Output = Result<(), tokio_postgres::Error>> + Send + 'static,
+    ) -> Self {
+        let connection = tokio::spawn(async move {
+            // The client's pending requests report any connection error.
+            let _ = connection.await;
+        });
+        Self { client, connection }
+    }
+
+    /// Returns the client, for statements other than those of replication.
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Subscribes to the log entries after `positions`.
+    pub(crate) async fn entries(&self, positions: &Positions) -> Result<Entries, UpstreamError> {
+        let sql = format!(
+            "COPY (SUBSCRIBE TO rotabase.entries AFTER '{positions}') TO STDOUT (FORMAT binary)"
+        );
+        let types = [Type::INT4, Type::INT8, Type::INT4, Type::INT8, Type::INT8, Type::BYTEA];
+        let stream = BinaryCopyOutStream::new(self.client.copy_out(&sql).await?, &types);
+        Ok(Entries(Box::pin(stream.ready_chunks(MESSAGES_AT_ONCE))))
+    }
+
+    /// Queries the positions of a barrier. `name` is a setting such as [`BARRIER`].
+    pub(crate) async fn barrier(&self, name: &str) -> Result<Positions, UpstreamError> {
+        let answer = self.client.simple_query(&format!("SHOW {name}")).await?;
+        let text = answer.iter().find_map(|message| match message {
+            SimpleQueryMessage::Row(row) => row.get(0),
+            _ => None,
+        });
+        text.and_then(|text| text.parse().ok()).ok_or(UpstreamError::Malformed("position"))
+    }
+}
+
+/// The message stream of a subscription to `rotabase.entries`.
+pub(crate) struct Entries(Pin<Box<ReadyChunks<BinaryCopyOutStream>>>);
+
+impl Entries {
+    /// Returns the next batch of messages. Fails if none arrives within `timeout`.
+    pub(crate) async fn next(&mut self, timeout: Duration) -> Result<Vec<Message>, UpstreamError> {
+        debug_assert!(self.0.size_hint().1.is_none(), "the subscription stream ended unexpectedly");
+        let rows = tokio::time::timeout(timeout, self.0.next()).await;
+        let rows = rows.map_err(|_| UpstreamError::Late)?.ok_or(UpstreamError::Ended)?;
+        rows.into_iter().map(|row| message(&row?)).collect()
+    }
+}
+
+fn message(row: &BinaryCopyOutRow) -> Result<Message, UpstreamError> {
+    let malformed = || UpstreamError::Malformed("row");
+    let kind = Kind::of(row.try_get(2)?).ok_or_else(malformed)?;
+    let payload: &[u8] = row.try_get(5)?;
+    Ok(match kind {
+        Kind::Row(kind) => {
+            let shard = u16::try_from(row.try_get::<i32>(0)?).map_err(|_| malformed())?;
+            let index = u64::try_from(row.try_get::<i64>(1)?).map_err(|_| malformed())?;
+            let leader = Leader { term: bits(row.try_get(3)?), node: bits(row.try_get(4)?) };
+            let payload = Bytes::copy_from_slice(payload);
+            Message::Row(ShardId(shard), LogRow { index: LogIndex(index), leader, kind, payload })
+        }
+        Kind::Hello => Message::Hello(
+            serde_json::from_slice(payload).map_err(|_| UpstreamError::Malformed("hello"))?,
+        ),
+        Kind::Catalog => Message::Catalog(Bytes::copy_from_slice(payload)),
+        Kind::Heartbeat => {
+            let malformed = || UpstreamError::Malformed("heartbeat");
+            let heartbeat: Heartbeat = serde_json::from_slice(payload).map_err(|_| malformed())?;
+            let positions = heartbeat.positions.parse().map_err(|_| malformed())?;
+            Message::Heartbeat(heartbeat.at, positions)
+        }
+    })
+}
+
+/// Reinterprets a signed SQL `bigint` as the `u64` with the same bits.
+fn bits(number: i64) -> u64 {
+    u64::from_be_bytes(number.to_be_bytes())
+}
+
+/// Splits an address into host and port, using the default port if it has none.
+pub(super) fn address(node: &str) -> (&str, u16) {
+    let (host, port) = match node.rsplit_once(':') {
+        Some((host, port)) => match port.parse() {
+            Ok(port) => (host, port),
+            Err(_) => (node, PORT_DEFAULT),
+        },
+        None => (node, PORT_DEFAULT),
+    };
+    (host.trim_start_matches('[').trim_end_matches(']'), port)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_split_into_host_and_port() {
+        assert_eq!(address("10.0.0.1:7000"), ("10.0.0.1", 7000));
+        assert_eq!(address("primary"), ("primary", 7432));
+        assert_eq!(address("[::1]:7000"), ("::1", 7000));
+    }
+
+    #[test]
+    fn kind_codes_round_trip() {
+        for number in -1..20 {
+            assert!(Kind::of(number).is_none_or(|kind| kind.number() == number));
+        }
+        assert_eq!(Kind::of(12), Some(Kind::Heartbeat));
+    }
+}

@@ -1,0 +1,343 @@
+//! The persistent catalog of roles, grants and views, stored as one file in the data directory.
+//!
+//! It changes rarely and every statement reads it, so it is cached as an immutable value. A change writes a new file,
+//! syncs it, renames it into place, and then replaces the cached value.
+
+mod effects;
+mod membership;
+mod privileges;
+mod role;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+pub(crate) use effects::Effects;
+pub use membership::PUBLIC_ROLE;
+use parking_lot::{Mutex, RwLock};
+pub use role::{Attribute, Membership, Privilege, Role};
+use rotabase_queries::catalog::{View, ViewComments};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use serde::{Deserialize, Serialize};
+
+use crate::state::definitions::Pending;
+
+/// The name of the superuser role that every new database has.
+pub const BOOTSTRAP_ROLE: &str = "rotabase";
+
+/// The maximum combined number of roles and views in a database.
+pub const OBJECTS_MAX: usize = 10_000;
+
+/// The name of the catalog file in the data directory.
+pub(crate) const CATALOG_FILE: &str = "catalog.json";
+
+/// The permissions of the catalog file: accessible only to its owner.
+const FILE_MODE: u32 = 0o600;
+
+/// A snapshot of all roles and views, as stored in the catalog file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Objects {
+    /// The version of the file format.
+    version: u32,
+    /// Roles by name.
+    pub roles: BTreeMap<String, Role>,
+    /// Views by name.
+    #[serde(default)]
+    pub views: BTreeMap<String, StoredView>,
+    /// The prepared changes to roles and views of transactions that are still committing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) pending: Vec<Pending>,
+    /// The cluster IDs of the databases that this one was derived from. Only the log of the restored, promoted or
+    /// recovered node records them, so joining nodes and read replicas receive them with the catalog.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) origins: Vec<String>,
+}
+
+/// The stored definition of a user-defined view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredView {
+    /// The view's OID.
+    pub oid: u32,
+    /// The schema that contains the view.
+    pub schema: String,
+    /// The view's name.
+    pub name: String,
+    /// The explicit column names, if the definition has any.
+    pub columns: Vec<String>,
+    /// The SQL text of the view's query.
+    pub query: String,
+    /// The role that created it. The view's query runs with this role's privileges.
+    pub owner: String,
+    /// Whether readers need a grant on the view. False for views of earlier releases, which are also readable with
+    /// grants on their tables.
+    #[serde(default)]
+    pub requires_grant: bool,
+    /// The comment on the view.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comment: Option<String>,
+    /// The comments by column name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub column_comments: BTreeMap<String, String>,
+}
+
+impl StoredView {
+    /// Creates the stored form of a new view owned by `owner`. Its OID is not assigned yet.
+    pub fn of(view: &View, owner: &str) -> Self {
+        Self {
+            oid: 0,
+            schema: view.schema.clone(),
+            name: view.name.clone(),
+            columns: view.columns.clone(),
+            query: view.query.clone(),
+            owner: owner.to_owned(),
+            requires_grant: true,
+            comment: view.comments.view.clone(),
+            column_comments: view.comments.columns.clone(),
+        }
+    }
+
+    /// Converts the definition to the form that name resolution uses.
+    pub fn to_view(&self) -> View {
+        View {
+            oid: self.oid,
+            schema: self.schema.clone(),
+            name: self.name.clone(),
+            columns: self.columns.clone(),
+            query: self.query.clone(),
+            owner: self.owner.clone(),
+            built_in: None,
+            comments: ViewComments {
+                view: self.comment.clone(),
+                columns: self.column_comments.clone(),
+            },
+        }
+    }
+}
+
+/// The lowest OID of a user-defined view. Lower OIDs are reserved for built-in objects.
+const VIEW_OID_MIN: u32 = 100_000;
+
+impl Default for Objects {
+    fn default() -> Self {
+        let role = Role { login: true, superuser: true, ..Role::default() };
+        Self {
+            version: 1,
+            roles: BTreeMap::from([(BOOTSTRAP_ROLE.to_owned(), role)]),
+            views: BTreeMap::new(),
+            pending: Vec::new(),
+            origins: Vec::new(),
+        }
+    }
+}
+
+impl Objects {
+    /// Returns whether `user` has `privilege` on a table in schema `public`, directly, by inheritance or as a
+    /// superuser.
+    pub fn allows(&self, user: &str, privilege: Privilege, table: &str) -> bool {
+        let granted =
+            |role: &Role| role.grants.get(table).is_some_and(|it| it.contains(&privilege));
+        self.is_superuser(user) || self.privileged_as(user).any(granted)
+    }
+
+    /// Returns whether the role is a superuser.
+    pub fn is_superuser(&self, name: &str) -> bool {
+        self.roles.get(name).is_some_and(|role| role.superuser)
+    }
+
+    /// Returns an unused OID for a new view.
+    pub fn next_oid(&self) -> u32 {
+        self.views.values().map(|view| view.oid + 1).max().unwrap_or(VIEW_OID_MIN)
+    }
+
+    /// Fails with 54000 if there are more than [`OBJECTS_MAX`] roles and views.
+    pub(crate) fn check_count(&self) -> Result<()> {
+        if self.roles.len() + self.views.len() > OBJECTS_MAX {
+            let message = format!("a database can have at most {OBJECTS_MAX} roles and views");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        Ok(())
+    }
+
+    /// Puts the cluster IDs that the catalog lacks before its own `origins`. Returns whether it lacked any.
+    pub(crate) fn add_origins(&mut self, origins: &[String]) -> bool {
+        let missing: Vec<String> =
+            origins.iter().filter(|it| !self.origins.contains(it)).cloned().collect();
+        let is_changed = !missing.is_empty();
+        self.origins.splice(..0, missing);
+        is_changed
+    }
+
+    /// Returns the role `name` for modification, or error 42704 if it does not exist.
+    pub fn role_mut(&mut self, name: &str) -> Result<&mut Role> {
+        self.roles.get_mut(name).ok_or_else(|| no_role(name))
+    }
+}
+
+/// Returns PostgreSQL's error (42704) for a role that does not exist.
+pub fn no_role(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
+}
+
+/// Replicates the catalog to the other members of a cluster.
+pub(crate) trait Publisher: std::fmt::Debug + Send + Sync {
+    /// Returns the revision of the replicated catalog, and its content if one has been published.
+    fn newest(&self) -> (u64, Option<Bytes>);
+
+    /// Replaces the replicated catalog if it is still at `revision`. Blocks until the change is durable.
+    fn publish(&self, revision: u64, catalog: Bytes) -> Result<()>;
+}
+
+/// Stores the roles and views in the catalog file and caches them in memory.
+#[derive(Debug)]
+pub struct ObjectStore {
+    path: PathBuf,
+    current: RwLock<Arc<Objects>>,
+    /// Incremented whenever `current` is replaced.
+    revision: AtomicU64,
+    writing: Mutex<()>,
+    /// On a cluster member, replicates each change before it is written locally.
+    publisher: OnceLock<Arc<dyn Publisher>>,
+}
+
+impl ObjectStore {
+    /// Reads the catalog of a data directory. Without a catalog file, only the bootstrap role exists.
+    pub fn open(data: &Path) -> Result<Self> {
+        let path = data.join(CATALOG_FILE);
+        let objects = match std::fs::read(&path) {
+            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
+                SqlError::new(
+                    SqlState::DATA_CORRUPTED,
+                    format!("could not read \"{}\": {error}", path.display()),
+                )
+            })?,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Objects::default(),
+            Err(error) => return Err(io_error(&path, &error)),
+        };
+        Ok(Self {
+            path,
+            current: RwLock::new(Arc::new(objects)),
+            revision: AtomicU64::new(0),
+            writing: Mutex::new(()),
+            publisher: OnceLock::new(),
+        })
+    }
+
+    /// Adds the origins that the node's log records. The file gets them with the next change.
+    pub(crate) fn with_origins(mut self, origins: &[String]) -> Self {
+        Arc::make_mut(self.current.get_mut()).add_origins(origins);
+        self
+    }
+
+    /// Returns a snapshot of the current roles and views.
+    pub fn current(&self) -> Arc<Objects> {
+        Arc::clone(&self.current.read())
+    }
+
+    /// Returns a counter that changes whenever [`ObjectStore::current`] changes.
+    pub(crate) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::Acquire)
+    }
+
+    fn set_current(&self, objects: Objects) {
+        *self.current.write() = Arc::new(objects);
+        self.revision.fetch_add(1, Ordering::Release);
+    }
+
+    /// Applies `change` to the catalog, including its pending list, atomically. The change is durable on success.
+    pub(crate) fn rewrite(&self, change: impl FnOnce(&mut Objects) -> Result<()>) -> Result<()> {
+        let _writing = self.writing.lock();
+        let shared = self.publisher.get().map(|publisher| (publisher, publisher.newest()));
+        let mut objects = match &shared {
+            Some((_, (_, Some(catalog)))) => parse(catalog)?,
+            _ => Objects::clone(&self.current.read()),
+        };
+        change(&mut objects)?;
+        objects.check_count()?;
+        if let Some((publisher, (revision, _))) = shared {
+            let catalog = serde_json::to_vec(&objects);
+            let catalog = catalog.map_err(|error| SqlError::internal(error.to_string()))?;
+            publisher.publish(revision, catalog.into())?;
+        }
+        self.write(&objects).map_err(|error| io_error(&self.path, &error))?;
+        self.set_current(objects);
+        Ok(())
+    }
+
+    /// Routes later changes through `publisher`. Only the first call has an effect.
+    pub(crate) fn publish_through(&self, publisher: Arc<dyn Publisher>) {
+        let _ = self.publisher.set(publisher);
+    }
+
+    /// Replaces the catalog with a serialized one from another node. Returns whether it changed.
+    pub(crate) fn replace(&self, catalog: &[u8]) -> Result<bool> {
+        let _writing = self.writing.lock();
+        let objects = parse(catalog)?;
+        if objects == *self.current() {
+            return Ok(false);
+        }
+        self.write(&objects).map_err(|error| io_error(&self.path, &error))?;
+        self.set_current(objects);
+        Ok(true)
+    }
+
+    fn write(&self, objects: &Objects) -> std::io::Result<()> {
+        let temporary = self.path.with_extension("new");
+        // Restrict access, because the file contains password verifiers.
+        let mut file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(FILE_MODE)
+            .open(&temporary)?;
+        file.write_all(&serde_json::to_vec_pretty(objects)?)?;
+        file.sync_all()?;
+        std::fs::rename(&temporary, &self.path)?;
+        let directory = self.path.parent().unwrap_or(Path::new("."));
+        File::open(directory)?.sync_all()
+    }
+}
+
+/// Parses a serialized catalog.
+pub(crate) fn parse(catalog: &[u8]) -> Result<Objects> {
+    serde_json::from_slice(catalog).map_err(|error| {
+        let message = format!("could not read roles and views: {error}");
+        SqlError::new(SqlState::DATA_CORRUPTED, message)
+    })
+}
+
+fn io_error(path: &Path, error: &std::io::Error) -> SqlError {
+    SqlError::from_file_error(&format!("could not access \"{}\"", path.display()), error)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn catalog_changes_persist_across_reopen() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let store = ObjectStore::open(directory.path()).expect("new");
+        store
+            .change(|objects| {
+                let grants =
+                    BTreeMap::from([("legs".to_owned(), BTreeSet::from([Privilege::Select]))]);
+                objects
+                    .roles
+                    .insert("planner".to_owned(), Role { login: true, grants, ..Role::default() });
+                Ok(())
+            })
+            .expect("written");
+        let store = ObjectStore::open(directory.path()).expect("written before");
+        assert!(store.current().allows("planner", Privilege::Select, "legs"));
+        assert!(!store.current().allows("planner", Privilege::Insert, "legs"));
+        assert!(store.current().allows(BOOTSTRAP_ROLE, Privilege::Delete, "legs"));
+        assert!(store.change(|objects| objects.role_mut("nobody").map(|_| ())).is_err());
+    }
+}

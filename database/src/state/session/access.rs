@@ -1,0 +1,187 @@
+//! The part of a session that statements need in order to read and write the schedule.
+//!
+//! Each field manages its own state behind its own interface. Protocol-facing state (prepared statements, cursors and
+//! notification channels) stays in [`Session`](crate::session::Session).
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::env::Timestamp;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Resources;
+use rotabase_queries::exec::explain::Measured;
+use rotabase_raft::Feature;
+use uuid::Uuid;
+
+use super::catalog::SessionCatalog;
+use super::notices::Notices;
+use super::parts::StatementParts;
+use super::settings::SessionSettings;
+use super::transaction::Transaction;
+use super::visibility::Visibility;
+use crate::state::node::Database;
+use crate::state::roles::Objects;
+
+/// The session state that is passed to the code that executes statements.
+#[derive(Debug)]
+pub(crate) struct Access {
+    pub(crate) database: Database,
+    /// The memory, threads and temporary files available to statements.
+    pub(crate) resources: Arc<Resources>,
+    pub(crate) settings: SessionSettings,
+    pub(crate) notices: Notices,
+    /// The session's role and its view of the catalog.
+    pub(crate) names: SessionCatalog,
+    /// The writes that the session's reads must see.
+    pub(crate) visibility: Visibility,
+    /// The open transaction, with its uncommitted reads and writes.
+    pub(crate) transaction: Transaction,
+    /// State shared by the data-modifying parts of the running statement.
+    pub(crate) parts: StatementParts,
+    /// Receives the plan statistics of a write that runs under `EXPLAIN ANALYZE`.
+    pub(crate) measuring: Option<Measuring>,
+    /// The id and the timestamp of the change whose verdict is still to be reported.
+    pub(crate) stored: Option<(Uuid, Timestamp)>,
+    pub(crate) key: KeyProgress,
+    /// Whether the session has written a leg with seconds. A program that always does so gets only one warning.
+    pub(crate) has_written_seconds: bool,
+}
+
+/// The state with which [`crate::transaction::idempotency::statements`] applies the session's idempotency key.
+#[derive(Debug, Default)]
+pub(crate) struct KeyProgress {
+    /// The kind of the running statement, if it writes.
+    pub(crate) running: Option<RunningWrite>,
+    /// Whether the open transaction has run a statement that may write events.
+    pub(crate) transaction_writes: bool,
+    /// Whether the current transaction has committed the key, or has failed as a duplicate.
+    pub(crate) is_spent: bool,
+}
+
+/// The kinds of statements whose result can depend on an earlier attempt of their transaction.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RunningWrite {
+    /// A statement that may write events.
+    Events,
+    /// A change of roles, grants or views in a transaction, which may write events later.
+    Catalog,
+}
+
+/// A shared slot for the execution statistics of a plan.
+pub(crate) type Measuring = Arc<Mutex<Option<Measured>>>;
+
+impl Access {
+    /// Returns the wall-clock time in microseconds since 2000-01-01 UTC.
+    pub(crate) fn now(&self) -> i64 {
+        self.database.shared().config.clock.now_microseconds()
+    }
+
+    /// Returns the start time of the open transaction, or the current time if there is none.
+    pub(crate) fn transaction_time(&self) -> i64 {
+        self.transaction.open().map_or_else(|| self.now(), |txn| txn.started)
+    }
+
+    /// Sets `rotabase.position` to the token that covers this session's writes and its `rotabase.read_after`.
+    pub(crate) fn refresh_position(&mut self) {
+        let mut position = self.database.public_positions(self.visibility.written());
+        if let Some(read_after) = self.settings.read_after() {
+            position.merge(read_after);
+        }
+        self.settings.set_fixed("rotabase.position", position.to_string());
+    }
+
+    /// Returns whether an explicit or implicit transaction is open.
+    pub(crate) fn in_transaction(&self) -> bool {
+        self.transaction.open().is_some() || self.settings.in_transaction()
+    }
+
+    /// Takes the id and timestamp of the change whose verdict is still to be reported.
+    pub(crate) fn take_stored(&mut self) -> Option<(Uuid, Timestamp)> {
+        self.stored.take()
+    }
+
+    /// Returns the metadata to store with the session's events: user, application, correlation id, note and key.
+    pub(crate) fn metadata(&self) -> Metadata {
+        let settings = self.settings.shared();
+        // Values that the statement itself sets with `set_config` already apply to its events.
+        let requested = |name: &str| settings.requested.value(name);
+        let application = requested("application_name");
+        let correlation = requested("rotabase.correlation_id").filter(|it| !it.is_empty());
+        Metadata {
+            user: self.names.user().to_owned(),
+            application: application.unwrap_or_else(|| settings.application_name.clone()),
+            correlation: correlation.or_else(|| self.settings.correlation().map(str::to_owned)),
+            transaction: self.transaction.name(),
+            note: self.note().filter(|_| self.cluster_supports_planning()),
+            undoes: Box::default(),
+            idempotency_key: self.settings.idempotency_key(),
+        }
+    }
+
+    /// Returns `rotabase.note`, including a value that the running statement has set.
+    pub(crate) fn note(&self) -> Option<String> {
+        let requested = self.settings.shared().requested.value("rotabase.note");
+        requested.filter(|it| !it.is_empty()).or_else(|| self.settings.note().map(str::to_owned))
+    }
+
+    /// Returns whether every node of the cluster can read the data of the planning features: notes, undo records, time
+    /// zones and airplanes with several rotations.
+    pub(crate) fn cluster_supports_planning(&self) -> bool {
+        self.database.node().supports(Feature::Planning)
+    }
+
+    /// Fails with 55000 during a rolling upgrade while some node cannot read the data of the planning feature named by
+    /// `what`.
+    pub(crate) fn require_planning(&self, what: &str) -> Result<()> {
+        self.require(Feature::Planning, what)
+    }
+
+    /// Fails with 55000 during a rolling upgrade while some node lacks `feature`, which `what` needs.
+    pub(crate) fn require(&self, feature: Feature, what: &str) -> Result<()> {
+        if self.database.node().supports(feature) {
+            return Ok(());
+        }
+        let message = format!("{what} requires a newer version on all nodes of the cluster");
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+            .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."))
+    }
+
+    /// Switches privilege checks to the role that the settings currently select.
+    pub(crate) fn follow_role(&mut self) {
+        let (user, session_user) = self.settings.identity();
+        if self.names.act_as(user, session_user) {
+            self.show_role();
+        }
+    }
+
+    /// Updates the `is_superuser` setting from the current role.
+    pub(crate) fn show_role(&mut self) {
+        let is_superuser = if self.names.is_superuser() { "on" } else { "off" };
+        self.settings.set_fixed("is_superuser", is_superuser.to_owned());
+    }
+
+    /// Changes roles, grants or views. In a transaction the change is deferred until commit; otherwise it is stored
+    /// immediately.
+    pub(crate) fn define(
+        &mut self,
+        change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
+    ) -> Result<()> {
+        if self.settings.in_transaction() {
+            let system = self.names.change(change)?;
+            self.settings.show_objects(system);
+            return Ok(());
+        }
+        self.database.shared().objects.change(change)?;
+        self.database.refresh_catalog();
+        Ok(())
+    }
+
+    /// Discards the transaction's changes to roles, grants and views, so that the session sees the committed ones
+    /// again.
+    pub(crate) fn forget_definitions(&mut self) {
+        if let Some(system) = self.names.forget_changes() {
+            self.settings.show_objects(system);
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! A session's role and its view of the catalog: roles, grants, views and tables.
+//!
+//! The session sees its transaction's changes to the catalog immediately. Other sessions see them after the commit.
+
+use std::fmt;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rotabase_queries::catalog::{Catalog, PUBLIC, System};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::RequiredPrivileges;
+use rotabase_queries::tables::Target;
+
+use super::settings::is_for_superusers;
+use crate::state::node::Database;
+use crate::state::roles::{Attribute, Effects, Objects, PUBLIC_ROLE, Privilege, Role};
+
+/// The maximum number of changes to roles and views in one transaction.
+const CHANGES_MAX: usize = 1000;
+
+/// A change to roles, grants or views. It is applied again at commit, so that concurrent changes by other sessions are
+/// preserved.
+type CatalogChange = Arc<dyn Fn(&mut Objects) -> Result<()> + Send + Sync>;
+
+/// The catalog as a session sees it, and the privilege checks for its role.
+#[derive(Debug)]
+pub(crate) struct SessionCatalog {
+    database: Database,
+    /// The current role, whose privileges are checked. Empty until [`SessionCatalog::act_as`] is first called.
+    user: String,
+    session_user: String,
+    /// The role that logged in.
+    authenticated: String,
+    /// Whether the connection may open the replication stream.
+    may_follow: bool,
+    /// A catalog revision, and whether the current role is a superuser at that revision.
+    superuser: Mutex<Option<(u64, bool)>>,
+    /// The transaction's uncommitted catalog changes.
+    changed: Option<CatalogChanges>,
+}
+
+/// A transaction's uncommitted changes to roles and views, and the private catalog that results from them.
+#[derive(Clone)]
+pub(crate) struct CatalogChanges {
+    changes: Vec<CatalogChange>,
+    objects: Arc<Objects>,
+    catalog: Arc<Catalog>,
+    generation: u64,
+}
+
+impl CatalogChanges {
+    /// Replays the changes on `objects`, which other sessions may have modified in the meantime.
+    pub(crate) fn apply(&self, objects: &mut Objects) -> Result<()> {
+        self.changes.iter().try_for_each(|change| change(objects))
+    }
+}
+
+impl fmt::Debug for CatalogChanges {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CatalogChanges")
+            .field("changes", &self.changes.len())
+            .finish_non_exhaustive()
+    }
+}
+
+impl SessionCatalog {
+    /// Creates a view of the committed catalog for the authenticated role `user`.
+    pub(crate) fn new(database: Database, user: String, may_follow: bool) -> Self {
+        Self {
+            database,
+            user: String::new(),
+            session_user: String::new(),
+            authenticated: user,
+            may_follow,
+            superuser: Mutex::default(),
+            changed: None,
+        }
+    }
+
+    /// Returns the current role, whose privileges are checked.
+    pub(crate) fn user(&self) -> &str {
+        &self.user
+    }
+
+    /// Returns the session user, which RESET ROLE restores.
+    pub(crate) fn session_user(&self) -> &str {
+        &self.session_user
+    }
+
+    /// Sets the current role and the session user. Returns whether either changed.
+    pub(crate) fn act_as(&mut self, user: &str, session_user: &str) -> bool {
+        if self.user == user && self.session_user == session_user {
+            return false;
+        }
+        user.clone_into(&mut self.user);
+        session_user.clone_into(&mut self.session_user);
+        *self.superuser.lock() = None;
+        true
+    }
+
+    /// Fails with 42501 if `setting` requires a superuser and the current role is not one.
+    pub(crate) fn check_may_set(&self, setting: &str) -> Result<()> {
+        if is_for_superusers(setting) {
+            self.require_superuser(&format!("set parameter \"{}\"", setting.to_ascii_lowercase()))?;
+        }
+        Ok(())
+    }
+
+    /// Rejects a value of `role` or `session_authorization` that this session may not set.
+    pub(crate) fn check_identity(&self, setting: &str, value: &str) -> Result<()> {
+        let objects = self.objects();
+        let is_role = match setting {
+            "role" if value == "none" => return Ok(()),
+            "role" => true,
+            "session_authorization" => false,
+            _ => return Ok(()),
+        };
+        if value == PUBLIC_ROLE || !objects.roles.contains_key(value) {
+            let message = format!("role \"{value}\" does not exist");
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
+        let (allowed, what) = if is_role {
+            let user = &self.session_user;
+            let allowed = objects.is_superuser(user) || objects.is_member(user, value);
+            (allowed, format!("role \"{value}\""))
+        } else {
+            let user = &self.authenticated;
+            (objects.is_superuser(user) || value == user, "session authorization".to_owned())
+        };
+        if allowed {
+            return Ok(());
+        }
+        let message = format!("permission denied to set {what}");
+        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+    }
+
+    /// Returns whether the current role is a superuser or has the REPLICATION attribute.
+    pub(crate) fn may_replicate(&self) -> bool {
+        let objects = self.objects();
+        let has = |role: &Role| role.has(Attribute::Replication);
+        self.is_superuser() || objects.roles.get(&self.user).is_some_and(has)
+    }
+
+    /// Returns whether the connection may open the replication stream.
+    pub(crate) fn may_follow(&self) -> bool {
+        self.may_follow
+    }
+
+    /// Returns the roles, grants and views, including uncommitted changes.
+    pub(crate) fn objects(&self) -> Arc<Objects> {
+        let shared = || self.database.shared().objects.current();
+        self.changed.as_ref().map_or_else(shared, |own| Arc::clone(&own.objects))
+    }
+
+    /// Returns the catalog of tables and views, and its generation number.
+    pub(crate) fn catalog(&self) -> (Arc<Catalog>, u64) {
+        let shared = || self.database.shared().catalog();
+        self.changed.as_ref().map_or_else(shared, |own| (Arc::clone(&own.catalog), own.generation))
+    }
+
+    /// Returns the catalog's generation number, which changes whenever the catalog does.
+    pub(crate) fn generation(&self) -> u64 {
+        let shared = || self.database.shared().generation();
+        self.changed.as_ref().map_or_else(shared, |own| own.generation)
+    }
+
+    /// Returns whether the current role is a superuser. Every statement checks this and the catalog is shared, so the
+    /// result is cached per catalog revision.
+    pub(crate) fn is_superuser(&self) -> bool {
+        let is_one = |objects: &Objects| objects.is_superuser(&self.user);
+        if let Some(own) = &self.changed {
+            return is_one(&own.objects);
+        }
+        let objects = &self.database.shared().objects;
+        let revision = objects.revision();
+        let mut known = self.superuser.lock();
+        match *known {
+            Some((of, is_one)) if of == revision => is_one,
+            _ => {
+                let is_one = is_one(&objects.current());
+                *known = Some((revision, is_one));
+                is_one
+            }
+        }
+    }
+
+    /// Fails with 42501 unless the current role is a superuser. `what` names the action in the error.
+    pub(crate) fn require_superuser(&self, what: &str) -> Result<()> {
+        if self.is_superuser() {
+            return Ok(());
+        }
+        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied to {what}")))
+    }
+
+    /// Fails with 42501 unless the current role has `privilege` on the table.
+    pub(crate) fn check_privilege(
+        &self,
+        privilege: Privilege,
+        schema: &str,
+        table: &str,
+    ) -> Result<()> {
+        // Every role may read the system catalogs.
+        if schema != PUBLIC && privilege == Privilege::Select {
+            return Ok(());
+        }
+        if self.is_superuser() {
+            return Ok(());
+        }
+        self.objects().check_table(&self.user, privilege, table)
+    }
+
+    /// Fails with 42501 unless a COPY or a procedure of the current role may have this effect.
+    pub(crate) fn check_write(&self, privilege: Privilege, table: Target) -> Result<()> {
+        self.objects().check_write(&self.user, privilege, table)
+    }
+
+    /// Starts collecting the effects of a COPY or a procedure, to check them against the current role.
+    pub(crate) fn effects(&self) -> Effects {
+        if self.is_superuser() {
+            return Effects::default();
+        }
+        Effects::of_role(self.objects(), &self.user)
+    }
+
+    /// Returns 42501 unless the session's role and the owners of views have the privileges that a statement requires.
+    pub(crate) fn check_statement(&self, required: &RequiredPrivileges) -> Result<()> {
+        // Skip the checks for a superuser only if no view owner is involved. A view's query runs with its owner's
+        // privileges even for a superuser.
+        if !required.involves_owners() && self.is_superuser() {
+            return Ok(());
+        }
+        self.objects().check_statement(&self.user, required)
+    }
+
+    /// Returns whether the transaction has changed roles, grants or views.
+    pub(crate) fn are_changed(&self) -> bool {
+        self.changed.is_some()
+    }
+
+    /// Returns the number of catalog changes in the transaction, for use with [`SessionCatalog::undo_since`].
+    pub(crate) fn changes(&self) -> usize {
+        self.changed.as_ref().map_or(0, |own| own.changes.len())
+    }
+
+    /// Applies a change to the transaction's private catalog. Returns the system catalog that its statements now see.
+    pub(crate) fn change(
+        &mut self,
+        change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
+    ) -> Result<Arc<System>> {
+        let mut changes = self.changed.as_ref().map(|own| own.changes.clone()).unwrap_or_default();
+        if changes.len() >= CHANGES_MAX {
+            let message =
+                format!("a transaction can change roles and views at most {CHANGES_MAX} times");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        let mut objects = Objects::clone(&self.objects());
+        change(&mut objects)?;
+        objects.check_count()?;
+        changes.push(Arc::new(change));
+        Ok(self.see(changes, objects))
+    }
+
+    /// Rolls back to the transaction's first `count` catalog changes. Returns the system catalog that statements now
+    /// see, or `None` if nothing was undone.
+    pub(crate) fn undo_since(&mut self, count: usize) -> Result<Option<Arc<System>>> {
+        let Some(own) = self.changed.as_ref().filter(|own| own.changes.len() > count) else {
+            return Ok(None);
+        };
+        let changes = own.changes[..count].to_vec();
+        if changes.is_empty() {
+            return Ok(self.forget_changes());
+        }
+        let mut objects = Objects::clone(&self.database.shared().objects.current());
+        changes.iter().try_for_each(|change| change(&mut objects))?;
+        Ok(Some(self.see(changes, objects)))
+    }
+
+    /// Returns the transaction's uncommitted catalog changes.
+    pub(crate) fn changed(&self) -> Option<CatalogChanges> {
+        self.changed.clone()
+    }
+
+    /// Discards the transaction's catalog changes. Returns the shared system catalog, or `None` if there were no
+    /// changes.
+    pub(crate) fn forget_changes(&mut self) -> Option<Arc<System>> {
+        self.changed.take().map(|_| Arc::clone(&self.database.shared().system))
+    }
+
+    fn see(&mut self, changes: Vec<CatalogChange>, objects: Objects) -> Arc<System> {
+        let (objects, shared) = (Arc::new(objects), self.database.shared());
+        let (catalog, generation) = (shared.catalog_of(&objects), shared.private_generation());
+        let system = System::new(Arc::new(shared.running.with_objects(Arc::clone(&objects))));
+        system.publish(Arc::clone(&catalog));
+        self.changed = Some(CatalogChanges { changes, objects, catalog, generation });
+        Arc::new(system)
+    }
+}

@@ -1,0 +1,19 @@
+//! The state of one connection. Statements reach it through [`access::Access`].
+
+pub(crate) mod access;
+pub mod api;
+pub mod bound;
+pub(crate) mod catalog;
+pub(crate) mod cursor;
+pub(crate) mod notices;
+pub(crate) mod open_transaction;
+pub(crate) mod pace;
+pub(crate) mod parts;
+pub mod portals;
+pub(crate) mod redaction;
+pub(crate) mod running;
+pub(crate) mod settings;
+pub(crate) mod submit_error;
+pub(crate) mod transaction;
+pub(crate) mod visibility;
+pub(crate) mod wakeup;

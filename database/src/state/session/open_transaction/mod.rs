@@ -1,0 +1,492 @@
+//! The uncommitted writes and recorded reads of an open transaction.
+//!
+//! ```text
+//! statement ──commands──▶ draft: decided on base + own events ──events──┐
+//!     ▲                                                                 ▼
+//!     └──────── rows ◀─────────── view: base + own events ◀───── own events ──COMMIT──▶ commands, checks
+//! ```
+//!
+//! The *base* is the snapshot of the projections that the transaction reads. Each statement's commands are decided
+//! immediately against the base plus the transaction's own events ([`draft`]), so the statement itself reports any
+//! refusal. Queries see the same state ([`view`]). No event reaches a shard before COMMIT, so an idle transaction
+//! blocks other sessions only through its row locks and advisory locks.
+//!
+//! At COMMIT ([`crate::transaction::commit`]) the events are decided again as commands, at the versions that the transaction knew,
+//! with a version check of every aggregate that it read. If a version has changed, [`Footprint::conflict`] determines whether the
+//! transaction must fail with 40001.
+
+mod aggregate;
+mod draft;
+mod inspection;
+mod memory;
+#[cfg(test)]
+mod model_tests;
+mod partial;
+mod references;
+#[cfg(test)]
+mod tests;
+mod view;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+
+pub(crate) use aggregate::{command_of, stored_state};
+pub(crate) use draft::PendingEvent;
+pub use inspection::{Side, WrittenRows};
+pub(crate) use references::References;
+use rotabase_engine::position::{Positions, Version};
+use rotabase_engine::schedule::{AggregateId, Command, Event, Leg, LegId, RotationId, Schedule};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{Footprint, Part, ReadSet, Reads};
+use rotabase_queries::memory_pool::MemoryPool;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::Isolation;
+use rotabase_raft::{Decided, Request, WriteError};
+use uuid::Uuid;
+
+use self::draft::{Basis, Draft};
+use self::memory::MemoryCharge;
+use self::view::View;
+use super::settings::SettingsSnapshot;
+use super::submit_error::SubmitError;
+use crate::state::node::leg_ids::LegIdSource;
+
+/// The maximum number of savepoints in a transaction.
+pub(crate) const SAVEPOINTS_MAX: usize = 10_000;
+
+/// The maximum number of events that are applied to the view on the connection's task. More are applied on a blocking
+/// thread.
+const EVENTS_FOLDED_INLINE_MAX: usize = 64;
+
+/// The modes of a transaction, from BEGIN or SET TRANSACTION.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Modes {
+    pub(crate) isolation: Isolation,
+    pub(crate) read_only: bool,
+    /// Accepted for compatibility, and has no effect.
+    pub(crate) deferrable: bool,
+}
+
+/// The uncommitted state of an open transaction.
+#[derive(Debug)]
+pub(crate) struct OpenTransaction {
+    pub(crate) modes: Modes,
+    /// The start time, which `now()` returns.
+    pub(crate) started: i64,
+    /// Whether this is the implicit transaction of statements sent together, as opposed to one started by BEGIN.
+    pub(crate) implicit: bool,
+    /// Whether a statement has read or written data, after which the modes are fixed.
+    pub(crate) queried: bool,
+    /// Where the ids of the legs that it inserts come from.
+    leg_ids: LegIdSource,
+    draft: Draft,
+    /// The commands that wait for COMMIT to be decided. A write node uses them in place of the draft.
+    deferred: Vec<Request<Schedule>>,
+    /// The approximate memory use of `deferred` in bytes.
+    deferred_bytes: usize,
+    view: View,
+    /// The state that the current statement inspects, if it is an inspection.
+    pub(crate) inspected: Option<Side>,
+    /// The recorded reads. They are created on first use, because their form depends on the isolation level, which can
+    /// change until then.
+    reads: OnceLock<Arc<Reads>>,
+    savepoints: Vec<Savepoint>,
+    charge: MemoryCharge,
+}
+
+#[derive(Debug)]
+struct Savepoint {
+    name: String,
+    /// The number of events when the savepoint was set.
+    events: usize,
+    /// The number of deferred commands when the savepoint was set.
+    deferred: usize,
+    before: SavepointState,
+}
+
+/// The session state that ROLLBACK TO restores.
+#[derive(Clone, Debug)]
+pub(crate) struct SavepointState {
+    pub(crate) settings: SettingsSnapshot,
+    /// The number of portals that the session had ever created.
+    pub(crate) cursors: u64,
+    /// The number of catalog changes in the transaction.
+    pub(crate) definitions: usize,
+}
+
+/// A transaction that is ready to commit: its events and the reads that they depend on.
+#[derive(Debug)]
+pub(crate) struct CommitRequest {
+    /// The events in order.
+    pub(crate) events: Vec<PendingEvent>,
+    /// The version of each written aggregate before the transaction's events.
+    pub(crate) bases: BTreeMap<AggregateId, Version>,
+    /// Rotations that must exist but that the transaction has not written to.
+    pub(crate) required: Vec<RotationId>,
+    /// Aggregates whose version must not have changed, because a statement required that version.
+    pub(crate) pinned: BTreeSet<AggregateId>,
+    /// The ids of the changes that the transaction undoes.
+    pub(crate) undone: Vec<Uuid>,
+    /// The recorded reads.
+    pub(crate) reads: ReadSet,
+    /// The log positions of the transaction's first snapshot.
+    pub(crate) first: Positions,
+    /// The transaction's latest snapshot, without its own events.
+    pub(crate) base: Snapshot,
+    /// Where the ids of the legs that it inserts come from.
+    pub(crate) leg_ids: LegIdSource,
+    /// Whether it is SERIALIZABLE.
+    pub(crate) serializable: bool,
+    /// Whether the transaction's rotation assignments may be added to concurrent assignments for the same airplane.
+    /// This requires recorded reads: a transaction that saw an airplane without a rotation expects its own to be the
+    /// only one.
+    pub(crate) adds_rotations: bool,
+}
+
+impl CommitRequest {
+    /// Returns whether version checks alone cannot validate the transaction.
+    pub(crate) fn needs_check(&self) -> bool {
+        let overtaken = |(id, base): (&AggregateId, &Version)| {
+            self.reads.of(id).is_some_and(|read| read.version < *base)
+        };
+        self.reads.has_ranges() || self.bases.iter().any(overtaken) || self.removes_rotations()
+    }
+
+    /// Whether the transaction deletes a rotation. Version checks cannot validate that, because assigning a rotation to
+    /// an airplane does not change the rotation's version.
+    fn removes_rotations(&self) -> bool {
+        self.events.iter().any(|(_, _, event)| matches!(event, Event::RotationRemoved))
+    }
+
+    /// Returns the reads and writes that concurrent changes may conflict with.
+    pub(crate) fn footprint(&self) -> Footprint<'_> {
+        let Self { events, bases, pinned, reads, first, base, .. } = self;
+        let (serializable, adds_rotations) = (self.serializable, self.adds_rotations);
+        let references = references::references_of(events);
+        Footprint {
+            events,
+            bases,
+            pinned,
+            references,
+            reads,
+            first,
+            base,
+            serializable,
+            adds_rotations,
+        }
+    }
+}
+
+/// Returns the approximate memory use of a deferred command.
+fn request_bytes(request: &Request<Schedule>) -> usize {
+    let boxed = match &request.command {
+        Some(Command::AddLeg(_) | Command::ScheduleOpenLeg(_)) => size_of::<Leg>(),
+        Some(Command::CreateRotation(Some(name))) => name.len(),
+        _ => 0,
+    };
+    // A growing vector has up to twice the capacity that it needs.
+    2 * size_of::<Request<Schedule>>() + boxed
+}
+
+impl OpenTransaction {
+    /// Creates an empty transaction.
+    pub(crate) fn new(
+        started: i64,
+        modes: Modes,
+        implicit: bool,
+        memory: &Arc<MemoryPool>,
+    ) -> Self {
+        Self {
+            modes,
+            started,
+            implicit,
+            queried: false,
+            leg_ids: LegIdSource::Generated,
+            draft: Draft::default(),
+            deferred: Vec::new(),
+            deferred_bytes: 0,
+            view: View::default(),
+            inspected: None,
+            reads: OnceLock::new(),
+            savepoints: Vec::new(),
+            charge: MemoryCharge::new(memory),
+        }
+    }
+
+    /// Returns the set in which statements record their reads. Returns `None` if reads are not validated: in a
+    /// read-only transaction, during an inspection, and in an implicit transaction below SERIALIZABLE, whose statements
+    /// were sent before the client saw any result.
+    pub(crate) fn reads(&self) -> Option<Arc<Reads>> {
+        let cannot_write = self.modes.read_only && !self.has_written();
+        if cannot_write || self.inspected.is_some() || (self.implicit && !self.is_serializable()) {
+            return None;
+        }
+        Some(Arc::clone(self.checked_reads()))
+    }
+
+    /// Returns the reads that COMMIT checks. Locked rows belong here in every kind of transaction, because a lock can
+    /// be lost.
+    pub(crate) fn checked_reads(&self) -> &Arc<Reads> {
+        let serializable = self.is_serializable();
+        let reads = || if serializable { Reads::of_conditions() } else { Reads::default() };
+        self.reads.get_or_init(|| Arc::new(reads()))
+    }
+
+    /// Returns the reads of a SERIALIZABLE transaction, or `None` at other levels.
+    pub(crate) fn serializable_reads(&self) -> Option<Arc<Reads>> {
+        self.reads().filter(|_| self.is_serializable())
+    }
+
+    /// Returns the rotation references that the events from index `first` onward add and remove.
+    pub(crate) fn references_since(&self, first: usize) -> References {
+        references::references_of(self.draft.events().get(first..).unwrap_or_default())
+    }
+
+    /// Whether `ROLLBACK TO` can recover it from an error.
+    pub(crate) fn has_savepoints(&self) -> bool {
+        !self.savepoints.is_empty()
+    }
+
+    /// Whether its isolation level is SERIALIZABLE.
+    pub(crate) fn is_serializable(&self) -> bool {
+        self.modes.isolation == Isolation::Serializable
+    }
+
+    /// Returns whether the transaction has any events to store.
+    pub(crate) fn has_written(&self) -> bool {
+        !self.draft.events().is_empty() || !self.deferred.is_empty()
+    }
+
+    /// Returns the commands that COMMIT has to decide.
+    pub(crate) fn deferred(&self) -> &[Request<Schedule>] {
+        &self.deferred
+    }
+
+    /// Buffers the commands of a statement without deciding them.
+    pub(crate) fn defer(&mut self, requests: Vec<Request<Schedule>>) -> Result<()> {
+        let before = self.deferred.len();
+        self.deferred_bytes += requests.iter().map(request_bytes).sum::<usize>();
+        self.deferred.extend(requests);
+        self.charge.set(self.deferred_bytes).inspect_err(|_| self.truncate_deferred(before))
+    }
+
+    fn truncate_deferred(&mut self, length: usize) {
+        if length < self.deferred.len() {
+            self.deferred_bytes -= self.deferred[length..].iter().map(request_bytes).sum::<usize>();
+            self.deferred.truncate(length);
+            // Reducing the charge cannot fail.
+            let _ = self.charge.set(self.deferred_bytes);
+        }
+    }
+
+    /// Returns the number of uncommitted events.
+    pub(crate) fn events(&self) -> usize {
+        self.draft.events().len()
+    }
+
+    /// Records that the events from index `events` onward undo `changes`.
+    pub(crate) fn note_undone(&mut self, events: usize, changes: &[Uuid]) {
+        self.draft.note_undone(events, changes);
+    }
+
+    /// Records where the ids of the legs that the next statement inserts come from.
+    pub(crate) fn note_leg_ids(&mut self, source: LegIdSource) {
+        self.leg_ids = self.leg_ids.max(source);
+    }
+
+    /// Returns the ids of the changes that the transaction undoes.
+    pub(crate) fn undone(&self) -> Vec<Uuid> {
+        self.draft.undone().collect()
+    }
+
+    /// Returns whether the transaction has taken a snapshot.
+    pub(crate) fn has_view(&self) -> bool {
+        self.view.base().is_some()
+    }
+
+    /// Returns whether all statements see the same snapshot, as in REPEATABLE READ and SERIALIZABLE.
+    pub(crate) fn is_fixed(&self) -> bool {
+        matches!(self.modes.isolation, Isolation::RepeatableRead | Isolation::Serializable)
+    }
+
+    /// Moves the transaction to the snapshot `newest`, if its isolation level and its writes allow that.
+    pub(crate) fn advance(&mut self, newest: &Snapshot) -> Result<()> {
+        let fixed = self.is_fixed() || self.inspected.is_some();
+        for (id, before) in self.view.advance(newest, fixed, &mut self.draft)? {
+            self.clamp(&id, before);
+        }
+        Ok(())
+    }
+
+    /// Sets the first snapshot to `base`, which need not be the latest. `base` contains everything up to the positions
+    /// `first`.
+    pub(crate) fn begin_at(&mut self, base: Snapshot, first: Positions) {
+        self.view.begin(base, first);
+    }
+
+    /// Lowers the recorded read versions of an aggregate to `version`. A read that included the transaction's own
+    /// events counts as a read of the base version.
+    fn clamp(&self, id: &AggregateId, version: Version) {
+        if let Some(reads) = self.reads.get() {
+            reads.clamp(id, version);
+        }
+    }
+
+    /// Returns the snapshot for the next statement: the base plus the transaction's own events.
+    pub(crate) fn snapshot(&mut self, now: i64) -> Result<Snapshot> {
+        if let (Some(Side::Before), Some(base)) = (self.inspected, self.view.base()) {
+            return Ok(base.clone());
+        }
+        let (written, charge) = (self.draft.bytes(), &mut self.charge);
+        let kept = self.savepoints.first().map(|oldest| oldest.events);
+        self.view.snapshot(&self.draft, (now, kept), &mut |bytes| charge.set(written + bytes))
+    }
+
+    /// Returns the base if it has the same airports as the view. A statement that reads nothing else can use it, so
+    /// that the transaction's events need not be applied to the view.
+    pub(crate) fn base_for_airports(&self) -> Option<&Snapshot> {
+        self.view.base().filter(|_| !self.draft.changes_airports())
+    }
+
+    /// Like [`Self::base_for_airports`], for a statement that reads only the legs `ids`.
+    pub(crate) fn base_for_legs(
+        &mut self,
+        mut ids: impl Iterator<Item = LegId>,
+    ) -> Option<Snapshot> {
+        let are_changed = ids.any(|id| self.draft.changes_leg(id));
+        self.view.base().filter(|_| !are_changed).cloned()
+    }
+
+    /// Returns whether too many events are missing from the view to apply them on the connection's task.
+    pub(crate) fn is_far_behind(&self) -> bool {
+        self.view.behind(&self.draft) > EVENTS_FOLDED_INLINE_MAX
+    }
+
+    /// Decides the commands of a statement atomically and buffers their events. `source` is the snapshot from which the
+    /// legs that they expect were read, if it is known.
+    pub(crate) fn decide(
+        &mut self,
+        requests: &[Request<Schedule>],
+        source: Option<&Snapshot>,
+    ) -> Result<Decided, SubmitError> {
+        let is_source = source.is_some_and(|source| self.view.is(source));
+        let base = self.view.base().cloned();
+        let base = base.ok_or_else(|| SqlError::internal("transaction has no base snapshot"))?;
+        let mark = self.draft.events().len();
+        let decided = self.draft.decide(requests, Basis { base: &base, is_source });
+        if let Err(SubmitError::Write(WriteError::Refused { request, .. })) = &decided {
+            self.note_refused(&requests[*request].id, &base)?;
+        }
+        let decided = decided?;
+        self.note_time_zones(requests, &base)?;
+        if let Err(error) = self.charge.set(self.draft.bytes() + self.view.bytes()) {
+            self.truncate(mark);
+            return Err(error.into());
+        }
+        Ok(decided)
+    }
+
+    /// The UTC offsets of a leg may be derived from the time zones of its airports, which SERIALIZABLE counts as a read.
+    fn note_time_zones(&self, requests: &[Request<Schedule>], base: &Snapshot) -> Result<()> {
+        let Some(reads) = self.serializable_reads() else { return Ok(()) };
+        let mut airports = BTreeSet::new();
+        for command in requests.iter().filter_map(|request| request.command.as_ref()) {
+            if let Command::AddLeg(leg)
+            | Command::ScheduleOpenLeg(leg)
+            | Command::RescheduleLeg { leg, .. }
+            | Command::RescheduleOpenLeg { leg, .. } = command
+            {
+                airports.extend([leg.designator.departure_airport, leg.arrival_airport]);
+            }
+        }
+        for id in airports.into_iter().map(AggregateId::Airport) {
+            reads.note([(id, base.version(&id)?, Part::TimeZone)]);
+        }
+        Ok(())
+    }
+
+    /// Records a refusal as a read of the aggregate, because it reveals the aggregate's state and the statement may
+    /// continue.
+    fn note_refused(&self, id: &AggregateId, base: &Snapshot) -> Result<()> {
+        if let Some(reads) = self.reads().filter(|_| !matches!(id, AggregateId::Flight(_))) {
+            reads.note([(*id, base.version(id)?, Part::Itself)]);
+        }
+        Ok(())
+    }
+
+    /// Sets a savepoint.
+    pub(crate) fn savepoint(&mut self, name: String, before: SavepointState) -> Result<()> {
+        if self.savepoints.len() >= SAVEPOINTS_MAX {
+            let message = format!("a transaction can have at most {SAVEPOINTS_MAX} savepoints");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+                .with_hint("Release savepoints that are no longer needed."));
+        }
+        self.savepoints.push(Savepoint {
+            name,
+            events: self.draft.events().len(),
+            deferred: self.deferred.len(),
+            before,
+        });
+        Ok(())
+    }
+
+    /// Removes a savepoint and all later ones. Returns whether it existed.
+    pub(crate) fn release(&mut self, name: &str) -> bool {
+        let found = self.savepoints.iter().rposition(|it| it.name == name);
+        found.map(|at| self.savepoints.truncate(at)).is_some()
+    }
+
+    /// Discards the events since a savepoint. Returns the session state to restore, or `None` if the savepoint does not
+    /// exist.
+    pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<SavepointState> {
+        let at = self.savepoints.iter().rposition(|it| it.name == name)?;
+        self.savepoints.truncate(at + 1);
+        let (events, before) = (self.savepoints[at].events, self.savepoints[at].before.clone());
+        self.truncate(events);
+        self.truncate_deferred(self.savepoints[at].deferred);
+        Some(before)
+    }
+
+    fn truncate(&mut self, events: usize) {
+        if events == self.draft.events().len() {
+            return;
+        }
+        for (id, base) in self.draft.truncate(events) {
+            self.clamp(&id, base);
+        }
+        self.view.truncate(events);
+        // Reducing the charge cannot fail.
+        let _ = self.charge.set(self.draft.bytes() + self.view.bytes());
+    }
+
+    /// Prepares the transaction for commit. Returns `None` if it has no events.
+    pub(crate) fn finish(self) -> Option<CommitRequest> {
+        if self.draft.events().is_empty() {
+            return None;
+        }
+        let serializable = self.is_serializable();
+        let adds_rotations = !self.implicit;
+        let (first, base) = (self.view.first(), self.view.base().cloned());
+        let draft::DraftContents { events, bases, required, pinned, undone } = self.draft.finish();
+        for (id, version) in &bases {
+            if let Some(reads) = self.reads.get() {
+                reads.clamp(id, *version);
+            }
+        }
+        let reads = self.reads.get().map(|reads| reads.get()).unwrap_or_default();
+        let base = base.unwrap_or_else(Snapshot::empty);
+        Some(CommitRequest {
+            events,
+            bases,
+            required,
+            pinned,
+            undone,
+            reads,
+            first,
+            base,
+            leg_ids: self.leg_ids,
+            serializable,
+            adds_rotations,
+        })
+    }
+}

@@ -1,0 +1,198 @@
+//! A session's current transaction: its status, its uncommitted state and its locks.
+
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::exec::AggregateKind;
+use rotabase_raft::{HeldRows, Node};
+use uuid::Uuid;
+
+use super::open_transaction::OpenTransaction;
+use crate::state::node::advisory_locks::SessionLocks;
+
+/// The transaction status of a session, as reported to the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Status {
+    /// No explicit transaction. Each statement commits by itself or as part of an implicit transaction.
+    Idle,
+    /// In an explicit transaction.
+    Open,
+    /// In a failed explicit transaction, which rejects statements until it is rolled back.
+    Failed,
+}
+
+/// The transaction state of a session, which exists even while no transaction is open.
+#[derive(Debug)]
+pub(crate) struct Transaction {
+    status: Status,
+    /// The uncommitted reads and writes. An implicit transaction has them too, while the status is [`Status::Idle`].
+    open: Option<OpenTransaction>,
+    /// The row locks that the transaction holds.
+    row_locks: Option<HeldRows<Schedule>>,
+    advisory_locks: SessionLocks,
+    /// The transaction id during a commit whose outcome may have to be looked up in the log.
+    stored_as: Option<Uuid>,
+}
+
+impl Transaction {
+    /// Creates the state of a session without an open transaction.
+    pub(crate) fn new(advisory_locks: SessionLocks) -> Self {
+        Self { status: Status::Idle, open: None, row_locks: None, advisory_locks, stored_as: None }
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        self.status
+    }
+
+    /// Returns whether no explicit transaction is open.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.status == Status::Idle
+    }
+
+    /// Returns the uncommitted state of the open transaction, whether explicit or implicit.
+    pub(crate) fn open(&self) -> Option<&OpenTransaction> {
+        self.open.as_ref()
+    }
+
+    pub(crate) fn open_mut(&mut self) -> Option<&mut OpenTransaction> {
+        self.open.as_mut()
+    }
+
+    /// Moves the uncommitted state out, for example to a blocking thread. [`Transaction::put_back`] returns it.
+    pub(crate) fn lend_open(&mut self) -> Option<OpenTransaction> {
+        self.open.take()
+    }
+
+    /// Restores the state taken by [`Transaction::lend_open`].
+    pub(crate) fn put_back(&mut self, open: OpenTransaction) {
+        self.open = Some(open);
+    }
+
+    /// Opens an explicit or implicit transaction.
+    pub(crate) fn begin(&mut self, open: OpenTransaction) {
+        if !open.implicit {
+            self.status = Status::Open;
+        }
+        self.open = Some(open);
+    }
+
+    /// Converts an implicit transaction into an explicit one, so that BEGIN includes the statements before it in the
+    /// same query string. Returns whether there was one.
+    pub(crate) fn make_explicit(&mut self) -> bool {
+        let Some(open) = &mut self.open else { return false };
+        open.implicit = false;
+        self.status = Status::Open;
+        true
+    }
+
+    /// Marks an explicit transaction as failed.
+    pub(crate) fn fail(&mut self) {
+        if self.status == Status::Open {
+            self.status = Status::Failed;
+            // Without a savepoint the transaction cannot recover. Release its row locks now, so that the other
+            // transaction of a deadlock need not wait for the ROLLBACK.
+            if self.open.as_ref().is_some_and(|open| !open.has_savepoints()) {
+                self.unlock_rows();
+            }
+        }
+    }
+
+    /// Clears the failed status after ROLLBACK TO.
+    pub(crate) fn recover(&mut self) {
+        self.status = Status::Open;
+    }
+
+    /// Ends the transaction and returns its uncommitted state, for the caller to store or drop.
+    pub(crate) fn end(&mut self) -> Option<OpenTransaction> {
+        self.status = Status::Idle;
+        self.open.take()
+    }
+
+    /// Records that a statement reads aggregates of these kinds outside a query. Only SERIALIZABLE checks such reads.
+    pub(crate) fn note_unconditional_reads(&self, kinds: &[AggregateKind]) {
+        if let Some(reads) = self.open().and_then(OpenTransaction::serializable_reads)
+            && !kinds.is_empty()
+        {
+            reads.note_unconditional(kinds);
+        }
+    }
+
+    /// Returns the transaction's set of row locks, which is created on first use.
+    pub(crate) fn row_locks(&mut self, node: &Node<Schedule>) -> &mut HeldRows<Schedule> {
+        let name = || self.stored_as.unwrap_or_else(|| node.new_transaction());
+        self.row_locks.get_or_insert_with(|| node.lock_rows_for(name()))
+    }
+
+    /// Releases the transaction's row locks.
+    pub(crate) fn unlock_rows(&mut self) {
+        self.row_locks = None;
+    }
+
+    /// Releases the transaction-level advisory locks.
+    pub(crate) fn unlock_advisory(&self) {
+        self.advisory_locks.end_transaction();
+    }
+
+    /// Releases the session-level advisory locks.
+    pub(crate) fn unlock_all_advisory(&self) {
+        self.advisory_locks.unlock_all();
+    }
+
+    /// Returns the transaction's id if it already has one. Its writes must carry this id, so that its own row locks do
+    /// not block them.
+    pub(crate) fn name(&self) -> Option<Uuid> {
+        self.stored_as.or_else(|| self.row_locks.as_ref().map(HeldRows::transaction))
+    }
+
+    /// Sets the id under which the transaction is stored, or clears it after the commit.
+    pub(crate) fn store_as(&mut self, name: Option<Uuid>) {
+        self.stored_as = name;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use rotabase_queries::memory_pool::MemoryPool;
+    use rotabase_queries::sql::Isolation;
+
+    use super::*;
+    use crate::state::node::advisory_locks::AdvisoryLocks;
+    use crate::state::session::open_transaction::Modes;
+
+    fn transaction() -> Transaction {
+        Transaction::new(Arc::<AdvisoryLocks>::default().of_session(1))
+    }
+
+    fn new_open(implicit: bool) -> OpenTransaction {
+        let isolation = Isolation::ReadCommitted;
+        let modes = Modes { isolation, read_only: false, deferrable: false };
+        OpenTransaction::new(0, modes, implicit, &MemoryPool::unlimited())
+    }
+
+    #[test]
+    fn begin_converts_an_implicit_transaction() {
+        let mut transaction = transaction();
+        assert!(!transaction.make_explicit(), "nothing was sent before");
+        transaction.begin(new_open(true));
+        assert_eq!(transaction.status(), Status::Idle);
+        assert!(transaction.make_explicit());
+        assert_eq!(transaction.status(), Status::Open);
+        assert!(transaction.open().is_some_and(|open| !open.implicit));
+    }
+
+    #[test]
+    fn only_an_explicit_transaction_stays_failed() {
+        let mut transaction = transaction();
+        transaction.fail();
+        assert_eq!(transaction.status(), Status::Idle);
+        transaction.begin(new_open(false));
+        transaction.fail();
+        assert_eq!(transaction.status(), Status::Failed);
+        transaction.recover();
+        assert_eq!(transaction.status(), Status::Open);
+        transaction.fail();
+        assert!(transaction.end().is_some());
+        assert_eq!(transaction.status(), Status::Idle);
+        assert!(transaction.open().is_none());
+    }
+}

@@ -1,0 +1,305 @@
+//! Read consistency: makes a statement wait until the projections include the session's own writes and the writes that
+//! its node has acknowledged.
+//!
+//! This module also throttles bulk writers. Writes do not wait for the projections, so a bulk load could leave readers
+//! ever further behind. A session therefore periodically waits until its earlier writes are readable.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rotabase_engine::position::Positions;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::WriteError;
+
+use super::running;
+use super::settings::SessionSettings;
+use crate::state::node::positions::is_original;
+use crate::state::node::{Consistency, Database};
+use crate::state::sqlstate;
+use crate::state::write_node::time_zones::wait_for_first_copy;
+
+/// The number of commands between two throttling waits. Each wait lasts until the projections have applied the writes
+/// that preceded the previous wait, so only a fast writer is delayed.
+const COMMANDS_AHEAD_MAX: usize = 4096;
+
+/// The maximum throttling delay, so that stalled projections do not block writers.
+const THROTTLE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a statement waits for missing log entries while its node is partitioned from the cluster.
+const PARTITION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The interval at which a waiting statement checks whether the node is partitioned.
+const PARTITION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The log positions that a session's statements must see.
+#[derive(Debug)]
+pub(crate) struct Visibility {
+    database: Database,
+    /// The node's acknowledged positions, sampled at the start of the session and before each statement that selects
+    /// rows to change.
+    seen: Positions,
+    /// The positions that cover all of this session's writes.
+    written: Positions,
+    /// Whether the write in flight changes airport time zones.
+    changes_time_zones: bool,
+    /// Whether a stored time zone change has yet to be sent to the write nodes.
+    has_stored_time_zones: bool,
+    ahead: WriteThrottle,
+    /// The last `rotabase.read_after` that was found to belong to this database's history.
+    checked_read_after: Mutex<Positions>,
+}
+
+/// The throttling state: the number of commands since the last wait, and the positions written at that time.
+#[derive(Debug, Default)]
+struct WriteThrottle {
+    commands: usize,
+    before: Positions,
+}
+
+impl WriteThrottle {
+    /// Returns the positions to wait for if a throttling wait is due. `written` covers all of the session's writes.
+    fn due(&mut self, written: &Positions) -> Option<Positions> {
+        if self.commands < COMMANDS_AHEAD_MAX {
+            return None;
+        }
+        self.commands = 0;
+        Some(std::mem::replace(&mut self.before, written.clone()))
+    }
+}
+
+impl Visibility {
+    /// Creates the state for a new session, which must see every write that the node has acknowledged.
+    pub(crate) fn new(database: Database) -> Self {
+        let seen = database.shared().acknowledged_positions();
+        let (written, ahead) = (Positions::default(), WriteThrottle::default());
+        Self {
+            database,
+            seen,
+            written,
+            changes_time_zones: false,
+            has_stored_time_zones: false,
+            ahead,
+            checked_read_after: Mutex::default(),
+        }
+    }
+
+    /// Returns the positions that cover all of the session's writes.
+    pub(crate) fn written(&self) -> &Positions {
+        &self.written
+    }
+
+    /// Records a write up to `positions`, which this session and all others on the node must then see.
+    pub(crate) fn note_written(&mut self, positions: &Positions) {
+        self.written.merge(positions);
+        self.database.shared().acknowledged.note(positions);
+        if std::mem::take(&mut self.changes_time_zones) {
+            self.database.shared().time_zones.merge(positions);
+            self.has_stored_time_zones = true;
+        }
+    }
+
+    /// Returns whether the session has stored a time zone change since the last call.
+    pub(crate) fn take_stored_time_zones(&mut self) -> bool {
+        std::mem::take(&mut self.has_stored_time_zones)
+    }
+
+    /// Records that the next write changes airport time zones.
+    pub(crate) fn note_time_zones(&mut self) {
+        self.changes_time_zones = true;
+    }
+
+    /// Counts written commands for throttling.
+    pub(crate) fn note_commands(&mut self, commands: usize) {
+        self.ahead.commands = self.ahead.commands.saturating_add(commands);
+    }
+
+    /// Requires the session's later statements to see `positions`.
+    pub(crate) fn note_seen(&mut self, positions: &Positions) {
+        self.seen.merge(positions);
+    }
+
+    /// Records that an error reveals another session's write, which later reads on this node must see.
+    pub(crate) fn note_concurrent_write(&self) {
+        self.database.shared().acknowledged.note_others();
+    }
+
+    /// Returns whether the projections already satisfy the session's consistency level, which is the common case.
+    pub(crate) fn is_visible(&self, settings: &SessionSettings) -> bool {
+        let (shared, projections) = (self.database.shared(), self.database.projections());
+        match settings.consistency() {
+            Consistency::Eventual => true,
+            Consistency::Session => {
+                settings.read_after().is_none()
+                    && shared.acknowledged.is_visible(projections)
+                    && projections.reached(&self.seen)
+            }
+            Consistency::Strong => false,
+        }
+    }
+
+    /// Waits until the projections satisfy the session's consistency level.
+    pub(crate) async fn wait_until_visible(
+        &self,
+        settings: &SessionSettings,
+        statement: &running::Statement,
+    ) -> Result<()> {
+        if self.database.is_write_node() {
+            return Ok(());
+        }
+        let barrier = self.database.read_barrier();
+        let mut needed = match settings.consistency() {
+            Consistency::Eventual => return Ok(()),
+            Consistency::Session => {
+                statement.wait(self.database.shared().acknowledged.all(barrier)).await??
+            }
+            Consistency::Strong => statement.wait(barrier).await??,
+        };
+        if let Some(read_after) = settings.read_after() {
+            Box::pin(self.wait_for_token(read_after, statement)).await?;
+        }
+        needed.merge(&self.written);
+        needed.merge(&self.seen);
+        self.wait_for(&needed, statement).await
+    }
+
+    /// Waits until the projections cover a client's token. Fails with 55000 if it belongs to another history.
+    async fn wait_for_token(
+        &self,
+        token: &Positions,
+        statement: &running::Statement,
+    ) -> Result<()> {
+        if *self.checked_read_after.lock() == *token {
+            return Ok(());
+        }
+        let database = &self.database;
+        if database.may_be_foreign(token) {
+            statement.wait(database.require_committed(token)).await??;
+        }
+        self.wait_for(token, statement).await?;
+        if !is_original(&*database.node().feed(), token) {
+            statement.wait(database.internal_token(token.clone().into())).await??;
+        }
+        self.checked_read_after.lock().clone_from(token);
+        Ok(())
+    }
+
+    /// Waits for all writes that the node has acknowledged, before a statement selects rows to change.
+    pub(crate) async fn wait_until_current(
+        &mut self,
+        statement: &running::Statement,
+    ) -> Result<()> {
+        self.seen.merge(&self.database.shared().acknowledged_positions());
+        self.wait_for(&self.written, statement).await?;
+        self.wait_for(&self.seen, statement).await
+    }
+
+    /// Throttles a session that is far ahead of the projections. Fails only if the statement is cancelled.
+    pub(crate) async fn wait_if_ahead(&mut self, statement: &running::Statement) -> Result<()> {
+        let Some(before) = self.ahead.due(&self.written) else { return Ok(()) };
+        let waiting = Box::pin(self.wait_for(&before, statement));
+        match tokio::time::timeout(THROTTLE_TIMEOUT, waiting).await {
+            Ok(Err(error)) if error.state == SqlState::QUERY_CANCELED => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Waits until the projections include all airport time zone changes that this node has acknowledged. Usually none
+    /// is pending.
+    pub(crate) async fn wait_for_time_zones(&self, statement: &running::Statement) -> Result<()> {
+        if self.database.is_write_node() {
+            return wait_for_first_copy(&self.database, statement).await;
+        }
+        let changed = &self.database.shared().time_zones;
+        if self.database.projections().catch_up_with(changed) {
+            return Ok(());
+        }
+        Box::pin(async { self.wait_for(&changed.get(), statement).await }).await
+    }
+
+    /// Waits until the projections cover `positions`.
+    pub(crate) async fn wait_for(
+        &self,
+        positions: &Positions,
+        statement: &running::Statement,
+    ) -> Result<()> {
+        let projections = self.database.projections();
+        if projections.reached(positions) {
+            return Ok(());
+        }
+        let (reached, waiting) = tokio::sync::oneshot::channel();
+        let ready = Box::new(move |result| drop(reached.send(result)));
+        let _registered = projections.wait_for(positions, ready).map_err(|error| {
+            SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, error.to_string())
+        })?;
+        let arrived = async {
+            tokio::select! {
+                reached = waiting => Ok(reached),
+                error = self.cut_off() => Err(error),
+            }
+        };
+        match statement.wait(arrived).await?? {
+            Ok(result) => Ok(result?),
+            Err(_) => Err(SqlError::new(SqlState::ADMIN_SHUTDOWN, "the projections have stopped")),
+        }
+    }
+
+    /// Completes with an error once the node has been removed, or has been partitioned for [`PARTITION_TIMEOUT`].
+    async fn cut_off(&self) -> SqlError {
+        let mut alone = Duration::ZERO;
+        while alone < PARTITION_TIMEOUT {
+            if self.database.is_removed() {
+                return sqlstate::write_error(WriteError::Removed);
+            }
+            tokio::time::sleep(PARTITION_CHECK_INTERVAL).await;
+            alone = if self.database.is_cut_off() {
+                alone + PARTITION_CHECK_INTERVAL
+            } else {
+                Duration::ZERO
+            };
+        }
+        SqlError::new(
+            SqlState::CANNOT_CONNECT_NOW,
+            "node cannot reach the data that the requested read consistency requires",
+        )
+        .with_hint(
+            "Read from another node, or set rotabase.consistency = eventual to read this node's possibly stale data.",
+        )
+    }
+}
+
+/// Returns whether an error reveals a write by another session.
+pub(crate) fn reveals_concurrent_write(error: &SqlError) -> bool {
+    matches!(
+        error.state,
+        SqlState::UNIQUE_VIOLATION
+            | SqlState::EXCLUSION_VIOLATION
+            | SqlState::FOREIGN_KEY_VIOLATION
+            | SqlState::SERIALIZATION_FAILURE
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use rotabase_engine::position::{LogIndex, Position, ShardId};
+
+    use super::*;
+
+    fn at(index: u64) -> Positions {
+        let mut positions = Positions::default();
+        positions.advance(ShardId(0), Position::end_of(LogIndex(index)));
+        positions
+    }
+
+    #[test]
+    fn bulk_writer_waits_for_its_previous_batch() {
+        let mut ahead =
+            WriteThrottle { commands: COMMANDS_AHEAD_MAX - 1, ..WriteThrottle::default() };
+        assert_eq!(ahead.due(&at(1)), None);
+        ahead.commands += 1;
+        assert_eq!(ahead.due(&at(2)), Some(Positions::default()));
+        assert_eq!(ahead.due(&at(3)), None);
+        ahead.commands += 3 * COMMANDS_AHEAD_MAX;
+        assert_eq!(ahead.due(&at(4)), Some(at(2)));
+        assert_eq!(ahead.due(&at(5)), None);
+    }
+}

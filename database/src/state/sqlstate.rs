@@ -1,0 +1,313 @@
+//! Converts write failures and domain refusals into client errors with SQLSTATE, message, detail and hint.
+//! `docs/reference/errors.md` documents them.
+
+use rotabase_engine::schedule::{AggregateId, Leg, Refusal, Registration, RotationId, Schedule};
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::exec::Settings;
+use rotabase_queries::types::{Datum, PgType};
+use rotabase_raft::net::{Claim, Rollback};
+use rotabase_raft::node::STATEMENT_BYTES_MAX;
+use rotabase_raft::{KeyError, WriteError};
+
+/// The constraint name in the error for a used idempotency key.
+const IDEMPOTENCY_CONSTRAINT: &str = "changes_idempotency_key";
+
+/// Returns the client error for a write that failed or whose outcome is unknown.
+pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
+    match error {
+        WriteError::Refused { refusal, .. } => refused(&refusal),
+        WriteError::VersionMismatch { .. } => conflict(),
+        WriteError::NotLeader { shard, leader } => SqlError::new(
+            SqlState::CANNOT_CONNECT_NOW,
+            format!("shard {shard} is led by another node"),
+        )
+        .with_detail("Nothing was stored.")
+        .with_hint(format!("The leader is node {}.", leader.address)),
+        WriteError::Unavailable { shard } => {
+            SqlError::new(SqlState::CANNOT_CONNECT_NOW, format!("shard {shard} currently has no leader"))
+                .with_detail("Nothing was stored.")
+                .with_hint("Retry. If the error persists, check with \"rotabase cluster status\" that most voters are reachable.")
+        }
+        WriteError::Removed => {
+            SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node was removed from the cluster")
+                .with_detail(
+                    "Nothing was stored. The node's data has not been updated since its removal.",
+                )
+                .with_hint("Connect to a current member of the cluster.")
+        }
+        WriteError::Conflict => conflict(),
+        WriteError::OutcomeUnknown => SqlError::new(
+            SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
+            "the outcome of the statement is unknown: it was submitted to the log, but no leader confirmed it",
+        )
+        .with_hint("Check whether the change was stored before you retry. A retry with the same rotabase.idempotency_key is safe."),
+        WriteError::Deadline => {
+            SqlError::new(SqlState::CANNOT_CONNECT_NOW, "write timed out before it was submitted to the log")
+                .with_detail("Nothing was stored.")
+        }
+        WriteError::Overloaded => {
+            SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "too many commands are waiting")
+                .with_detail("Nothing was stored.")
+        }
+        WriteError::DiskFull => disk_full(),
+        WriteError::TooLarge => {
+            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the statement writes too much data")
+                .with_detail(format!(
+                    "A transaction's writes, together with all of the rotations, flights and airplanes that it \
+                     changes, may use at most {} MiB of memory.",
+                    STATEMENT_BYTES_MAX >> 20
+                ))
+                .with_hint("Split it into several transactions, each of which changes fewer rotations or flights.")
+        }
+        WriteError::Store(error) => error.into(),
+        WriteError::Key(error) => key_error(error),
+    }
+}
+
+fn key_error(error: KeyError) -> SqlError {
+    match error {
+        KeyError::Used { change, timestamp } => {
+            let time = text_of(&Datum::TimestampTz(timestamp.microseconds()), PgType::TimestampTz);
+            let message = format!(
+                "duplicate key value violates unique constraint \"{IDEMPOTENCY_CONSTRAINT}\""
+            );
+            let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message)
+                .with_detail(format!("Change {change} used this idempotency key at {time}."))
+                .with_hint("If this was a retry, the change is already stored. Use a new key for each new change.");
+            with_names(error, "changes", IDEMPOTENCY_CONSTRAINT)
+        }
+        KeyError::Unsupported => {
+            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, error.to_string())
+                .with_detail("Nothing was stored.")
+                .with_hint("Finish the rolling upgrade, and retry when all nodes are connected.")
+        }
+        KeyError::NoFullNode => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
+            .with_detail("Nothing was stored.")
+            .with_hint("Retry. If the error persists, check that a full node is running and is not lagging."),
+    }
+}
+
+/// Returns whether a transaction failed because an earlier one has used its idempotency key.
+pub(crate) fn is_used_key(error: &SqlError) -> bool {
+    error.constraint.as_deref() == Some(IDEMPOTENCY_CONSTRAINT)
+}
+
+/// Returns the error for a node whose clock is `seconds` ahead of its peers', or behind if negative.
+pub(crate) fn wrong_clock(seconds: i64) -> SqlError {
+    let by = seconds.unsigned_abs();
+    let side = if seconds > 0 { "ahead of" } else { "behind" };
+    let message = format!("this node's clock is {by} seconds {side} the clocks of the other nodes");
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
+        .with_detail(
+            "The node cannot reliably determine which changes precede a recent point in time.",
+        )
+        .with_hint("Synchronize the clock, or connect to another node.")
+}
+
+/// Returns the error for a write that is rejected because only the disk reserve is free.
+pub(crate) fn disk_full() -> SqlError {
+    SqlError::new(SqlState::DISK_FULL, "the disk is full: writes are refused")
+        .with_detail("Nothing was stored. The remaining disk space is reserved (disk_reserve).")
+        .with_hint(
+            "Free some disk space. Writes then resume automatically, and reads are not affected.",
+        )
+}
+
+/// Returns the error for a node that runs at a cluster member's address without that member's data.
+pub(crate) fn wrong_data_directory(claim: &Claim) -> SqlError {
+    let message = "node cannot accept statements: its data directory does not belong to the cluster member at this address";
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message).with_detail(format!("{claim}.")).with_hint(
+        "The node was started on an empty directory and without --join. Mount its disk. If the disk is lost, \
+         remove the node from the cluster, empty the directory, and start it with --join.",
+    )
+}
+
+/// Returns the error for a data directory that is older than the state that the node acknowledged to the cluster.
+pub(crate) fn rolled_back(rollback: &Rollback) -> SqlError {
+    let message = "node cannot accept statements: its data directory was rolled back";
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
+        .with_detail(format!("The cluster's {rollback}."))
+        .with_hint(rollback.remedy())
+}
+
+/// Returns the serialization failure (40001) for a conflict with a concurrent update.
+pub(crate) fn conflict() -> SqlError {
+    SqlError::new(
+        SqlState::SERIALIZATION_FAILURE,
+        "could not serialize access due to concurrent update",
+    )
+    .with_hint("Retry the statement.")
+}
+
+/// Returns the client error for a command that a domain rule rejected.
+pub(crate) fn refused(refusal: &Refusal) -> SqlError {
+    match refusal {
+        Refusal::AlreadyExists(id) => unique(id),
+        Refusal::Missing(id) => missing(id),
+        Refusal::LegsOverlap { added, existing } => overlap(added, existing),
+        Refusal::LegExists(id) => with_names(
+            SqlError::new(SqlState::UNIQUE_VIOLATION, format!("leg {id} already exists"))
+                .with_detail(format!("Key (id)=({id}) already exists.")),
+            "legs",
+            "legs_pkey",
+        ),
+        Refusal::LegMissing(_)
+        | Refusal::LegChanged(_)
+        | Refusal::RotationHasLegs(_)
+        | Refusal::FilingChanged(_) => conflict().with_detail(sentence(&refusal.to_string())),
+        Refusal::DesignatorChanged(_) => {
+            SqlError::unsupported("a reschedule command cannot move an open leg to another flight")
+                .with_hint("Change the carrier, flight number or suffix with UPDATE legs.")
+        }
+        Refusal::SeveralRotations(id) => SqlError::new(
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+            format!("{} {id} flies several rotations", noun(id)),
+        )
+        .with_detail(
+            "Column \"rotation_id\" shows only one of them, so assigning it would be ambiguous.",
+        )
+        .with_hint("Change the airplane's assignments in airplane_rotations instead."),
+        Refusal::WrongAggregate(_) => SqlError::internal(refusal.to_string()),
+    }
+}
+
+/// Like [`refused`], but reports a missing rotation or airplane as a foreign key violation of `table`.
+pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
+    let (id, column) = match (refusal, table) {
+        (
+            Refusal::Missing(id @ AggregateId::Rotation(_)),
+            "legs" | "airplanes" | "airplane_rotations",
+        ) => (id, "rotation_id"),
+        (Refusal::Missing(id @ AggregateId::Airplane(_)), "airplane_rotations") => {
+            (id, "registration")
+        }
+        _ => return refused(refusal),
+    };
+    let (referred, _) = key_of(id);
+    let constraint = format!("{table}_{column}_fkey");
+    let message = format!(
+        "insert or update on table \"{table}\" violates foreign key constraint \"{constraint}\""
+    );
+    let error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
+        .with_detail(format!("Key ({column})=({id}) is not present in table \"{referred}\"."));
+    with_names(error, table, &constraint)
+}
+
+/// Returns the unique violation for assigning a rotation to an airplane that already has it.
+pub(crate) fn rotation_already_assigned(
+    registration: Registration,
+    rotation: RotationId,
+) -> SqlError {
+    let message = format!("airplane {registration} already flies rotation {rotation}");
+    let detail =
+        format!("Key (registration, rotation_id)=({registration}, {rotation}) already exists.");
+    let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message).with_detail(detail);
+    with_names(error, "airplane_rotations", "airplane_rotations_pkey")
+}
+
+/// Returns the error for a rotation name that matches several rotations.
+pub(crate) fn ambiguous_rotation_name(name: &str) -> SqlError {
+    let message = format!("rotation name \"{name}\" is shared by several rotations");
+    SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
+        .with_hint("Specify the rotation by its id.")
+}
+
+/// Returns the exclusion violation for two overlapping legs of a rotation, with both legs in its detail.
+fn overlap(added: &Leg, existing: &Leg) -> SqlError {
+    let (label, other) = (added.label(), existing.label());
+    let message = if label == other {
+        format!("leg {label} overlaps a duplicate of itself in its rotation")
+    } else {
+        format!("leg {label} overlaps leg {other} in its rotation")
+    };
+    let detail = format!("Leg {} and leg {} overlap in time.", describe(added), describe(existing));
+    let error = SqlError::new(SqlState::EXCLUSION_VIOLATION, message)
+        .with_detail(detail)
+        .with_hint("Reschedule one of the legs, or remove the other leg from the rotation first.");
+    with_names(error, "legs", "legs_rotation_id_block_time_excl")
+}
+
+/// Formats a leg as `LH400/29MAR26 FRA-JFK (2026-03-29 08:25:00Z to 2026-03-29 17:05:00Z, id …)`.
+pub(crate) fn describe(leg: &Leg) -> String {
+    let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
+    format!("{} ({departure} to {arrival}, id {})", leg.label(), leg.id)
+}
+
+/// Formats days since 2000-01-01 as a date such as `2026-03-29`.
+pub(crate) fn date(days: i32) -> String {
+    text_of(&Datum::Date(days), PgType::Date)
+}
+
+/// Formats microseconds since 2000-01-01 UTC as a timestamp such as `2026-03-29 08:25:00Z`.
+pub(crate) fn utc(microseconds: i64) -> String {
+    text_of(&Datum::Timestamp(microseconds), PgType::Timestamp) + "Z"
+}
+
+pub(crate) fn text_of(datum: &Datum, ty: PgType) -> String {
+    rotabase_queries::types::text::to_string(datum, ty, &Settings::default())
+}
+
+fn key_of(id: &AggregateId) -> (&'static str, &'static str) {
+    match id {
+        AggregateId::Airport(_) => ("airports", "code"),
+        AggregateId::Airplane(_) => ("airplanes", "registration"),
+        AggregateId::Rotation(_) => ("rotations", "id"),
+        AggregateId::Flight(_) => ("legs", "flight"),
+        AggregateId::IdempotencyKey(_) => ("changes", "idempotency_key"),
+    }
+}
+
+fn unique(id: &AggregateId) -> SqlError {
+    let (table, column) = key_of(id);
+    let error =
+        SqlError::new(SqlState::UNIQUE_VIOLATION, format!("{} {id} already exists", noun(id)))
+            .with_detail(format!("Key ({column})=({id}) already exists."));
+    with_names(error, table, &format!("{table}_pkey"))
+}
+
+fn missing(id: &AggregateId) -> SqlError {
+    let (table, column) = key_of(id);
+    let error =
+        SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, format!("{} {id} does not exist", noun(id)))
+            .with_detail(format!("Key ({column})=({id}) is not present in table \"{table}\"."));
+    with_names(error, table, &format!("{table}_{column}_fkey"))
+}
+
+/// The type of an aggregate as a common noun.
+fn noun(id: &AggregateId) -> &'static str {
+    match id {
+        AggregateId::Airport(_) => "airport",
+        AggregateId::Airplane(_) => "airplane",
+        AggregateId::Rotation(_) => "rotation",
+        AggregateId::Flight(_) => "flight",
+        AggregateId::IdempotencyKey(_) => "idempotency key",
+    }
+}
+
+fn with_names(mut error: SqlError, table: &str, constraint: &str) -> SqlError {
+    error.table = Some(table.to_owned());
+    error.constraint = Some(constraint.to_owned());
+    error
+}
+
+/// Capitalises a message and appends a full stop.
+fn sentence(message: &str) -> String {
+    let mut characters = message.chars();
+    let first = characters.next().map(|first| first.to_uppercase().to_string()).unwrap_or_default();
+    first + characters.as_str() + "."
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn oversized_write_error_explains_the_limit_and_remedy() {
+        let error = write_error(WriteError::TooLarge);
+        assert_eq!(error.state, SqlState::PROGRAM_LIMIT_EXCEEDED);
+        let detail = error.detail.as_deref().unwrap_or_default();
+        assert!(detail.contains("all of the rotations") && detail.contains("1024 MiB"), "{detail}");
+        let hint = error.hint.as_deref().unwrap_or_default();
+        assert!(hint.contains("fewer rotations"), "{hint}");
+    }
+}

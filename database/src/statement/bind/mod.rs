@@ -1,0 +1,158 @@
+//! Binds and plans statements against the session's catalog and settings, and rebinds prepared statements when these
+//! change.
+
+pub(crate) mod planning_thread;
+pub(crate) mod templates;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use rotabase_queries::budget::PlanningBudget;
+use rotabase_queries::catalog::Catalog;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::Settings;
+use rotabase_queries::sql::{self, Bound, Statement};
+use rotabase_queries::types::PgType;
+
+use super::bind::planning_thread::{before_statement, briefly, in_background};
+use super::bind::templates::remember_verbatim;
+use crate::state::session::access::Access;
+use crate::state::session::api::PLAN_CHANGED;
+use crate::state::session::bound::{BoundStatement, PlannedTemplate, SessionStatement};
+use crate::state::session::running;
+use crate::state::session::running::CancelState;
+
+/// Binds and plans a statement against the session's current catalog.
+pub(crate) async fn bind(
+    access: &Access,
+    running: &Arc<CancelState>,
+    statement: &Arc<Statement>,
+    declared: &[PgType],
+) -> Result<Arc<BoundStatement>> {
+    let (catalog, generation) = access.names.catalog();
+    let names = BindingNames { catalog, generation, settings: access.settings.shared() };
+    if let Some(bound) = briefly(|budget| names.bind(statement, declared, budget, || access.now()))
+    {
+        return bound;
+    }
+    let (statement, declared) = (Arc::clone(statement), declared.to_vec());
+    let clock = Arc::clone(&access.database.shared().config.clock);
+    let work = move |budget: &PlanningBudget| {
+        names.bind(&statement, &declared, budget, || clock.now_microseconds())
+    };
+    Box::pin(before_statement(access, running, work)).await
+}
+
+/// The state of a session that binding reads, in a form that another thread can take.
+struct BindingNames {
+    catalog: Arc<Catalog>,
+    generation: u64,
+    settings: Arc<Settings>,
+}
+
+impl BindingNames {
+    fn bind(
+        &self,
+        statement: &Statement,
+        declared: &[PgType],
+        budget: &PlanningBudget,
+        now: impl Fn() -> i64,
+    ) -> Result<Arc<BoundStatement>> {
+        let Self { catalog, generation, settings } = self;
+        let bound = sql::bind_with_privileges(catalog, settings, statement, declared, budget)?;
+        BoundStatement::new(bound, settings, *generation, declared, budget, now).map(Arc::new)
+    }
+}
+
+/// Binds a statement that is being prepared, or reuses the `template` of its text.
+pub(crate) async fn bind_prepared(
+    access: &Access,
+    running: &Arc<CancelState>,
+    (text, statement): (&str, &Arc<Statement>),
+    declared: &[PgType],
+    template: Option<Arc<PlannedTemplate>>,
+) -> Result<Arc<BoundStatement>> {
+    if let Some(planned) = template.and_then(|it| briefly(|budget| it.plan(&[], budget))) {
+        return planned;
+    }
+    let bound = bind(access, running, statement, declared).await?;
+    remember_verbatim(access, (text, statement), &bound);
+    Ok(bound)
+}
+
+/// Returns the bound form of a prepared statement, and rebinds it first if the catalog or the relevant settings have
+/// changed.
+///
+/// The result is borrowed where possible. Sessions share the `Arc`, so cloning it would contend for the cache line of
+/// its reference count.
+pub(crate) async fn bound_form<'p>(
+    access: &Access,
+    running: &Arc<CancelState>,
+    prepared: &'p SessionStatement,
+) -> Result<Cow<'p, Arc<BoundStatement>>> {
+    if let Some(bound) = current_form(access, prepared) {
+        return Ok(bound);
+    }
+    let bound = match &prepared.bound {
+        Some(before) => Box::pin(bind_again(access, running, prepared, before)).await,
+        None => bind(access, running, &prepared.statement, &prepared.declared).await,
+    };
+    bound.map(Cow::Owned)
+}
+
+/// Returns the bound form of a prepared statement, or `None` if it is unbound or stale.
+pub(crate) fn current_form<'p>(
+    access: &Access,
+    prepared: &'p SessionStatement,
+) -> Option<Cow<'p, Arc<BoundStatement>>> {
+    let bound = prepared.bound.as_ref()?;
+    if is_current(access, bound) {
+        return Some(Cow::Borrowed(bound));
+    }
+    prepared.again.lock().clone().filter(|again| is_current(access, again)).map(Cow::Owned)
+}
+
+/// Rebinds a prepared statement against the current catalog. The client still uses the original description of the
+/// parameters and columns, so this fails if the result columns would change.
+async fn bind_again(
+    access: &Access,
+    running: &Arc<CancelState>,
+    prepared: &SessionStatement,
+    before: &BoundStatement,
+) -> Result<Arc<BoundStatement>> {
+    let bound = bind(access, running, &prepared.statement, before.bound.parameters()).await?;
+    let shape = |bound: &Bound| -> Option<Vec<(String, PgType, i32)>> {
+        let columns = bound.columns()?;
+        Some(columns.iter().map(|it| (it.name.clone(), it.ty, it.typmod)).collect())
+    };
+    if shape(&bound.bound) != shape(&before.bound) {
+        return Err(SqlError::unsupported(PLAN_CHANGED));
+    }
+    *prepared.again.lock() = Some(Arc::clone(&bound));
+    Ok(bound)
+}
+
+/// Plans `part`, a statement nested in the running statement `whole`, such as a data-modifying CTE or the statement
+/// under `EXPLAIN`.
+pub(crate) async fn plan_part(
+    access: &Access,
+    whole: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    part: Bound,
+) -> Result<Arc<BoundStatement>> {
+    if !whole.is_large
+        && let Some(planned) = briefly(|budget| whole.with_bound(part.clone(), budget))
+    {
+        return planned.map(Arc::new);
+    }
+    let whole = Arc::clone(whole);
+    Box::pin(in_background(access, statement, move |budget| {
+        whole.with_bound(part, budget).map(Arc::new)
+    }))
+    .await
+}
+
+/// Returns whether the catalog and the settings that a statement was bound with are still current.
+pub(crate) fn is_current(access: &Access, bound: &BoundStatement) -> bool {
+    bound.is_current(&access.settings.shared(), access.names.generation())
+}

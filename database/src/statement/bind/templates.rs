@@ -1,0 +1,93 @@
+//! Looks up simple queries and repeatedly prepared statements in the node's [template cache](crate::state::node::template_cache).
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::sql::{Shape, Statement, Template};
+use rotabase_queries::types::{Datum, PgType};
+
+use super::planning_thread::{briefly, parse};
+use crate::state::session::access::Access;
+use crate::state::session::bound::{BoundStatement, PlannedTemplate, SessionStatement};
+use crate::state::session::running::CancelState;
+
+/// Parses a query string into unbound statements, omitting empty ones. A text that fits a template is not parsed.
+pub(crate) async fn parse_query_string(
+    access: &Access,
+    running: &Arc<CancelState>,
+    text: &str,
+) -> Result<Vec<SessionStatement>> {
+    let (templates, generation) = (&access.database.shared().templates, access.names.generation());
+    let shape = Shape::of(text);
+    let found = shape.as_ref().and_then(|shape| {
+        templates.find((text, shape), &access.settings.shared(), generation, &[])
+    });
+    if let Some(planned) = found {
+        let statement = SessionStatement::unbound(planned.template.statement(text));
+        return Ok(vec![SessionStatement { template: Some(planned).zip(shape), ..statement }]);
+    }
+    let statements = parse(access, running, text).await?;
+    if let (Some(shape), [statement]) = (&shape, statements.as_slice())
+        && templates.note_miss(shape, generation)
+        && let Some(planned) = plan_template(access, statement, shape)
+    {
+        templates.insert(shape, planned);
+    }
+    Ok(statements.into_iter().filter(|it| !it.is_empty()).map(SessionStatement::unbound).collect())
+}
+
+/// Binds and plans a template. Ignores errors, which the statement reports when it is bound with its literals.
+fn plan_template(access: &Access, statement: &Statement, shape: &Shape) -> Option<PlannedTemplate> {
+    let ((catalog, generation), settings) = (access.names.catalog(), access.settings.shared());
+    let planned = briefly(|budget| {
+        let (template, bound) = Template::bind(&catalog, &settings, (statement, shape), budget)
+            .ok_or_else(|| SqlError::internal("the statement has no template"))?;
+        let bound = BoundStatement::new(bound, &settings, generation, &[], budget, || 0)?;
+        Ok(PlannedTemplate::new(template, Arc::new(bound)))
+    });
+    planned?.ok()
+}
+
+/// Returns the bound form and the parameters of a statement that fits a template. Returns `None` if the statement must
+/// be bound instead, for example to report an invalid literal.
+pub(crate) fn instantiate(
+    access: &Access,
+    statement: &SessionStatement,
+) -> Option<(Arc<BoundStatement>, Vec<Datum>)> {
+    let (planned, shape) = statement.template.as_ref()?;
+    let settings = access.settings.shared();
+    if !planned.bound.is_for(&settings, access.names.generation(), &[]) {
+        return None;
+    }
+    let values = planned.template.values((&statement.statement, shape), &settings)?;
+    let bound = briefly(|budget| planned.plan(&values, budget))?.ok()?;
+    Some((bound, values))
+}
+
+/// Returns the template of a text that is being prepared, if the same text was prepared before.
+pub(crate) fn find_verbatim(
+    access: &Access,
+    text: &str,
+    declared: &[PgType],
+) -> Option<Arc<PlannedTemplate>> {
+    let (settings, generation) = (access.settings.shared(), access.names.generation());
+    let shape = Shape::verbatim(text)?;
+    access.database.shared().templates.find((text, &shape), &settings, generation, declared)
+}
+
+/// Keeps a template of a statement that was bound for the protocol's Parse, if its text recurs. Many drivers send an
+/// unnamed statement for each execution.
+pub(crate) fn remember_verbatim(
+    access: &Access,
+    (text, statement): (&str, &Statement),
+    bound: &Arc<BoundStatement>,
+) {
+    let templates = &access.database.shared().templates;
+    if !bound.is_large
+        && let Some(shape) = Shape::verbatim(text)
+        && templates.note_miss(&shape, access.names.generation())
+        && let Some(template) = Template::verbatim(statement, &bound.bound)
+    {
+        templates.insert(&shape, PlannedTemplate::new(template, Arc::clone(bound)));
+    }
+}

@@ -1,0 +1,38 @@
+//! COPY: bulk import and export in PostgreSQL's formats or as SSIM.
+//!
+//! # COPY FROM
+//!
+//! Input is spooled as it arrives ([`spool`]). After the client has sent all of it, a thread converts the records into
+//! commands ([`input`]) while the session decides them chunk by chunk ([`store`]). Nothing is committed until every
+//! command is decided. Bad input therefore stores nothing, and a slow client blocks no other session.
+//!
+//! # COPY TO
+//!
+//! Rows are encoded one batch at a time as the client consumes them ([`output`]). The endless streams of SUBSCRIBE are
+//! in [`crate::statement::subscriptions`].
+
+mod airplane_rotations;
+mod binary;
+mod copy_in;
+mod encoding;
+mod header;
+pub(crate) mod input;
+mod leg_rotations;
+mod leg_warnings;
+mod messages;
+mod on_conflict;
+pub(crate) mod output;
+mod record;
+mod refusals;
+mod rotation_names;
+pub(crate) mod spool;
+mod ssim;
+mod store;
+mod table;
+mod warnings;
+
+pub(crate) use copy_in::{CopyIn, copy_from, finish_copy, store_planned};
+pub(crate) use input::CommandSink;
+pub(crate) use leg_warnings::{SuspiciousLegs, offset_warning};
+pub(crate) use output::copy_to;
+pub(crate) use warnings::ground_times_given;

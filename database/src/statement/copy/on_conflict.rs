@@ -1,0 +1,183 @@
+//! `COPY … WITH (ON_CONFLICT update|ignore)`: handles input rows whose keys already exist.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::Leg;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::relation::Relation;
+use rotabase_queries::sql::CopyConflict;
+use rotabase_queries::tables::{InsertRow, RowChange, Target, command, follow_clocks, legs};
+use rotabase_queries::types::datetime::DAY;
+use rotabase_queries::types::{Datum, compare};
+use rustc_hash::FxHashMap;
+
+use super::leg_warnings::LegList;
+use crate::state::session::api::{Notice, Severity};
+use crate::statement::write::keep_existing_assignment;
+
+/// Compares input rows with the existing rows of the target table.
+pub(super) struct ExistingRows {
+    table: Arc<dyn Relation>,
+    target: Target,
+    context: ExecContext,
+    action: CopyConflict,
+    /// The keys seen in the input so far, each with its line.
+    lines: FxHashMap<String, u64>,
+    /// The numbers of existing rows that stay unchanged, and that change.
+    kept: u64,
+    changed: u64,
+    /// The stored legs that a row without an id moves so far that it may mean another day's leg.
+    distant_matches: LegList,
+}
+
+impl ExistingRows {
+    pub(super) fn new(
+        table: Arc<dyn Relation>,
+        target: Target,
+        context: ExecContext,
+        action: CopyConflict,
+    ) -> Self {
+        Self {
+            table,
+            target,
+            context,
+            action,
+            lines: FxHashMap::default(),
+            kept: 0,
+            changed: 0,
+            distant_matches: LegList::default(),
+        }
+    }
+
+    /// Returns the insert `inserted` for a new key, an update for an existing key, or `None` if the row is ignored.
+    /// `given` holds the values of the input's columns.
+    pub(super) fn resolve(
+        &mut self,
+        line: u64,
+        given: &InsertRow,
+        mut inserted: RowChange,
+    ) -> Result<Option<RowChange>> {
+        let has_id = !given[0].as_ref().is_none_or(Datum::is_null);
+        if (self.target, self.action, has_id) == (Target::Legs, CopyConflict::Update, false)
+            && let Some(stored) = self.leg_with_designator(line, &inserted.row)?
+        {
+            // The row identifies the leg by its designator, so empty cells leave the rest of its identity alone.
+            let stored = legs::leg_row(&stored, None);
+            for (at, name) in self.target.columns().iter().enumerate() {
+                if matches!(*name, "id" | "leg_sequence" | "itinerary_variation")
+                    && given[at].as_ref().is_none_or(Datum::is_null)
+                {
+                    inserted.row[at] = stored[at].clone();
+                }
+            }
+        }
+        let key = inserted.row[0].clone();
+        let text = match &key {
+            Datum::Text(text) => text.to_string(),
+            Datum::Uuid(id) => id.to_string(),
+            _ => return Err(SqlError::internal("primary key is neither text nor uuid")),
+        };
+        if let Some(before) = self.lines.get(&text) {
+            if self.action == CopyConflict::Ignore {
+                return Ok(None);
+            }
+            let (table, column) = (self.target.table(), self.target.columns()[0]);
+            let message =
+                format!("{column} \"{text}\" of \"{table}\" already appears in line {before}");
+            return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
+                .with_hint("Keep one of these rows."));
+        }
+        self.lines.insert(text, line);
+        let (columns, mut old) = (0..self.target.columns().len(), Vec::new());
+        if !self.table.find(&self.context, 0, &[key], &columns.collect::<Vec<_>>(), &mut old)? {
+            return Ok(Some(inserted));
+        }
+        if self.action == CopyConflict::Ignore {
+            self.kept += 1;
+            return Ok(None);
+        }
+        self.refuse_overtaken(&old, given)?;
+        let mut new = old.clone();
+        for ((value, new), given) in inserted.row.into_iter().zip(&mut new).zip(given) {
+            if given.is_some() {
+                *new = value;
+            }
+        }
+        // Keep the stored revision, which the aggregate increments itself. The input's revision serves only to detect a
+        // newer stored row.
+        if let Some(revision) = self.target.revision_column() {
+            new[revision] = old[revision].clone();
+        }
+        if self.target == Target::Airplanes {
+            keep_existing_assignment(&old, &mut new, &self.context.snapshot)?;
+        }
+        let time_zones = self.context.snapshot.time_zones()?;
+        follow_clocks(self.target, &old, &mut new, &[], &time_zones)?;
+        let change = command::update(self.target, &old, &new, None)?;
+        let is_changed = new.iter().zip(&old).any(|(new, old)| !compare::any(new, old).is_eq());
+        *if is_changed { &mut self.changed } else { &mut self.kept } += 1;
+        Ok(Some(change))
+    }
+
+    /// Returns the stored leg that has the flight designator of a row. Among several, the departure time decides.
+    fn leg_with_designator(&mut self, line: u64, row: &[Datum]) -> Result<Option<Leg>> {
+        let (leg, _) = legs::read_leg(row)?;
+        let mut stored = self.context.snapshot.legs_by_designator(&leg.designator)?;
+        let count = stored.len();
+        stored.retain(|it| count == 1 || it.leg.block.departure() == leg.block.departure());
+        if count > 1 && stored.len() != 1 {
+            let message =
+                format!("flight designator {} is shared by {count} legs", leg.designator.label());
+            return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
+                .with_hint("Identify these legs by their ids."));
+        }
+        let stored = stored.first().map(|it| it.leg);
+        if stored
+            .is_some_and(|it| (it.block.departure().0 - leg.block.departure().0).abs() > DAY / 2)
+        {
+            self.distant_matches.add(|| format!("Leg {} matches line {line}.", leg.label()));
+        }
+        Ok(stored)
+    }
+
+    /// Fails with 40001 if the stored row has a newer revision than the input, which would overwrite that change.
+    fn refuse_overtaken(&self, old: &[Datum], given: &InsertRow) -> Result<()> {
+        let Some(revision) = self.target.revision_column() else { return Ok(()) };
+        let (Datum::Int8(stored), Some(Datum::Int8(read))) = (&old[revision], &given[revision])
+        else {
+            return Ok(());
+        };
+        if stored <= read {
+            return Ok(());
+        }
+        let table = self.target.table();
+        let message = format!("a row of \"{table}\" has changed since it was exported");
+        let detail = format!("The stored revision is {stored}, but the input has revision {read}.");
+        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message)
+            .with_detail(detail)
+            .with_hint("Export the row again, or omit the column \"revision\" to overwrite it."))
+    }
+
+    /// Returns a warning about the legs that may have been mistaken for others.
+    pub(super) fn warning(self) -> Option<SqlError> {
+        self.distant_matches.warning(
+            "moved by more than 12 hours to the times of a row without an id",
+            "Such a row updates the leg with its flight, departure airport and local day of origin. Check these days.",
+        )
+    }
+
+    /// Returns a notice with the numbers of existing rows, if there are any.
+    pub(super) fn notice(&self) -> Option<Notice> {
+        let rows = match (self.action, self.changed, self.kept) {
+            (_, 0, 0) => return None,
+            (CopyConflict::Update, changed, kept) => {
+                format!("existing rows: {changed} changed, {kept} unchanged")
+            }
+            (_, _, 1) => "1 existing row was skipped".to_owned(),
+            (_, _, kept) => format!("{kept} existing rows were skipped"),
+        };
+        let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, rows);
+        Some(Notice { severity: Severity::Notice, error })
+    }
+}

@@ -1,0 +1,229 @@
+//! `COPY ssim TO STDOUT`: exports the schedule as an SSIM file. Fields without a column in `legs` come from each
+//! flight's filing.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use rotabase_engine::schedule::UtcTime;
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{AggregateKind, Cursor, Evaluator, ExecContext};
+use rotabase_queries::plan::{Expr, Plan};
+use rotabase_queries::relation::{self, Bound, Relation};
+use rotabase_queries::sql::selects_schedule;
+use rotabase_queries::tables::legs;
+use rotabase_queries::types::Datum;
+use rotabase_ssim::{SsimLeftOut, SsimWriter};
+use tokio::sync::mpsc;
+
+use crate::state::blocking::blocking;
+use crate::state::node::copy_progress::Entry;
+use crate::state::roles::Privilege;
+use crate::state::session::access::Access;
+use crate::state::session::api::{
+    CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity,
+};
+use crate::state::session::running;
+use crate::statement::read::reading;
+use crate::statement::ssim_merge::FiledAttributes;
+
+/// The number of legs scanned at a time.
+const SCAN_ROWS: usize = 4096;
+
+/// The maximum number of output chunks queued for the client.
+const PIECES_WAITING_MAX: usize = 4;
+
+/// Starts an SSIM export of the legs that the plan `selection` returns for `condition`, or of all legs.
+pub(crate) async fn copy_ssim_out(
+    access: &mut Access,
+    selection: Option<Arc<Plan>>,
+    condition: Option<&Expr>,
+    utc: bool,
+    statement: running::Statement,
+) -> Result<Execution> {
+    access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    access.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
+    let context = reading(access, &[], &statement, Vec::new()).await?;
+    let legs = access.database.shared().relation("legs")?;
+    let entry = access.database.shared().copies.begin(
+        access.settings.shared().backend_pid,
+        "ssim",
+        "COPY TO",
+    );
+    let created = UtcTime(access.now());
+    let condition = condition.cloned();
+    Ok(stream(statement, move |pieces| {
+        let writer = SsimWriter::new(created);
+        let mut writer = if utc { writer.in_utc() } else { writer };
+        cover_cancelled(&mut writer, condition.as_ref(), &context)?;
+        write(&legs, selection, &context, writer, pieces, &entry)
+    }))
+}
+
+/// Extends the carriers' periods to the deleted legs that match `condition`.
+fn cover_cancelled(
+    writer: &mut SsimWriter,
+    condition: Option<&Expr>,
+    context: &ExecContext,
+) -> Result<()> {
+    if condition.is_some_and(|it| !selects_schedule(it)) {
+        return Ok(());
+    }
+    let condition =
+        condition.map(|it| Evaluator::new(std::slice::from_ref(it), context)).transpose()?;
+    for leg in context.snapshot.deleted_legs(&|| context.eval.cancel.check().is_err())? {
+        let mut result = Vec::new();
+        if let Some(condition) = &condition {
+            condition.evaluate(&legs::leg_row(&leg, None), &mut result)?;
+        }
+        if matches!(result.first(), None | Some(Datum::Bool(true))) {
+            writer.cover_cancelled(&leg);
+        }
+    }
+    context.eval.cancel.check()
+}
+
+/// The number of legs written, and the warnings about omitted legs and fields.
+pub(super) type Written = (u64, Vec<Notice>);
+
+/// The rows of one batch.
+type BatchRows<'b, 'r> = &'b mut dyn Iterator<Item = &'r [Datum]>;
+
+/// Calls `visit` with each batch of the exported rows of `legs`, in flight order.
+fn each_batch(
+    legs: &Arc<dyn Relation>,
+    selection: Option<Arc<Plan>>,
+    context: &ExecContext,
+    visit: &mut dyn FnMut(BatchRows<'_, '_>) -> Result<()>,
+) -> Result<()> {
+    if let Some(plan) = selection {
+        let mut cursor = Cursor::open(plan, context.clone())?;
+        while let Some(batch) = cursor.next()? {
+            visit(&mut batch.iter())?;
+        }
+        return Ok(());
+    }
+    let schema = legs.schema();
+    let index =
+        schema.indexes.iter().position(|index| index.columns.first() == Some(&legs::CARRIER));
+    let index = index.ok_or_else(|| SqlError::internal("legs have an index by designator"))?;
+    let access = relation::AccessPath::Index {
+        index,
+        prefix: Vec::new(),
+        lower: Bound::Open,
+        upper: Bound::Open,
+        backward: false,
+    };
+    // Scan all columns in table order, except the version, which costs a lookup and is not part of SSIM.
+    let mut columns: Vec<usize> = (0..schema.columns.len()).collect();
+    columns[legs::VERSION] = legs::ID;
+    let mut scan = legs.scan(context, &access, &columns)?;
+    let (mut rows, mut more) = (Vec::new(), true);
+    while more {
+        context.eval.cancel.check()?;
+        rows.clear();
+        more = scan.next(SCAN_ROWS, &mut rows)?;
+        visit(&mut rows.chunks_exact(columns.len()))?;
+    }
+    Ok(())
+}
+
+/// Writes the schedule as SSIM and sends it to `pieces` in chunks.
+fn write(
+    legs: &Arc<dyn Relation>,
+    selection: Option<Arc<Plan>>,
+    context: &ExecContext,
+    mut writer: SsimWriter,
+    pieces: &Pieces,
+    entry: &Entry,
+) -> Result<Written> {
+    let (mut out, mut count) = (Vec::new(), 0);
+    let mut filed = FiledAttributes::new(&context.snapshot);
+    each_batch(legs, selection, context, &mut |rows| {
+        for row in rows {
+            let (leg, _) = legs::read_leg(row)?;
+            writer.leg_with(&leg, filed.of(&leg)?, &mut out);
+            count += 1;
+        }
+        entry.rows(count);
+        pieces.send(std::mem::take(&mut out))
+    })?;
+    let left_out = writer.finish_with(&mut out);
+    pieces.send(out)?;
+    Ok((count - left_out.count, warning(&left_out).into_iter().chain(filed.warning()).collect()))
+}
+
+/// Returns a warning about the legs that could not be written as SSIM, if there are any.
+pub(super) fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
+    let first = left_out.first.first()?;
+    let message = match left_out.count {
+        1 => first.to_string(),
+        more => format!("could not write {more} legs as SSIM"),
+    };
+    let lines: Vec<String> = left_out.first.iter().map(ToString::to_string).collect();
+    let error = SqlError::new(SqlState::WARNING, message).with_detail(lines.join("\n"));
+    Some(Notice { severity: Severity::Warning, error })
+}
+
+/// The queue of output chunks of an export. Each chunk consists of whole lines.
+pub(super) struct Pieces(mpsc::Sender<Vec<u8>>);
+
+impl Pieces {
+    /// Queues a chunk, and blocks while the queue is full.
+    pub(super) fn send(&self, bytes: Vec<u8>) -> Result<()> {
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        self.0.blocking_send(bytes).map_err(|_| {
+            SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+        })
+    }
+}
+
+/// Runs `write` on a blocking thread, and streams its lines to the client.
+pub(super) fn stream(
+    statement: running::Statement,
+    write: impl FnOnce(&Pieces) -> Result<Written> + Send + 'static,
+) -> Execution {
+    let (pieces, waiting) = mpsc::channel(PIECES_WAITING_MAX);
+    let writing = tokio::spawn(blocking(move || write(&Pieces(pieces))));
+    let source = SsimExport { waiting, writing: Some(writing), notices: Vec::new(), statement };
+    Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) })
+}
+
+/// The output stream of an SSIM export, which a blocking thread fills.
+struct SsimExport {
+    waiting: mpsc::Receiver<Vec<u8>>,
+    writing: Option<tokio::task::JoinHandle<Result<Written>>>,
+    notices: Vec<Notice>,
+    statement: running::Statement,
+}
+
+impl SsimExport {
+    async fn step(&mut self) -> Result<CopyStep> {
+        if let Some(bytes) = self.statement.wait(self.waiting.recv()).await? {
+            let ends = memchr::memchr_iter(b'\n', &bytes).map(|at| at + 1).collect();
+            return Ok(CopyStep::Rows(CopyRows { bytes, ends }));
+        }
+        let Some(writing) = self.writing.take() else {
+            return Err(SqlError::internal("the SSIM export has already finished"));
+        };
+        let count = writing
+            .await
+            .map_err(|error| SqlError::internal(format!("COPY worker thread failed: {error}")))?;
+        let (count, notices) = count.map_err(|error| self.statement.explain(error))?;
+        self.notices.extend(notices);
+        Ok(CopyStep::Done(format!("COPY {count}")))
+    }
+}
+
+impl CopySource for SsimExport {
+    fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
+        self.step().boxed()
+    }
+
+    fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(&mut self.notices)
+    }
+}

@@ -1,0 +1,361 @@
+//! Converts the records of a COPY into a table to column values, and these to commands.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{Leg, LegId, Refusal};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::{Count, TimeZones};
+use rotabase_queries::relation::{Column, Relation};
+use rotabase_queries::sql::{CopyColumns, CopyFormat};
+use rotabase_queries::tables::command::CommandRequests;
+use rotabase_queries::tables::order::{arrange, moves_legs};
+use rotabase_queries::tables::{
+    CommandRequest, Target, airplane_rotations, command, fill_in_offsets, legs,
+};
+use rotabase_queries::types::{Datum, PgType};
+use rotabase_raft::node::STATEMENT_BYTES_MAX;
+use rotabase_raft::{Request, WriteError};
+use rustc_hash::FxHashSet;
+
+use super::airplane_rotations::AirplaneRotations;
+use super::header::InputShape;
+use super::input::CopyConverter;
+use super::leg_warnings::SuspiciousLegs;
+use super::on_conflict::ExistingRows;
+use super::record::Record;
+use super::warnings::{self, MINUTES_HINT, SuspiciousValues};
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::api::Severity;
+use crate::state::sqlstate::write_error;
+
+/// Returns the column layouts that are accepted if neither the statement nor a header names the columns.
+///
+/// They match the exports of current and earlier releases, with and without generated columns. The first layout with
+/// the record's number of fields applies.
+pub(super) fn layouts(target: Target) -> Vec<Vec<usize>> {
+    if target == Target::AirplaneRotations {
+        use airplane_rotations::{REGISTRATION, ROTATION, ROTATION_ID};
+        let pair = vec![REGISTRATION, ROTATION];
+        return vec![
+            (0..target.columns().len()).collect(),
+            pair,
+            vec![REGISTRATION, ROTATION_ID, ROTATION],
+        ];
+    }
+    let all = target.columns().len();
+    let revision = target.revision_column().unwrap_or(all);
+    let given = |columns: usize| (0..columns).filter(|column| target.insertable(*column)).collect();
+    // All columns, then the layouts of exports that predate the revision column.
+    let mut layouts = vec![(0..all).collect(), (0..revision).collect(), given(revision)];
+    if all > revision + 1 {
+        // Exports that have the revision but predate the columns after it.
+        layouts.push((0..=revision).collect());
+        layouts.push(given(revision + 1));
+    }
+    layouts.push(given(all));
+    if target == Target::Legs {
+        // Still older exports of `legs`, which end before the version column or before the operating carrier column.
+        layouts.splice(0..0, [legs::VERSION, legs::OPERATING_CARRIER].map(|it| (0..it).collect()));
+    }
+    layouts
+}
+
+/// The state of a COPY into one table while its records are read.
+pub(super) struct TableRows {
+    target: Target,
+    /// The fields of each accepted layout.
+    layouts: Vec<Vec<Field>>,
+    /// The index of the minimum ground time column, if the table has one.
+    ground_time: Option<usize>,
+    ground_times: SuspiciousValues,
+    suspicious_legs: SuspiciousLegs,
+    time_zones: TimeZones,
+    /// The lookup of existing rows, if the statement has `ON_CONFLICT`.
+    existing: Option<ExistingRows>,
+    /// The commands of legs that are re-timed or reassigned, each with its line. Legs may swap time slots, so these
+    /// commands are ordered only after the last record.
+    moved: Vec<(u64, CommandRequests)>,
+    /// The leg ids seen in the input so far.
+    leg_ids: FxHashSet<LegId>,
+    /// Whether the snapshot has legs. If not, the input's ids need no lookup.
+    has_stored_legs: bool,
+    /// The buffered rows of a COPY into `airplane_rotations`, which are processed together at the end.
+    assignments: Option<AirplaneRotations>,
+}
+
+/// The maximum number of legs that a COPY keeps track of. No transaction can hold the commands of more
+/// ([`rotabase_raft::node::STATEMENT_BYTES_MAX`]).
+const LEGS_MAX: usize = STATEMENT_BYTES_MAX / size_of::<Leg>();
+
+/// The column, type and NULL handling of one input field.
+struct Field {
+    column: usize,
+    ty: PgType,
+    force_not_null: bool,
+    force_null: bool,
+    if_empty: EmptyCell,
+}
+
+/// The meaning of an empty cell, quoted or not. Spreadsheets do not preserve the difference between null and ''.
+#[derive(Clone, Copy)]
+enum EmptyCell {
+    /// The cell is parsed like any other, because the format is not CSV or the column accepts any text.
+    Parsed,
+    Default,
+    Null,
+}
+
+impl EmptyCell {
+    fn of(target: Target, column: &Column, format: CopyFormat) -> Self {
+        if format != CopyFormat::Csv || (target == Target::Rotations && column.name == "name") {
+            Self::Parsed
+        } else if column.default.is_some() {
+            Self::Default
+        } else {
+            Self::Null
+        }
+    }
+}
+
+impl TableRows {
+    /// Prepares to read records with the layouts in `shape`. The FORCE options refer to positions in `columns`.
+    pub(super) fn new(
+        table: &Arc<dyn Relation>,
+        target: Target,
+        columns: &[usize],
+        shape: &InputShape,
+        converter: &mut CopyConverter,
+    ) -> Result<Self> {
+        let options = &converter.copy.options;
+        let forced = |which: &CopyColumns, column: usize| match which {
+            CopyColumns::None => false,
+            CopyColumns::All => true,
+            CopyColumns::Some(indexes) => indexes.iter().any(|index| columns[*index] == column),
+        };
+        let is_text = options.format != CopyFormat::Binary;
+        let field = |column: &usize| Field {
+            column: *column,
+            ty: match (target, *column) {
+                // Read it as text, because a column headed `rotation_id` may contain names.
+                (Target::AirplaneRotations, airplane_rotations::ROTATION_ID) if is_text => {
+                    PgType::Text
+                }
+                _ => table.schema().columns[*column].ty,
+            },
+            force_not_null: forced(&options.force_not_null, *column),
+            force_null: forced(&options.force_null, *column),
+            if_empty: EmptyCell::of(target, &table.schema().columns[*column], options.format),
+        };
+        let layouts = shape.layouts.iter();
+        let layouts = layouts.map(|columns| columns.iter().map(field).collect()).collect();
+        let action = options.on_conflict;
+        let existing = converter.existing.take();
+        let time_zones = converter.snapshot.time_zones()?;
+        Ok(Self {
+            target,
+            layouts,
+            ground_time: target.columns().iter().position(|it| *it == "minimum_ground_time"),
+            ground_times: SuspiciousValues::default(),
+            suspicious_legs: SuspiciousLegs::default(),
+            time_zones,
+            existing: existing.map(|it| ExistingRows::new(Arc::clone(table), target, it, action)),
+            assignments: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
+            moved: Vec::new(),
+            leg_ids: FxHashSet::default(),
+            has_stored_legs: target == Target::Legs && converter.snapshot.count(Count::Legs)? > 0,
+        })
+    }
+
+    /// Converts a record with the layout at index `layout` into commands. Returns `false` if the WHERE clause or
+    /// `ON_CONFLICT ignore` excludes it.
+    pub(super) fn row(
+        &mut self,
+        converter: &mut CopyConverter,
+        record: &Record,
+        layout: usize,
+    ) -> Result<bool> {
+        let mut row = vec![None; self.target.columns().len()];
+        for (at, field) in self.layouts[layout].iter().enumerate() {
+            // The input's values for generated columns are ignored.
+            let value = if self.target.insertable(field.column) {
+                value(converter, record, at, field)
+            } else {
+                self.check_maintained(converter, record, at, field).map(|()| None)
+            };
+            row[field.column] = value.map_err(|mut error| {
+                error.column = Some(self.target.columns()[field.column].to_owned());
+                error
+            })?;
+        }
+        // Skip a row that a spreadsheet has cleared, even if every column has a default.
+        if record.is_blank() && self.defaulted(layout, &row).next().is_some() {
+            return Ok(false);
+        }
+        if let Some(assignments) = &mut self.assignments {
+            return assignments.row(converter, record.line, row);
+        }
+        // Keep the row as the input gave it, because `ON_CONFLICT update` changes only the columns that the input has.
+        let said = self.existing.is_some().then(|| {
+            let mut given = row.clone();
+            // An empty cell counts as given, so the stored value is replaced with the default.
+            for column in self.defaulted(layout, &row) {
+                given[column] = Some(Datum::Null);
+            }
+            given
+        });
+        fill_in_offsets(self.target, &mut row, &self.time_zones)?;
+        if !converter.wants(&row)? {
+            return Ok(false);
+        }
+        let is_looked_at = self.existing.is_some();
+        let mut new_id = || converter.new_id();
+        let mut change = command::insert(self.target, &row, is_looked_at, &mut new_id)?;
+        if let (Target::Legs, Some(Datum::Uuid(id))) = (self.target, &row[legs::ID]) {
+            self.note_leg_id(converter, LegId(*id))?;
+        }
+        if let Some(existing) = &mut self.existing {
+            match existing.resolve(record.line, said.as_deref().unwrap_or(&row), change)? {
+                Some(resolved) => change = resolved,
+                None => return Ok(false),
+            }
+        }
+        self.suspicious_legs.note(&change.requests);
+        if let Some(column) = self.ground_time {
+            self.check_ground_time(record, layout, column, row[column].as_ref());
+        }
+        if self.existing.is_some() && self.target == Target::Legs && moves_legs(&change.requests) {
+            if self.moved.len() >= LEGS_MAX {
+                return Err(write_error(WriteError::TooLarge));
+            }
+            self.moved.push((record.line, change.requests));
+            return Ok(true);
+        }
+        let requests = change.requests.into_iter().map(|it| Request::new(it.id, it.command));
+        converter.send(record.line, requests)?;
+        Ok(true)
+    }
+
+    /// Returns the columns of a row whose cells were empty and select the default.
+    fn defaulted(&self, layout: usize, row: &[Option<Datum>]) -> impl Iterator<Item = usize> {
+        let columns = self.layouts[layout].iter().map(|field| field.column);
+        columns.filter(move |column| row[*column].is_none() && self.target.insertable(*column))
+    }
+
+    /// Records that the input gives a leg's id. Without `ON_CONFLICT`, rejects an id that exists or occurs in an earlier line.
+    /// Concurrent writes are checked later ([`crate::state::node::leg_ids`]).
+    fn note_leg_id(&mut self, converter: &mut CopyConverter, id: LegId) -> Result<()> {
+        if self.existing.is_some() {
+            converter.output.leg_ids = LegIdSource::FoundFree;
+            return Ok(());
+        }
+        converter.output.leg_ids = LegIdSource::Client;
+        if self.leg_ids.len() >= LEGS_MAX {
+            return Err(write_error(WriteError::TooLarge));
+        }
+        if !self.leg_ids.insert(id)
+            || (self.has_stored_legs && converter.snapshot.leg(id)?.is_some())
+        {
+            return Err(crate::state::sqlstate::refused(&Refusal::LegExists(id)));
+        }
+        Ok(())
+    }
+
+    /// Sends the deferred commands of moved legs, in an order that avoids temporary overlaps.
+    fn send_moved(&mut self, converter: &mut CopyConverter) -> Result<()> {
+        let mut moved = std::mem::take(&mut self.moved);
+        let order =
+            arrange(&mut moved.iter_mut().map(|(_, requests)| requests).collect::<Vec<_>>());
+        let request = |it: CommandRequest| Request::new(it.id, it.command);
+        let Some(order) = order else {
+            for (line, requests) in moved {
+                converter.send(line, requests.into_iter().map(request))?;
+            }
+            return Ok(());
+        };
+        for (row, at) in order {
+            let (line, requests) = &moved[row];
+            converter.send(*line, [request(requests[at].clone())])?;
+        }
+        Ok(())
+    }
+
+    fn check_ground_time(
+        &mut self,
+        record: &Record,
+        layout: usize,
+        column: usize,
+        read: Option<&Datum>,
+    ) {
+        let Some(read) = read.filter(|it| warnings::is_suspicious(it)) else { return };
+        let at = self.layouts[layout].iter().position(|field| field.column == column);
+        // Warn only about text without a unit. A value with an explicit unit is intentional, and a binary value is
+        // unambiguous.
+        if let Some(Ok(Some(written))) = at.map(|at| record.text(at))
+            && !written.contains(char::is_alphabetic)
+        {
+            self.ground_times.note(record.line, written, read, PgType::Interval);
+        }
+    }
+
+    /// Sends the deferred commands and queues the notices, after the last record.
+    pub(super) fn finish(mut self, converter: &mut CopyConverter) -> Result<()> {
+        self.send_moved(converter)?;
+        let ground_times = self.ground_times.notice("minimum ground time", MINUTES_HINT);
+        let existing = self.existing.as_ref().and_then(ExistingRows::notice);
+        for notice in ground_times.into_iter().chain(existing) {
+            converter.notice(notice);
+        }
+        for warning in
+            self.suspicious_legs.warnings().chain(self.existing.and_then(ExistingRows::warning))
+        {
+            converter.output.notice(Severity::Warning, warning);
+        }
+        self.assignments.map_or(Ok(()), |assignments| assignments.finish(converter))
+    }
+
+    /// Fails if the field for the version column is not a number. The value is ignored on import, so a field that was
+    /// meant for another column would otherwise be silently lost.
+    fn check_maintained(
+        &self,
+        converter: &CopyConverter,
+        record: &Record,
+        at: usize,
+        field: &Field,
+    ) -> Result<()> {
+        let is_version = self.target.version_column() == Some(field.column);
+        if converter.copy.options.format == CopyFormat::Binary {
+            let fits = record.field(at).is_none_or(|bytes| bytes.len() == size_of::<i64>());
+            return if is_version && !fits { Err(not_a_version("")) } else { Ok(()) };
+        }
+        let found = record.text(at)?.unwrap_or_default();
+        let fits = !is_version || found.bytes().all(|it| it.is_ascii_digit());
+        if fits { Ok(()) } else { Err(not_a_version(found)) }
+    }
+}
+
+fn not_a_version(found: &str) -> SqlError {
+    let message = format!("invalid input syntax for type bigint: \"{found}\"");
+    SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message).with_hint(
+        "To import a different set of columns, list them in the statement or in a header line.",
+    )
+}
+
+/// Returns the value of a field, or `None` if it selects the column's default.
+fn value(
+    converter: &CopyConverter,
+    record: &Record,
+    at: usize,
+    field: &Field,
+) -> Result<Option<Datum>> {
+    let (null, cell) = (converter.copy.options.null.as_bytes(), record.field(at));
+    let value = match (field.if_empty, cell.unwrap_or(null).is_empty()) {
+        (EmptyCell::Default, true) => return Ok(None),
+        (EmptyCell::Null, true) => Datum::Null,
+        _ if field.force_not_null && cell.is_none() => {
+            converter.parse(field.ty, &converter.copy.options.null)?
+        }
+        _ if field.force_null && cell == Some(null) => Datum::Null,
+        _ => converter.value(record, at, field.ty)?,
+    };
+    Ok(Some(value))
+}

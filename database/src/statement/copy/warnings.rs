@@ -1,0 +1,137 @@
+//! Warnings and notices about valid but suspicious input: ground times without a unit, ambiguous dates and unregistered
+//! airports.
+
+use rotabase_engine::schedule::{AirportCode, Command, Leg};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::interval;
+use rotabase_queries::types::{Datum, Interval, PgType};
+
+use crate::state::session::api::{Notice, Severity};
+use crate::state::sqlstate;
+
+/// The maximum number of airports listed in a notice.
+const AIRPORTS_NAMED: usize = 20;
+
+const LETTERS: usize = 26;
+const MINUTE: i64 = 60_000_000;
+
+/// Returns whether a minimum ground time is positive but below one minute. This suggests minutes written without a
+/// unit, which are parsed as seconds.
+pub(super) fn is_suspicious(ground_time: &Datum) -> bool {
+    let Datum::Interval(Interval { months: 0, days: 0, microseconds }) = ground_time else {
+        return false;
+    };
+    (1..MINUTE).contains(microseconds)
+}
+
+/// Returns whether a date has a different meaning in day-month order than in month-day order.
+pub(super) fn is_ambiguous_date(written: &str) -> bool {
+    let mut parts = written.trim_start().split(['.', '/', '-']).map(str::parse::<u8>);
+    let (Some(Ok(month)), Some(Ok(day))) = (parts.next(), parts.next()) else { return false };
+    month != day && (1..=12).contains(&month) && (1..=12).contains(&day)
+}
+
+/// Counts suspicious values of one kind, for a single warning.
+#[derive(Debug, Default)]
+pub(super) struct SuspiciousValues {
+    rows: u64,
+    /// The line, the input text and the parsed value of the first occurrence.
+    first: Option<(u64, String, String)>,
+}
+
+impl SuspiciousValues {
+    /// Records a suspicious value.
+    pub(super) fn note(&mut self, line: u64, written: &str, read: &Datum, ty: PgType) {
+        self.rows += 1;
+        self.first.get_or_insert_with(|| (line, written.to_owned(), sqlstate::text_of(read, ty)));
+    }
+
+    /// Returns the warning if any value was recorded. `what` names the kind of value.
+    pub(super) fn notice(&self, what: &str, hint: &str) -> Option<Notice> {
+        let (line, written, read) = self.first.as_ref()?;
+        Some(read_as(&format!("{what} \"{written}\" in line {line}"), read, self.rows, hint))
+    }
+}
+
+/// The hint for a ground time without a unit.
+pub(super) const MINUTES_HINT: &str = "Write minutes as 00:45, or as 45 minutes.";
+
+/// Returns a warning if any of `commands` sets a minimum ground time that probably lacks a unit.
+pub(crate) fn ground_times_given<'a>(
+    commands: impl Iterator<Item = &'a Command>,
+) -> Option<Notice> {
+    let given = commands.filter_map(|command| match command {
+        Command::RegisterAirport(time)
+        | Command::ChangeAirportMinimumGroundTime(time)
+        | Command::RegisterAirplane { minimum_ground_time: time, .. }
+        | Command::ChangeAirplane { minimum_ground_time: Some(time), .. } => Some(interval(*time)),
+        _ => None,
+    });
+    let mut doubtful = given.filter(is_suspicious);
+    let first = doubtful.next()?;
+    let more = u64::try_from(doubtful.count()).unwrap_or(u64::MAX);
+    let read = sqlstate::text_of(&first, PgType::Interval);
+    Some(read_as("minimum ground time", &read, more.saturating_add(1), MINUTES_HINT))
+}
+
+fn read_as(what: &str, read: &str, rows: u64, hint: &str) -> Notice {
+    let message = format!("{what} was read as {read}");
+    let mut error = SqlError::new(SqlState::WARNING, message).with_hint(hint);
+    if rows > 1 {
+        error.detail = Some(format!("This applies to {rows} values."));
+    }
+    Notice { severity: Severity::Warning, error }
+}
+
+/// The airports that the input's legs use, as a bit set over all three-letter codes.
+#[derive(Debug)]
+pub(crate) struct Airports([u64; LETTERS * LETTERS * LETTERS / 64 + 1]);
+
+impl Default for Airports {
+    fn default() -> Self {
+        Self([0; LETTERS * LETTERS * LETTERS / 64 + 1])
+    }
+}
+
+impl Airports {
+    /// Adds a leg's departure and arrival airports.
+    pub(crate) fn note(&mut self, leg: &Leg) {
+        for code in [leg.designator.departure_airport, leg.arrival_airport] {
+            let letter = |byte: u8| usize::from(byte.wrapping_sub(b'A')) % LETTERS;
+            let index = code.stored().iter().fold(0, |index, byte| index * LETTERS + letter(*byte));
+            self.0[index / 64] |= 1 << (index % 64);
+        }
+    }
+
+    /// Returns a notice that lists the unregistered airports, if there are any.
+    pub(crate) fn notice(&self, snapshot: &Snapshot) -> Result<Option<Notice>> {
+        let mut unregistered = Vec::new();
+        for index in
+            (0..LETTERS * LETTERS * LETTERS).filter(|it| self.0[it / 64] >> (it % 64) & 1 == 1)
+        {
+            let letters = [index / LETTERS / LETTERS, index / LETTERS % LETTERS, index % LETTERS];
+            let letters = letters.map(|it| b'A' + u8::try_from(it).unwrap_or_default());
+            if let Some(code) = AirportCode::from_stored(&letters)
+                && snapshot.airport(code)?.is_none()
+            {
+                unregistered.push(code);
+            }
+        }
+        if unregistered.is_empty() {
+            return Ok(None);
+        }
+        let count = unregistered.len();
+        let named: Vec<&str> =
+            unregistered.iter().take(AIRPORTS_NAMED).map(AirportCode::as_str).collect();
+        let more = if count > AIRPORTS_NAMED { ", …" } else { "" };
+        let airports = if count == 1 { "airport is" } else { "airports are" };
+        let message = format!(
+            "{count} {airports} not registered, so only airplanes' minimum ground times apply there: {}{more}",
+            named.join(", ")
+        );
+        let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
+            .with_hint("The view unregistered_airports lists all such airports.");
+        Ok(Some(Notice { severity: Severity::Notice, error }))
+    }
+}

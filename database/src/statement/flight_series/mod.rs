@@ -1,0 +1,201 @@
+//! The `flight_series` relation: the legs of each flight, grouped into periods and days of operation as in an SSIM
+//! export.
+//!
+//! Nothing is stored. A scan reads and groups one flight at a time, so its cost follows the flights that it selects.
+
+mod columns;
+
+use std::ops::{self, RangeBounds as _};
+use std::sync::Arc;
+
+use columns::{COLUMNS, SeriesRow};
+use rotabase_engine::schedule::{FlightId, LegId};
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::{Cancel, ExecContext};
+use rotabase_queries::planning::needs_airplane;
+use rotabase_queries::projection::{Count, Estimates, Projections, Snapshot};
+use rotabase_queries::relation::{AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
+use rotabase_queries::tables::{self, FlightCursor};
+use rotabase_queries::types::Datum;
+use rotabase_ssim::{SsimAttributes, flight_series};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+/// The position of the index on the flight number alone.
+const BY_FLIGHT_NUMBER: usize = 1;
+
+/// The number of columns that identify a flight: carrier, flight number and suffix.
+const FLIGHT_COLUMNS: usize = 3;
+
+/// The assumed number of legs per series, for estimates.
+const LEGS_PER_SERIES: u64 = 20;
+
+/// Returns the relations over the projections, followed by `flight_series`. This crate defines that relation, because
+/// the query crate does not depend on the SSIM format.
+pub(crate) fn all_relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
+    let mut relations = tables::relations(projections);
+    relations.push(Arc::new(FlightSeriesRelation::new(projections.estimates())));
+    relations
+}
+
+/// The relation `flight_series`.
+#[derive(Debug)]
+struct FlightSeriesRelation {
+    schema: Arc<RelationSchema>,
+    estimates: Arc<Estimates>,
+}
+
+impl FlightSeriesRelation {
+    fn new(estimates: &Arc<Estimates>) -> Self {
+        let columns = COLUMNS.iter().map(columns::SeriesColumn::definition).collect();
+        let schema = RelationSchema {
+            indexes: vec![
+                Index::plain(16851, "flight_series_flight_idx", &[0, 1, 2, 3]).sharing_first(),
+                Index {
+                    ordered: false,
+                    ..Index::plain(16852, "flight_series_flight_number_idx", &[1])
+                },
+            ],
+            comment: "Legs grouped by period and days of operation, like the records of an SSIM export.",
+            read_as: Some("legs"),
+            ..RelationSchema::view(16850, "flight_series", columns)
+        };
+        Self { schema: Arc::new(schema), estimates: Arc::clone(estimates) }
+    }
+}
+
+impl Relation for FlightSeriesRelation {
+    fn schema(&self) -> &Arc<RelationSchema> {
+        &self.schema
+    }
+
+    fn scan(
+        &self,
+        context: &ExecContext,
+        access: &AccessPath,
+        columns: &[usize],
+    ) -> Result<Box<dyn RowScan>> {
+        let mut scan = SeriesScan {
+            snapshot: context.snapshot.clone(),
+            cancel: context.eval.cancel.clone(),
+            columns: columns.to_vec(),
+            flights: FlightCursor::new(&[], &Bound::Open, &Bound::Open, false)?,
+            flight_number: None,
+            series_numbers: (ops::Bound::Unbounded, ops::Bound::Unbounded),
+            backward: false,
+        };
+        match access {
+            AccessPath::Full => {}
+            AccessPath::Index { index: BY_FLIGHT_NUMBER, prefix, .. } => {
+                scan.flight_number = prefix.first().map(int4).transpose()?;
+            }
+            AccessPath::Index { prefix, lower, upper, backward, .. } => {
+                let flight = &prefix[..prefix.len().min(FLIGHT_COLUMNS)];
+                scan.flights = FlightCursor::new(flight, lower, upper, *backward)?;
+                scan.backward = *backward;
+                if let Some(number) = prefix.get(FLIGHT_COLUMNS) {
+                    let number = ops::Bound::Included(int4(number)?);
+                    scan.series_numbers = (number, number);
+                } else if prefix.len() == FLIGHT_COLUMNS {
+                    scan.series_numbers = (int4_bound(lower)?, int4_bound(upper)?);
+                }
+            }
+        }
+        Ok(Box::new(scan))
+    }
+
+    fn is_expensive(&self) -> bool {
+        true
+    }
+
+    fn count(&self, _: &ExecContext) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
+    fn estimate(&self) -> u64 {
+        self.estimates.get(Count::Legs).div_ceil(LEGS_PER_SERIES)
+    }
+
+    fn has_past(&self) -> bool {
+        true
+    }
+}
+
+fn int4(value: &Datum) -> Result<i32> {
+    match value {
+        Datum::Int4(number) => Ok(*number),
+        _ => Err(SqlError::internal(format!("{value:?} is not a valid key of flight_series"))),
+    }
+}
+
+fn int4_bound(bound: &Bound) -> Result<ops::Bound<i32>> {
+    Ok(match bound {
+        Bound::Open => ops::Bound::Unbounded,
+        Bound::Included(value) => ops::Bound::Included(int4(value)?),
+        Bound::Excluded(value) => ops::Bound::Excluded(int4(value)?),
+    })
+}
+
+struct SeriesScan {
+    snapshot: Snapshot,
+    cancel: Cancel,
+    columns: Vec<usize>,
+    flights: FlightCursor,
+    /// The only flight number to return, for any carrier.
+    flight_number: Option<i32>,
+    series_numbers: (ops::Bound<i32>, ops::Bound<i32>),
+    backward: bool,
+}
+
+impl RowScan for SeriesScan {
+    /// Returns all series of one flight per call, even if they exceed the row limit.
+    fn next(&mut self, _rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
+        while let Some(flight) = self.flights.advance(&self.snapshot)? {
+            self.cancel.check()?;
+            if self.flight_number.is_some_and(|number| number != i32::from(flight.number.get())) {
+                continue;
+            }
+            let mut rows = rows_of_flight(&self.snapshot, flight)?;
+            rows.retain(|row| self.series_numbers.contains(&row.number));
+            if self.backward {
+                rows.reverse();
+            }
+            for row in &rows {
+                out.extend(self.columns.iter().map(|column| COLUMNS[*column].value(row)));
+            }
+            return Ok(true);
+        }
+        Ok(false)
+    }
+}
+
+/// Reads a flight's legs and groups them.
+fn rows_of_flight(snapshot: &Snapshot, flight: FlightId) -> Result<Vec<SeriesRow>> {
+    let legs = snapshot.legs_of_flight(flight)?;
+    let open = legs.iter().filter(|row| row.rotation().is_none() && needs_airplane(&row.leg));
+    let open: FxHashSet<LegId> = open.map(|row| row.leg.id).collect();
+    let mut attributes = filed_attributes(snapshot, flight)?;
+    let legs = legs.iter().map(|row| (row.leg, attributes.remove(&row.leg.id))).collect();
+    let numbered = (1..).zip(flight_series(legs));
+    let rows = numbered.filter_map(|(number, series)| {
+        let (first, last) = (*series.legs.first()?, *series.legs.last()?);
+        let open_legs = series.legs.iter().filter(|leg| open.contains(&leg.id)).count();
+        Some(SeriesRow { number, first, last, open_legs, series })
+    });
+    Ok(rows.collect())
+}
+
+/// Returns the attributes that the last SSIM file gave each leg of a flight. Legs with different attributes need
+/// different records.
+fn filed_attributes(
+    snapshot: &Snapshot,
+    flight: FlightId,
+) -> Result<FxHashMap<LegId, SsimAttributes>> {
+    let mut by_leg = FxHashMap::default();
+    let filing = snapshot.filing(flight)?;
+    for filed in filing.effective_legs().map_err(|error| SqlError::internal(error.to_string()))? {
+        let attributes = SsimAttributes::from_stored(&filed.attributes);
+        let attributes = attributes.map_err(|error| SqlError::internal(error.to_string()))?;
+        by_leg.extend(filed.dated().map(|leg| (leg.id, attributes.clone())));
+    }
+    Ok(by_leg)
+}

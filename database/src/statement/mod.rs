@@ -1,0 +1,12 @@
+//! Layer 3: one module for each kind of statement. A statement that writes only produces commands, and hands them to
+//! [`crate::transaction::submit()`].
+
+pub(crate) mod bind;
+pub(crate) mod copy;
+pub(crate) mod flight_series;
+pub(crate) mod procedures;
+pub(crate) mod read;
+pub(crate) mod ssim_merge;
+pub(crate) mod subscriptions;
+pub(crate) mod utility;
+pub(crate) mod write;

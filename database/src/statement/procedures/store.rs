@@ -1,0 +1,122 @@
+//! Stores the commands that undo has computed from a snapshot, by themselves or in the open transaction.
+//!
+//! The snapshot may be stale by the time the aggregates decide. Like an UPDATE, the procedure is then recomputed.
+
+use std::sync::Arc;
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::error::Result;
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::CommandRequest;
+use rotabase_raft::{AttemptError, PIECE_REQUESTS_MAX, Request, WriteError};
+use uuid::Uuid;
+
+use crate::state::blocking::blocking_for;
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::{OpenTransaction, References};
+use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
+use crate::statement::read::newest_snapshot;
+use crate::transaction::cascade::missing_cascade;
+use crate::transaction::open_write::{Attempt, AttemptResult, classify, failed, in_one_write};
+use crate::transaction::{Commands, submit};
+
+/// A function that computes commands from a snapshot, in decision order. It runs on a blocking thread.
+pub(super) type Compute =
+    Arc<dyn Fn(&Snapshot, &Cancel) -> Result<Vec<CommandRequest>> + Send + Sync>;
+
+/// The undoing of the changes with the ids `changes`.
+pub(super) struct Undo {
+    pub(super) changes: Vec<Uuid>,
+    pub(super) compute: Compute,
+}
+
+impl Undo {
+    /// Computes the commands and stores them, or adds them to the open transaction.
+    pub(super) async fn store(
+        self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> Result<()> {
+        let Some(events) = access.transaction.open().map(OpenTransaction::events) else {
+            let stored = in_one_write(access, statement, self).await;
+            return stored.map_err(|error| error.into_sql_error(statement));
+        };
+        let commands = self.commands(access, statement).await?;
+        if commands.is_empty() {
+            return Ok(());
+        }
+        // COMMIT validates the whole transaction, so the commands carry no expected versions.
+        let requests = commands.into_iter().map(|it| Request::new(it.id, it.command)).collect();
+        let submitted = submit(access, restoring(requests), statement).await;
+        submitted.map_err(|error| error.into_sql_error(statement))?;
+        if let Some(txn) = access.transaction.open_mut() {
+            txn.note_undone(events, &self.changes);
+        }
+        Ok(())
+    }
+
+    /// Computes the commands from the session's newest snapshot, and checks the privileges for them.
+    async fn commands(
+        &self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> Result<Vec<CommandRequest>> {
+        let (compute, cancel) = (Arc::clone(&self.compute), statement.cancel());
+        let (snapshot, mut effects) = (newest_snapshot(access)?, access.names.effects());
+        let computed = blocking_for(statement, move || {
+            let commands = compute(&snapshot, &cancel)?;
+            for request in &commands {
+                effects.note(request.id, &request.command);
+            }
+            effects.check().map(|()| commands)
+        });
+        computed.await
+    }
+}
+
+/// Wraps the commands of an undo, which restores legs under their former ids.
+fn restoring(requests: Vec<Request<Schedule>>) -> Commands<'static> {
+    Commands { requests, computed: true, leg_ids: LegIdSource::FoundFree, source: None }
+}
+
+impl Attempt for Undo {
+    type Done = ();
+    const IS_BULK: bool = true;
+
+    fn undoes(&self) -> &[Uuid] {
+        &self.changes
+    }
+
+    async fn run(
+        &mut self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> AttemptResult<()> {
+        let commands = self.commands(access, statement).await.map_err(failed)?;
+        let subject = |it: &CommandRequest| (it.id, Schedule::changed_part(&it.command));
+        let subjects: Vec<_> = commands.iter().map(subject).collect();
+        let references = References::of_commands(commands.iter().map(|it| (it.id, &it.command)));
+        let request =
+            |it: CommandRequest| Request::new(it.id, it.command).expecting(it.expected_version);
+        let mut commands = commands.into_iter();
+        while commands.len() > 0 {
+            let piece = commands.by_ref().take(PIECE_REQUESTS_MAX).map(request).collect();
+            match submit(access, restoring(piece), statement).await {
+                Ok(_) => {}
+                // The commands were valid in their snapshot, so a refusal means a concurrent write.
+                Err(SubmitError::Write(WriteError::Refused { .. })) => {
+                    return Err(AttemptError::Late(subjects));
+                }
+                Err(error) => return Err(classify(error, || subjects)),
+            }
+        }
+        // If a rotation that is being removed was concurrently assigned to an airplane, recompute. The next computation
+        // reports the conflict.
+        let cascade = missing_cascade(access, &references, statement).await.map_err(failed)?;
+        if cascade.is_empty() { Ok(()) } else { Err(AttemptError::Late(subjects)) }
+    }
+}

@@ -1,0 +1,173 @@
+//! `CALL undo(..)`: reverses earlier changes by storing new events.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::Datum;
+use rotabase_queries::undo::{self, Obstacle, Statement};
+use uuid::Uuid;
+
+use super::store::Undo;
+use crate::state::roles::Privilege;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::OpenTransaction;
+use crate::state::session::running;
+use crate::transaction::leg_id_repair::is_repair;
+
+/// Undoes the given changes atomically.
+pub(super) async fn undo(
+    access: &mut Access,
+    arguments: &[Datum],
+    statement: &running::Statement,
+) -> Result<()> {
+    let privileges = UndoPrivileges::of(access)?;
+    access.require_planning("undo")?;
+    let changes = changes(arguments)?;
+    let undone = access.transaction.open().map(OpenTransaction::undone);
+    if let Some(change) = undone.into_iter().flatten().find(|it| changes.contains(it)) {
+        return Err(refused(&change, "It was undone by this transaction."));
+    }
+    let ids = changes.clone();
+    let compute = Arc::new(move |snapshot: &_, cancel: &rotabase_queries::exec::Cancel| {
+        let stopped = || cancel.check().is_err();
+        match undo::undo(snapshot, &ids, &stopped)? {
+            Ok(undoing) => {
+                refuse_repairs(snapshot, &ids)?;
+                Ok(undoing.commands)
+            }
+            Err(obstacle) => {
+                let statements = undo::reversing_statements(snapshot, &ids, &stopped)?;
+                privileges.check(&statements)?;
+                Err(privileges.redact(explain(&obstacle, &ids), &statements))
+            }
+        }
+    });
+    Undo { changes, compute }.store(access, statement).await
+}
+
+/// The privileges of the session's role that decide how an obstacle to an undo is reported.
+struct UndoPrivileges {
+    /// The statements that the role must not run, each with its error.
+    denied: BTreeMap<(Target, Statement), SqlError>,
+    /// The tables that the role can read. Empty if the role cannot read `changes`.
+    readable: BTreeSet<Target>,
+}
+
+impl UndoPrivileges {
+    /// Collects the privileges of the current role. Fails with 42501 if the role can change none of the tables.
+    fn of(access: &Access) -> Result<Self> {
+        let tables = [
+            Target::Airports,
+            Target::Airplanes,
+            Target::AirplaneRotations,
+            Target::Rotations,
+            Target::Legs,
+        ];
+        let statements = [
+            (Statement::Insert, Privilege::Insert),
+            (Statement::Update, Privilege::Update),
+            (Statement::Delete, Privilege::Delete),
+        ];
+        let mut denied = BTreeMap::new();
+        for table in tables {
+            for (statement, privilege) in statements {
+                if let Err(error) = access.names.check_write(privilege, table) {
+                    denied.insert((table, statement), error);
+                }
+            }
+        }
+        if denied.len() == tables.len() * statements.len() {
+            let message = "permission denied for procedure undo";
+            let hint = "An undo requires the privileges of the statements that reverse the change.";
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(hint));
+        }
+        let may_read =
+            |table| access.names.check_privilege(Privilege::Select, PUBLIC, table).is_ok();
+        let readable = tables.into_iter().filter(|it| may_read("changes") && may_read(it.table()));
+        Ok(Self { denied, readable: readable.collect() })
+    }
+
+    /// Returns 42501 unless the role may run all of the statements.
+    fn check(&self, statements: &BTreeSet<(Target, Statement)>) -> Result<()> {
+        statements.iter().find_map(|it| self.denied.get(it)).cloned().map_or(Ok(()), Err)
+    }
+
+    /// Removes the description of an obstacle unless the role can read the rows and the changes that it names.
+    fn redact(&self, error: SqlError, statements: &BTreeSet<(Target, Statement)>) -> SqlError {
+        if statements.iter().all(|(table, _)| self.readable.contains(table)) {
+            return error;
+        }
+        SqlError::new(error.state, error.message)
+            .with_detail("A later change conflicts with the undo.")
+            .with_hint(
+                "The details require the SELECT privilege on changes and on the changed tables.",
+            )
+    }
+}
+
+/// Refuses to undo a repair of duplicate leg ids. The old ids are taken, so the undo could only delete the repaired legs.
+fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
+    for id in ids {
+        if snapshot.change(*id)?.is_some_and(|change| is_repair(&change.metadata)) {
+            return Err(refused(id, "The change assigned new ids to legs with duplicate ids.")
+                .with_hint("Delete the legs if they are not needed."));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the change ids in the arguments, sorted and without duplicates.
+fn changes(arguments: &[Datum]) -> Result<Vec<Uuid>> {
+    let null = || SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "change id must not be null");
+    let Some(Datum::Array(ids)) = arguments.first() else { return Err(null()) };
+    let id = |id: &Datum| if let Datum::Uuid(id) = id { Ok(*id) } else { Err(null()) };
+    let mut ids = ids.elements.iter().map(id).collect::<Result<Vec<Uuid>>>()?;
+    ids.sort_shared();
+    ids.dedup();
+    Ok(ids)
+}
+
+fn refused(change: &Uuid, detail: &str) -> SqlError {
+    let message = format!("change {change} cannot be undone");
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(detail)
+}
+
+/// Converts the obstacle to an undo into the error for the client.
+fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
+    match obstacle {
+        Obstacle::Unknown(id) => SqlError::new(SqlState::NO_DATA_FOUND, format!("change {id} does not exist"))
+            .with_hint("Change ids are listed in the relation changes, and in the column transaction_id of the history \
+             functions."),
+        Obstacle::Undone { change, by } => {
+            refused(change, &format!("It was undone by change {by}."))
+                .with_hint(format!("Use CALL undo('{by}') to redo it."))
+        }
+        Obstacle::Changed(changed) => {
+            let error = match ids {
+                [id] => refused(id, &changed.to_string()),
+                _ => SqlError::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    "these changes cannot be undone",
+                )
+                .with_detail(changed.to_string()),
+            };
+            let later = changed.by.as_ref().and_then(|by| by.change);
+            match later.filter(|later| !ids.contains(later)) {
+                Some(later) => {
+                    let all: Vec<String> =
+                        ids.iter().chain([&later]).map(|id| format!("'{id}'")).collect();
+                    error.with_hint(format!(
+                        "To undo the conflicting change as well, use CALL undo({}).",
+                        all.join(", ")
+                    ))
+                }
+                None => error,
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Executes DECLARE. [`Cursor`] implements the movement over the rows.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::plan::scans_backward;
+use rotabase_queries::sql::DeclareCursor;
+use rotabase_queries::types::Datum;
+use tokio::sync::Semaphore;
+
+use super::query::Stream;
+use super::snapshot::reading;
+use crate::state::session::access::Access;
+use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::bound::{BoundStatement, SessionStatement};
+use crate::state::session::cursor::{Backward, Cursor, CursorKind, Rerun};
+use crate::state::session::portals::{Formats, Portals, RowCursor};
+use crate::state::session::running;
+
+/// Executes DECLARE.
+pub(crate) async fn declare_cursor(
+    access: &mut Access,
+    portals: &mut Portals<SessionStatement>,
+    declare: &DeclareCursor,
+    bound: &Arc<BoundStatement>,
+    statement: running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<Execution> {
+    if access.transaction.open().is_none() && !declare.hold {
+        let message = "DECLARE CURSOR can only be used in transaction blocks";
+        return Err(SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message));
+    }
+    portals.check_declared(&declare.name)?;
+    let planned = bound.rows()?;
+    let context = reading(access, &planned.instants, &statement, parameters).await?;
+    let permits = Arc::clone(&access.database.shared().queries);
+    let backward = match declare.scroll {
+        Some(true) => Backward::Kept,
+        None if declare.hold => Backward::Kept,
+        None if declare.query.locks.is_none() && scans_backward(&declare.query.plan) => {
+            Backward::Rerun(again(bound, &context, &statement, &permits))
+        }
+        None | Some(false) => Backward::Never,
+    };
+    let rows = run(bound, context, statement, permits).await?;
+    let (hold, binary) = (declare.hold, declare.binary);
+    let kind = CursorKind { backward, hold, binary, formats: Formats::Text, tag: "SELECT" };
+    let mut cursor = Cursor::new(RowCursor::new(rows), kind, &access.resources.memory_pool);
+    if declare.hold {
+        cursor.read_all().await?;
+    }
+    cursor.pause();
+    portals.declare(&declare.name, cursor);
+    Ok(Execution::Done("DECLARE CURSOR".to_owned()))
+}
+
+/// Runs a cursor's query.
+async fn run(
+    bound: &BoundStatement,
+    context: ExecContext,
+    statement: running::Statement,
+    permits: Arc<Semaphore>,
+) -> Result<ResultRows> {
+    let rows = bound.rows()?;
+    let columns = Arc::clone(&rows.plan.columns);
+    let stream = Stream::open(rows, context, statement, permits).await?;
+    Ok(stream.into_rows(columns, RowsTag::Counted("FETCH")))
+}
+
+/// Returns a function that reruns a cursor's query on its original snapshot.
+fn again(
+    bound: &Arc<BoundStatement>,
+    context: &ExecContext,
+    statement: &running::Statement,
+    permits: &Arc<Semaphore>,
+) -> Rerun {
+    let (bound, context, permits) = (Arc::clone(bound), context.clone(), Arc::clone(permits));
+    let repeat = statement.repeat();
+    Box::new(move |timeout| {
+        let (bound, mut context, permits) =
+            (Arc::clone(&bound), context.clone(), Arc::clone(&permits));
+        let statement = repeat(timeout);
+        context.eval.cancel = statement.cancel();
+        async move { run(&bound, context, statement, permits).await }.boxed()
+    })
+}

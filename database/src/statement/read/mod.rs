@@ -1,0 +1,22 @@
+//! The read side of a session: chooses the snapshot that a statement sees, runs queries and cursors on it, and takes
+//! row locks.
+
+mod cursor;
+mod fixed_snapshot;
+mod past;
+mod query;
+mod row_locks;
+mod snapshot;
+mod write_input;
+
+pub(crate) use cursor::declare_cursor;
+pub(crate) use past::{load_past_snapshots, snapshot_as_of};
+pub(crate) use query::{Stream, collect, query};
+pub(crate) use row_locks::{
+    LockedRows, lock_written, locks_written, query_locking, run_locking_queries,
+};
+pub(crate) use snapshot::{
+    airports_snapshot, exec_context, exec_context_on, legs_snapshot, newest_snapshot,
+    read_snapshot, reading, wait_until_current, wait_until_readable,
+};
+pub(crate) use write_input::{WriteInput, require_latest, wait_until_latest};

@@ -1,0 +1,108 @@
+//! Time travel: `FOR SYSTEM_TIME AS OF`, and `rotabase.as_of` for a whole session.
+//!
+//! Before a statement reads its first row, it gets a snapshot for each point in time that it names. A snapshot that
+//! requires a log replay is built on a blocking thread, and a cancel request stops the replay.
+
+use std::sync::Arc;
+
+use rotabase_engine::env::Timestamp;
+use rotabase_queries::as_of::{INSTANTS_MAX, Instant, PastSnapshots};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::projection::{PastError, Snapshot};
+
+use crate::state::blocking::{blocking, permit};
+use crate::state::node::Consistency;
+use crate::state::session::access::Access;
+use crate::state::session::running;
+
+/// The maximum time between a leader's decision of a command and its commit. A more recent point in time may have
+/// changes that are not applied yet. A command that is still uncommitted after its client's timeout is usually lost
+/// with its leader.
+const IN_FLIGHT_MICROSECONDS: i64 = 60_000_000;
+
+/// Adds a snapshot to `context` for each AS OF clause of a plan.
+pub(crate) async fn load_past_snapshots(
+    access: &Access,
+    instants: &[Arc<Instant>],
+    context: &mut ExecContext,
+    statement: &running::Statement,
+) -> Result<()> {
+    if instants.is_empty() {
+        return Ok(());
+    }
+    context.past = Box::pin(snapshots_at(access, instants, context, statement)).await?;
+    Ok(())
+}
+
+async fn snapshots_at(
+    access: &Access,
+    instants: &[Arc<Instant>],
+    context: &ExecContext,
+    statement: &running::Statement,
+) -> Result<PastSnapshots> {
+    let mut snapshots: Vec<(Arc<Instant>, Snapshot)> = Vec::with_capacity(instants.len());
+    let mut known: Vec<(Timestamp, Snapshot)> = Vec::new();
+    for instant in instants {
+        let at = instant.timestamp(context)?;
+        let snapshot = match known.iter().find(|(of, _)| *of == at) {
+            Some((_, snapshot)) => snapshot.clone(),
+            None if known.len() == INSTANTS_MAX => {
+                let message =
+                    format!("a statement can read as of at most {INSTANTS_MAX} points in time");
+                return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+            }
+            None => {
+                let snapshot = snapshot_as_of(access, at, statement).await?;
+                known.push((at, snapshot.clone()));
+                snapshot
+            }
+        };
+        snapshots.push((Arc::clone(instant), snapshot));
+    }
+    Ok(PastSnapshots::new(snapshots))
+}
+
+/// Returns the snapshot of the schedule at the timestamp `at`.
+pub(crate) async fn snapshot_as_of(
+    access: &Access,
+    at: Timestamp,
+    statement: &running::Statement,
+) -> Result<Snapshot> {
+    if is_near(access, at) && access.settings.consistency() != Consistency::Eventual {
+        // Some changes decided before `at` may not be committed yet.
+        let positions = statement.wait(access.database.instant_barrier(at)).await??;
+        access.visibility.wait_for(&positions, statement).await?;
+    }
+    let shared = access.database.shared();
+    let permit = permit(&shared.queries, statement).await?;
+    let projections = Arc::clone(&shared.projections);
+    let cancel = statement.cancel();
+    let found = blocking(move || {
+        let _permit = permit;
+        projections.as_of(at, &|| cancel.check().is_err()).map_err(past_error)
+    });
+    found.await.map_err(|error| statement.explain(error))
+}
+
+/// Returns whether changes decided before `at` may still be in flight.
+fn is_near(access: &Access, at: Timestamp) -> bool {
+    // Allow for the maximum clock skew of a leader.
+    let offset = access.database.shared().config.clock_offset_max.as_micros();
+    let age = IN_FLIGHT_MICROSECONDS.saturating_add(i64::try_from(offset).unwrap_or(i64::MAX));
+    at >= Timestamp::from_microseconds(access.now().saturating_sub(age))
+}
+
+pub(super) fn past_error(error: PastError) -> SqlError {
+    match error {
+        PastError::Stopped => {
+            SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+        }
+        PastError::TooLarge { .. } => {
+            SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, error.to_string())
+                .with_hint("The server setting past_bytes_max sets this limit.")
+        }
+        PastError::DiskFull => SqlError::disk_full(error.to_string()),
+        PastError::Store(error) => error.into(),
+    }
+}

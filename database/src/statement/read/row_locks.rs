@@ -1,0 +1,252 @@
+//! Row locks: `SELECT … FOR UPDATE`, `FOR SHARE` and the locks of pipelined writes.
+//!
+//! As in PostgreSQL, a session that finds a row locked waits and then reads the row again. The shard leaders keep the
+//! locks ([`rotabase_raft::HeldRows`]) until the transaction ends. A lock can be lost with its leader, so COMMIT also
+//! checks that no other transaction has changed a locked row.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{LegId, Schedule};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{Batch, Part};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::{Bound, BoundQuery, LockWait, LockedTable, RowLocking};
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::Datum;
+use rotabase_raft::{Row, RowLock};
+use uuid::Uuid;
+
+use super::past::load_past_snapshots;
+use super::query::collect;
+use super::snapshot::{exec_context, read_snapshot, wait_until_current};
+use super::write_input::WriteInput;
+use crate::state::session::access::Access;
+use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::open_transaction::OpenTransaction;
+use crate::state::session::running;
+use crate::statement::bind::plan_part;
+use crate::transaction::check_writable;
+use crate::transaction::row_locks::{lock_rows, lock_wait_ended, read_newest};
+
+/// The rows that a statement has locked.
+pub(crate) type LockedRows = BTreeSet<Row<Schedule>>;
+
+/// A lock that a query needs, with the index of the row's table in the locking clause and the row's key.
+struct WantedLock {
+    lock: RowLock<Schedule>,
+    table: usize,
+    key: Datum,
+}
+
+/// Executes a query with a locking clause.
+pub(crate) async fn query_locking(
+    access: &mut Access,
+    locking: &RowLocking,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: &[Datum],
+) -> Result<Execution> {
+    let rows = lock_and_read(access, locking, bound, statement, parameters).await;
+    if access.transaction.open().is_none() {
+        // Outside a transaction, the locks end with the statement.
+        access.transaction.unlock_rows();
+    }
+    let mut batch = Batch { width: locking.visible, rows: 0, values: Vec::new() };
+    for mut row in rows? {
+        row.truncate(locking.visible);
+        batch.values.extend(row);
+        batch.rows += 1;
+    }
+    let columns = bound.bound.columns().unwrap_or_else(|| Arc::from([]));
+    Ok(Execution::Rows(ResultRows::complete(columns, RowsTag::Counted("SELECT"), batch)))
+}
+
+/// Runs the locking queries inside a statement, and returns the statement with their rows in their place.
+pub(crate) async fn run_locking_queries(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: &[Datum],
+) -> Result<Arc<BoundStatement>> {
+    let mut resolved = bound.bound.clone();
+    let locking = async {
+        while let Some((id, locking)) = resolved.next_locking_query()? {
+            statement.check()?;
+            let rows = lock_and_read(access, &locking, bound, statement, parameters).await?;
+            resolved.resolve_locking_query(id, &rows);
+        }
+        Ok(())
+    };
+    let locked: Result<()> = locking.await;
+    if access.transaction.open().is_none() {
+        // Without an open transaction the statement writes nothing, so its locks can be released now.
+        access.transaction.unlock_rows();
+    }
+    locked?;
+    plan_part(access, bound, statement, resolved).await
+}
+
+/// Reads rows and locks them, and repeats until every row read is locked and unchanged.
+async fn lock_and_read(
+    access: &mut Access,
+    locking: &RowLocking,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: &[Datum],
+) -> Result<Vec<Vec<Datum>>> {
+    for table in &locking.tables {
+        check_writable(
+            access,
+            if table.shared { "SELECT FOR SHARE" } else { "SELECT FOR UPDATE" },
+        )?;
+    }
+    let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
+    let (mut locked, mut input) = (LockedRows::new(), WriteInput::new(access));
+    loop {
+        let plan = locking.plan_without(&others);
+        let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
+        let keyed = plan_part(access, bound, statement, Bound::Query(parts)).await?;
+        let planned = keyed.rows()?;
+        input.wait(access, planned, statement).await?;
+        let mut context = exec_context(access, statement, parameters.to_vec())?;
+        load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
+        if !access.transaction.open().is_some_and(OpenTransaction::is_fixed) {
+            // Do not record the reads of this scan. Only the returned rows count as read, and only once they are
+            // locked.
+            context.reads = None;
+        }
+        let (rows, context) = collect(access, planned, context, statement).await?;
+        if input.must_repeat(planned, Some((rows.len(), &context)))? {
+            continue;
+        }
+        let wanted = rows_to_lock(&locking.tables, &rows, &locked)?;
+        if wanted.is_empty() {
+            note_locked(access, &locking.tables, &rows, &context.snapshot)?;
+            return Ok(rows);
+        }
+        let waits = locking.wait == LockWait::Wait;
+        let locks = wanted.iter().map(|wanted| wanted.lock.clone()).collect();
+        let busy = lock_rows(access, locks, waits, statement).await?;
+        if let (Some(first), LockWait::Fail) = (busy.first(), locking.wait) {
+            let table = locking.tables[wanted[*first].table].target.table();
+            let message = format!("could not obtain lock on row in relation \"{table}\"");
+            return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
+        }
+        for number in &busy {
+            others[wanted[*number].table].push(wanted[*number].key.clone());
+        }
+        if busy.is_empty() {
+            if waits {
+                wait_for_writers(access, &wanted, statement).await?;
+            }
+            locked.extend(wanted.into_iter().map(|wanted| wanted.lock.row));
+            read_newest(access, statement).await?;
+            if !have_changed(access, &locked, &context.snapshot)? {
+                note_locked(access, &locking.tables, &rows, &context.snapshot)?;
+                return Ok(rows);
+            }
+        }
+    }
+}
+
+/// Waits for statements that had already changed the `locked` rows, but had not committed, when the locks were taken.
+async fn wait_for_writers(
+    access: &Access,
+    locked: &[WantedLock],
+    statement: &running::Statement,
+) -> Result<()> {
+    let ids: BTreeSet<_> = locked.iter().map(|wanted| wanted.lock.row.0).collect();
+    let waiting = access.database.node().wait_for_writers(ids.into_iter().collect());
+    tokio::select! { biased;
+        // Ignore a failed wait, because COMMIT still detects a concurrent change to a locked row.
+        _ = waiting => Ok(()),
+        error = lock_wait_ended(access, statement) => Err(error),
+    }
+}
+
+/// Records locked rows with the versions at which they were read, for COMMIT to check.
+fn note_locked(
+    access: &Access,
+    tables: &[LockedTable],
+    rows: &[Vec<Datum>],
+    snapshot: &Snapshot,
+) -> Result<()> {
+    let Some(reads) = access.transaction.open().map(OpenTransaction::checked_reads) else {
+        return Ok(());
+    };
+    for values in rows {
+        for table in tables {
+            let Some((id, part)) = table.row(values)? else { continue };
+            let part = match table.target {
+                Target::Legs => Part::Leg(LegId(Uuid::from_u128(part))),
+                _ => Part::Itself,
+            };
+            reads.note([(id, snapshot.version(&id)?, part)]);
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the running statement locks the rows that it changes. This applies in an implicit transaction, which
+/// cannot be recomputed if its commit finds a conflict. It is limited to single nodes, because each lock would cost a
+/// round trip in a cluster.
+pub(crate) fn locks_written(access: &Access) -> bool {
+    access.transaction.open().is_some_and(|txn| txn.implicit)
+        && access.parts.snapshot().is_none()
+        && access.database.shared().is_alone()
+}
+
+/// Locks the rows that a statement changes. Returns `true` if they have changed since the snapshot `before`, in which
+/// case the statement must be recomputed.
+pub(crate) async fn lock_written(
+    access: &mut Access,
+    written: Vec<RowLock<Schedule>>,
+    locked: &mut LockedRows,
+    before: &Snapshot,
+    statement: &running::Statement,
+) -> Result<bool> {
+    let is_new = |lock: &RowLock<Schedule>| locked.insert(lock.row);
+    let wanted: Vec<_> = written.into_iter().filter(is_new).collect();
+    if wanted.is_empty() {
+        return Ok(false);
+    }
+    if lock_rows(access, wanted.clone(), false, statement).await?.is_empty() {
+        wait_until_current(access, statement).await?;
+    } else {
+        lock_rows(access, wanted, true, statement).await?;
+        read_newest(access, statement).await?;
+    }
+    have_changed(access, locked, before)
+}
+
+/// Returns whether the aggregate of any of `rows` has changed since the snapshot `before`.
+fn have_changed(access: &mut Access, rows: &LockedRows, before: &Snapshot) -> Result<bool> {
+    let now = read_snapshot(access)?;
+    for (aggregate, _) in rows {
+        if now.version(aggregate)? != before.version(aggregate)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the locks that `rows` need and that are not in `locked` yet.
+fn rows_to_lock(
+    tables: &[LockedTable],
+    rows: &[Vec<Datum>],
+    locked: &LockedRows,
+) -> Result<Vec<WantedLock>> {
+    let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
+    for values in rows {
+        for (index, table) in tables.iter().enumerate() {
+            let Some(row) = table.row(values)? else { continue };
+            if !locked.contains(&row) && seen.insert(row) {
+                let lock = RowLock { row, shared: table.shared };
+                wanted.push(WantedLock { lock, table: index, key: table.key(values).clone() });
+            }
+        }
+    }
+    Ok(wanted)
+}

@@ -1,0 +1,186 @@
+//! Chooses the snapshot that a statement reads: the latest one that satisfies the session's consistency level, the open
+//! transaction's view, or a past one.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::LegId;
+use rotabase_queries::as_of::{Instant, PastSnapshots};
+use rotabase_queries::error::Result;
+use rotabase_queries::exec::{EvalContext, ExecContext};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::types::Datum;
+
+use super::{fixed_snapshot, past};
+use crate::state::blocking::blocking;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::OpenTransaction;
+use crate::state::session::running;
+
+/// Waits until the session's consistency level is satisfied and returns the execution context for a query. The context
+/// has the latest snapshot, or that of `rotabase.as_of`, and one snapshot for each AS OF clause.
+pub(crate) async fn reading(
+    access: &mut Access,
+    instants: &[Arc<Instant>],
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<ExecContext> {
+    let as_of = access.settings.as_of();
+    if as_of.is_none() && instants.is_empty() {
+        if !is_readable(access) {
+            Box::pin(wait_until_readable(access, statement)).await?;
+        }
+        return exec_context(access, statement, parameters);
+    }
+    Box::pin(async move {
+        // A past snapshot must include every acknowledged write before its timestamp, even one that is not applied yet.
+        wait_until_current(access, statement).await?;
+        let mut context = exec_context(access, statement, parameters)?;
+        if let Some(as_of) = as_of {
+            context.snapshot = past::snapshot_as_of(access, as_of, statement).await?;
+            context.reads = None;
+        }
+        past::load_past_snapshots(access, instants, &mut context, statement).await?;
+        Ok(context)
+    })
+    .await
+}
+
+/// Builds a statement's execution context without waiting.
+pub(crate) fn exec_context(
+    access: &mut Access,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<ExecContext> {
+    let snapshot = read_snapshot(access)?;
+    Ok(exec_context_on(access, snapshot, statement, parameters))
+}
+
+/// Like [`exec_context`], with the given snapshot.
+pub(crate) fn exec_context_on(
+    access: &Access,
+    snapshot: Snapshot,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> ExecContext {
+    let now = access.now();
+    let txn = access.transaction.open();
+    ExecContext {
+        eval: EvalContext {
+            settings: access.settings.shared(),
+            transaction_time: txn.map_or(now, |txn| txn.started),
+            statement_time: now,
+            sources: access.resources.clone(),
+            cancel: statement.cancel(),
+        },
+        resources: Arc::clone(&access.resources),
+        parameters: parameters.into(),
+        snapshot,
+        reads: txn.and_then(OpenTransaction::reads),
+        past: PastSnapshots::default(),
+    }
+}
+
+/// Returns the snapshot that a statement reads. The parts of a data-modifying `WITH` share one; other statements get
+/// [`newest_snapshot`].
+pub(crate) fn read_snapshot(access: &mut Access) -> Result<Snapshot> {
+    match access.parts.snapshot() {
+        Some(snapshot) => Ok(snapshot.clone()),
+        None => newest_snapshot(access),
+    }
+}
+
+/// Returns the latest snapshot, or the transaction's view if a transaction is open.
+pub(crate) fn newest_snapshot(access: &mut Access) -> Result<Snapshot> {
+    let newest = access.database.shared().projections.snapshot();
+    if access.transaction.open().is_none() {
+        return Ok(newest);
+    }
+    let now = access.now();
+    let Some(txn) = access.transaction.open_mut() else { return Ok(newest) };
+    // Do not advance between the parts of a statement, which are all decided on one snapshot.
+    if access.parts.snapshot().is_none() {
+        txn.advance(&newest)?;
+    }
+    txn.snapshot(now)
+}
+
+/// Returns whether [`wait_until_readable`] can be skipped, which is the common case.
+fn is_readable(access: &Access) -> bool {
+    access.database.projections().note_reader();
+    access.transaction.open().is_none() && access.visibility.is_visible(&access.settings)
+}
+
+/// Waits until the projections satisfy the session's consistency level.
+pub(crate) async fn wait_until_readable(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<()> {
+    access.database.projections().note_reader();
+    if access.transaction.open().is_some_and(|txn| txn.is_fixed() && txn.has_view()) {
+        // The transaction's snapshot is already fixed.
+        return prepare_view(access).await;
+    }
+    access.visibility.wait_until_visible(&access.settings, statement).await?;
+    fixed_snapshot::ensure_fixed_snapshot(access, statement).await?;
+    prepare_view(access).await
+}
+
+/// Like [`wait_until_readable`], for a statement that selects rows to change. It also waits for every write that the
+/// node has acknowledged.
+pub(crate) async fn wait_until_current(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<()> {
+    access.visibility.wait_until_current(statement).await?;
+    wait_until_readable(access, statement).await
+}
+
+/// Like [`wait_until_current`] followed by [`read_snapshot`], for a statement in a transaction that reads only airports.
+/// The snapshot lacks the transaction's changes to other rows. Returns `None` if the statement needs the whole view.
+pub(crate) async fn airports_snapshot(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<Option<Snapshot>> {
+    let txn = access.transaction.open().filter(|txn| txn.base_for_airports().is_some());
+    let Some(is_fixed) = txn.map(OpenTransaction::is_fixed) else { return Ok(None) };
+    if access.parts.snapshot().is_some() || access.database.is_write_node() {
+        return Ok(None);
+    }
+    access.database.projections().note_reader();
+    access.visibility.wait_until_current(statement).await?;
+    if !is_fixed {
+        access.visibility.wait_until_visible(&access.settings, statement).await?;
+    }
+    let newest = access.database.shared().projections.snapshot();
+    let Some(txn) = access.transaction.open_mut() else { return Ok(None) };
+    txn.advance(&newest)?;
+    Ok(txn.base_for_airports().cloned())
+}
+
+/// Like [`newest_snapshot`], for looking up the legs `ids`. In a transaction, the snapshot may lack its changes to other
+/// rows.
+pub(crate) async fn legs_snapshot(access: &mut Access, ids: &[LegId]) -> Result<Snapshot> {
+    let txn = access.transaction.open_mut();
+    if let Some(base) = txn.and_then(|txn| txn.base_for_legs(ids.iter().copied())) {
+        return Ok(base);
+    }
+    prepare_view(access).await?;
+    newest_snapshot(access)
+}
+
+/// Updates the transaction's view on a blocking thread if many of its events are not applied to the view yet.
+async fn prepare_view(access: &mut Access) -> Result<()> {
+    let is_far_behind = access.transaction.open().is_some_and(OpenTransaction::is_far_behind);
+    if access.parts.snapshot().is_some() || !is_far_behind {
+        return Ok(());
+    }
+    let Some(mut txn) = access.transaction.lend_open() else { return Ok(()) };
+    let (now, newest) = (access.now(), access.database.shared().projections.snapshot());
+    let (txn, made) = blocking(move || {
+        let made = txn.advance(&newest).and_then(|()| txn.snapshot(now));
+        Ok((txn, made.map(|_| ())))
+    })
+    .await?;
+    access.transaction.put_back(txn);
+    made
+}

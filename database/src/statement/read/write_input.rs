@@ -1,0 +1,103 @@
+//! Makes a statement that reads in order to write see the writes that any node acknowledged before it began.
+//!
+//! A cluster member must ask the leaders for those. A statement that finds all its rows by key skips the request, because
+//! its commands carry the state that it read, and the leaders reject them if that state is outdated.
+
+use rotabase_queries::error::Result;
+use rotabase_queries::exec::ExecContext;
+
+use super::snapshot::wait_until_current;
+use crate::state::node::Consistency;
+use crate::state::session::access::Access;
+use crate::state::session::bound::Planned;
+use crate::state::session::running;
+
+/// Returns whether the local log may lack acknowledged writes that the running statement has to see.
+fn may_lag(access: &Access) -> bool {
+    let (database, txn) = (&access.database, access.transaction.open());
+    // The level `strong` contacts the leaders for every statement. The parts of a `WITH` share an earlier snapshot.
+    access.settings.consistency() == Consistency::Session
+        && !database.shared().is_alone()
+        && !database.is_write_node()
+        && access.parts.snapshot().is_none()
+        && !txn.is_some_and(|txn| txn.is_fixed() && txn.has_view())
+}
+
+/// Makes the session's next wait for the projections cover the writes that other nodes have acknowledged.
+pub(crate) async fn require_latest(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<()> {
+    if may_lag(access) {
+        access.database.projections().note_reader();
+        let latest = statement.wait(Box::pin(access.database.read_barrier())).await??;
+        access.visibility.note_seen(&latest);
+    }
+    Ok(())
+}
+
+/// Like [`wait_until_current`], but also waits for the writes that other nodes have acknowledged.
+pub(crate) async fn wait_until_latest(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<()> {
+    require_latest(access, statement).await?;
+    wait_until_current(access, statement).await
+}
+
+/// The currency of the rows that a statement selects, over its attempts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WriteInput {
+    /// The statement may look its keys up in this node's state.
+    Local,
+    /// This node's state does not suffice.
+    Insufficient,
+    /// The statement sees all acknowledged writes.
+    Latest,
+}
+
+impl WriteInput {
+    pub(crate) fn new(access: &Access) -> Self {
+        if may_lag(access) { Self::Local } else { Self::Latest }
+    }
+
+    /// Like [`Self::new`], for an UPDATE or a DELETE. A transaction sends the leaders no command that changed nothing in
+    /// the local state, so they could not reject it.
+    pub(crate) fn of_change(access: &Access) -> Self {
+        match Self::new(access) {
+            Self::Local if access.transaction.open().is_some() => Self::Insufficient,
+            input => input,
+        }
+    }
+
+    /// Waits until an attempt can run `planned`.
+    pub(crate) async fn wait(
+        &mut self,
+        access: &mut Access,
+        planned: &Planned,
+        statement: &running::Statement,
+    ) -> Result<()> {
+        if *self == Self::Latest || (*self == Self::Local && planned.keys.is_some()) {
+            return wait_until_current(access, statement).await;
+        }
+        *self = Self::Latest;
+        wait_until_latest(access, statement).await
+    }
+
+    /// Returns whether an attempt must be repeated on newer data. `found` is its number of rows and its context, or
+    /// `None` if it failed.
+    pub(crate) fn must_repeat(
+        &mut self,
+        planned: &Planned,
+        found: Option<(usize, &ExecContext)>,
+    ) -> Result<bool> {
+        let (Self::Local, Some(keys)) = (*self, &planned.keys) else { return Ok(false) };
+        if let Some((rows, context)) = found
+            && rows == keys.count(context)?
+        {
+            return Ok(false);
+        }
+        *self = Self::Insufficient;
+        Ok(true)
+    }
+}

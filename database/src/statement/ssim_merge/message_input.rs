@@ -1,0 +1,108 @@
+//! Reads the input of `COPY schedule_messages`, and converts the errors of messages into SQL errors.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+
+use rotabase_engine::schedule::AirportCode;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_ssim::{
+    MessageErrorKind, MessageOptions, Messages, MessagesRefused, parse_messages,
+    parse_valid_messages,
+};
+
+use crate::statement::copy::spool::disk_error;
+
+/// The maximum size of the input, which is parsed in memory.
+const INPUT_BYTES_MAX: usize = 32 << 20;
+
+/// Parses all messages of the input.
+pub(crate) fn read_messages(
+    reader: Box<dyn Read + Send>,
+    options: MessageOptions,
+    skips_errors: bool,
+) -> Result<Messages> {
+    let mut input = Vec::new();
+    let limit = u64::try_from(INPUT_BYTES_MAX + 1).unwrap_or(u64::MAX);
+    reader.take(limit).read_to_end(&mut input).map_err(|error| disk_error(&error))?;
+    if input.starts_with(b"1AIRLINE STANDARD SCHEDULE") {
+        let message = "the input is an SSIM file, not an SSM or ASM message";
+        return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message)
+            .with_hint("Use COPY ssim FROM STDIN."));
+    }
+    if input.len() > INPUT_BYTES_MAX {
+        let message = format!("schedule messages exceed the limit of {INPUT_BYTES_MAX} bytes");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+            .with_hint("Split the input between two messages."));
+    }
+    let parse = if skips_errors { parse_valid_messages } else { parse_messages };
+    parse(&input, options).map_err(|refused| refusal(&refused))
+}
+
+/// Converts the errors of messages into one SQL error, with the first in the message and a list in the detail.
+pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
+    let Some(first) = refused.errors.first() else {
+        return SqlError::internal("schedule messages were rejected without an error");
+    };
+    let (state, hint) = match first.kind {
+        MessageErrorKind::Syntax => (
+            SqlState::BAD_COPY_FILE_FORMAT,
+            "No message was applied. Correct this one, or skip it with ON_ERROR ignore.",
+        ),
+        MessageErrorKind::NeedsSentOn => (
+            SqlState::BAD_COPY_FILE_FORMAT,
+            "Specify the day of sending, as in COPY schedule_messages FROM STDIN WITH (SENT_ON '2026-10-01').",
+        ),
+        MessageErrorKind::NeedsHorizon => (
+            SqlState::BAD_COPY_FILE_FORMAT,
+            "Specify the last day of operation, as in COPY schedule_messages FROM STDIN WITH (HORIZON '2027-03-27').",
+        ),
+        MessageErrorKind::Unconfirmed => (
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "Systems interpret this form differently. Send the whole flight as RPL, in local time and with one flight line.",
+        ),
+        MessageErrorKind::ReturnToNormal => (
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "Omit RTNS to apply the action as an ad hoc change. To return the date to the basic schedule, send an SSM with XASM.",
+        ),
+        MessageErrorKind::Rerouted => (
+            SqlState::NO_DATA_FOUND,
+            "Name the route that filed_legs shows, or send the new routing as RPL or RRT.",
+        ),
+        MessageErrorKind::NotOperating => (
+            SqlState::NO_DATA_FOUND,
+            "Check the dates and the time mode, and that all earlier messages were applied. ON_ERROR ignore skips the message.",
+        ),
+        MessageErrorKind::FlightExists => {
+            (SqlState::UNIQUE_VIOLATION, "Cancel or renumber the other flight first.")
+        }
+        MessageErrorKind::TooManyLegs => {
+            (SqlState::PROGRAM_LIMIT_EXCEEDED, "Split the input between two messages.")
+        }
+    };
+    let error = SqlError::new(state, first.to_string()).with_hint(hint);
+    if refused.count < 2 {
+        return error;
+    }
+    let lines = refused.errors.iter().map(ToString::to_string).collect();
+    error.with_detail(format!("Bad lines:\n{}", listed(lines, refused.count, "\n")))
+}
+
+/// Joins the first `items` of `count`, and mentions the number of the others.
+pub(super) fn listed(mut items: Vec<String>, count: usize, separator: &str) -> String {
+    if count > items.len() {
+        items.push(format!("and {} more", count - items.len()));
+    }
+    items.join(separator)
+}
+
+/// Returns the error for airports whose time zone a message needs.
+pub(crate) fn missing_zones(airports: &BTreeSet<AirportCode>) -> SqlError {
+    let codes: Vec<&str> = airports.iter().map(AirportCode::as_str).collect();
+    let subject = if codes.len() == 1 { "airport has" } else { "airports have" };
+    SqlError::new(
+        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        format!("{subject} no time zone: {}", codes.join(", ")),
+    )
+    .with_detail("Schedule messages contain no UTC offsets.")
+    .with_hint("Register the airports, and set airports.time_zone.")
+}

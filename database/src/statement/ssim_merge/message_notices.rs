@@ -1,0 +1,88 @@
+//! The notices of `COPY schedule_messages FROM STDIN`, which account for all input that has had no effect.
+
+use rotabase_engine::schedule::Leg;
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_ssim::{ERRORS_MAX, Leftovers, MessageError, MessageReport, Messages, UnusedInput};
+
+use super::message_input::listed;
+use crate::state::session::api::Severity;
+use crate::state::sqlstate::describe;
+use crate::statement::copy::input::CommandSink;
+
+/// Sends the summary, and notices about the parts of the messages that had no effect.
+pub(super) fn notify(
+    mut summary: SqlError,
+    report: &MessageReport,
+    messages: &Messages,
+    output: &mut CommandSink,
+) {
+    let count = report.registrations.len();
+    if count > 0 {
+        let names =
+            listed(report.registrations.iter().take(ERRORS_MAX).cloned().collect(), count, " ");
+        let noun = if count == 1 { "registration" } else { "registrations" };
+        summary.message = format!("{}; {count} {noun} not assigned ({names})", summary.message);
+    }
+    output.notice(Severity::Notice, summary);
+    let mut notice = |message: String| {
+        output.notice(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    };
+    let ignored = messages.ignored.iter().take(ERRORS_MAX);
+    let ignored = ignored.map(|(number, code)| match messages.repeated.get(number) {
+        Some(line) => format!("message {number}: {code} changes nothing; the message that it repeats from line {line} is skipped"),
+        None => format!("message {number}: {code} changes nothing"),
+    });
+    report.remarks.iter().cloned().chain(ignored).for_each(&mut notice);
+    let omitted = report.remark_count.saturating_sub(ERRORS_MAX)
+        + messages.ignored.len().saturating_sub(ERRORS_MAX);
+    if omitted > 0 {
+        notice(format!("{omitted} more notices about single messages are omitted"));
+    }
+}
+
+/// Lists the legs that the messages have added again after a planner had removed them from their flight.
+pub(super) fn notify_restored(restored: &[Leg], output: &mut CommandSink) {
+    if restored.is_empty() {
+        return;
+    }
+    let legs = restored.iter().take(ERRORS_MAX).map(describe).collect();
+    let message = "the messages add legs again that a planner had deleted or renumbered";
+    let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+    output.notice(Severity::Notice, notice.with_detail(listed(legs, restored.len(), "\n")));
+}
+
+/// Reports each message that `ON_ERROR ignore` has skipped, and their number.
+pub(super) fn notify_skipped(mut skipped: Vec<MessageError>, output: &mut CommandSink) {
+    let total = match skipped.len() {
+        0 => return,
+        1 => "1 message was skipped due to an error".to_owned(),
+        count => format!("{count} messages were skipped due to errors"),
+    };
+    skipped.sort_shared_by_key(|error| error.message);
+    let causes: Vec<String> = skipped.iter().map(ToString::to_string).collect();
+    let warning = SqlError::new(SqlState::WARNING, total).with_detail(causes.join("\n"));
+    output.notice(
+        Severity::Warning,
+        warning.with_hint("Correct these messages, and apply them again."),
+    );
+}
+
+/// Lists the parts of the input that no action has used.
+pub(super) fn notify_leftovers(Leftovers { data, text }: &Leftovers, output: &mut CommandSink) {
+    let list = |state, message: &str, unused: &UnusedInput| {
+        let detail = listed(unused.parts.clone(), unused.count, "\n");
+        (unused.count > 0).then(|| SqlError::new(state, message).with_detail(detail))
+    };
+    if let Some(warning) =
+        list(SqlState::WARNING, "some schedule data in the messages was ignored", data)
+    {
+        let hint = "To apply it, use the action that changes it, or RPL. Put a line // before each action.";
+        output.notice(Severity::Warning, warning.with_hint(hint));
+    }
+    if let Some(notice) =
+        list(SqlState::SUCCESSFUL_COMPLETION, "text without schedule data was ignored", text)
+    {
+        output.notice(Severity::Notice, notice);
+    }
+}

@@ -1,0 +1,223 @@
+//! The replication stream: `COPY (SUBSCRIBE TO rotabase.entries …) TO STDOUT` sends log entries in their stored form.
+//!
+//! A receiver that stores every entry has a full replica of this node's logs. Control messages are interleaved with the
+//! entries and use shard -1: a greeting that identifies the sender, the roles and views whenever they change, and
+//! heartbeats. A heartbeat carries the log positions of the primary at a point in time, and is sent after all entries
+//! up to those positions. A read replica forwards the heartbeats that it receives, so cascading replicas measure their
+//! lag against the same primary. The stream ends on a node that is [cut off](super::cut_off), so that the receiver
+//! tries its next upstream.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use rotabase_engine::db::StoreError;
+use rotabase_engine::log::LogRow;
+use rotabase_engine::position::{Positions, ShardId};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Batch;
+use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
+use rotabase_queries::types::Datum;
+use rotabase_raft::RowSubscription;
+use tokio::time::Instant;
+
+use super::cut_off::{CutOffTimer, RECHECK_INTERVAL};
+use super::start::parse_token;
+use crate::state::node::Database;
+use crate::state::replica::{HEARTBEAT_INTERVAL, Hello, Kind, StreamProgress};
+use crate::state::roles::Objects;
+use crate::state::session::access::Access;
+use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
+use crate::state::session::running;
+use crate::statement::copy::output::Encoder;
+
+/// The shard number that marks a control message.
+const NO_SHARD: i32 = -1;
+
+/// Starts a replication stream, after checking the session's privilege and certificate.
+pub(crate) fn copy_entries(
+    access: &Access,
+    copy: &CopyTo,
+    subscribe: &Subscribe,
+    statement: running::Statement,
+) -> Result<Execution> {
+    if !access.names.may_replicate() {
+        return Err(SqlError::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "permission denied for rotabase.entries",
+        )
+        .with_hint(
+            "Only superusers and roles with the REPLICATION attribute can subscribe to it.",
+        ));
+    }
+    if !access.names.may_follow() {
+        let message = "rotabase.entries requires a client certificate";
+        return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
+            .with_hint("Set peer_certificate, peer_key and peer_ca on the read replica."));
+    }
+    let after = parse_token(access, subscribe.after.as_deref())?.prefix;
+    let columns = Arc::clone(&subscribe.columns);
+    let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
+    let mut encoder = Encoder::new(copy.options.clone(), columns, access.settings.shared());
+    let mut begun = CopyRows::default();
+    encoder.header(&mut begun)?;
+    let pid = access.settings.shared().backend_pid;
+    let source = ReplicationStream {
+        progress: access.database.shared().running.streams.register(pid),
+        subscription: access.database.node().subscribe_rows(&after),
+        database: access.database.clone(),
+        encoder,
+        begun: Some(begun),
+        catalog: None,
+        mark: None,
+        mark_at: Instant::now(),
+        cut_off: CutOffTimer::default(),
+        statement,
+    };
+    Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
+}
+
+/// The state of one replication stream.
+struct ReplicationStream {
+    subscription: RowSubscription,
+    progress: Arc<StreamProgress>,
+    database: Database,
+    encoder: Encoder,
+    /// The COPY header, until it has been sent.
+    begun: Option<CopyRows>,
+    /// The roles and views that were last sent.
+    catalog: Option<Arc<Objects>>,
+    /// The time and positions of the pending heartbeat, which is sent once the stream has reached those positions.
+    mark: Option<(i64, Positions)>,
+    /// When to sample the next heartbeat.
+    mark_at: Instant,
+    cut_off: CutOffTimer,
+    statement: running::Statement,
+}
+
+impl ReplicationStream {
+    async fn step(&mut self) -> Result<CopyStep> {
+        if let Some(begun) = self.begun.take() {
+            while !crate::state::cluster::knows_origins(&self.database)? {
+                self.cut_off.check(&self.database)?;
+                self.statement.wait(tokio::time::sleep(RECHECK_INTERVAL)).await?;
+            }
+            return self.greet(begun).map(CopyStep::Rows);
+        }
+        loop {
+            if self.statement.cancel().check().is_err() {
+                return Err(self.statement.stopped());
+            }
+            if let Some(catalog) = self.changed_catalog()? {
+                return Ok(CopyStep::Rows(catalog));
+            }
+            if let Some(heartbeat) = self.heartbeat()? {
+                return Ok(CopyStep::Rows(heartbeat));
+            }
+            let Self { subscription, statement, .. } = self;
+            let (shard, rows) = statement.wait(subscription.read()).await?.map_err(failed)?;
+            if rows.is_empty() {
+                self.cut_off.check(&self.database)?;
+                let until = self.mark_at;
+                let Self { subscription, statement, .. } = self;
+                let changed = tokio::time::timeout_at(until, subscription.changed());
+                if let Ok(changed) = statement.wait(changed).await? {
+                    changed.map_err(failed)?;
+                }
+                continue;
+            }
+            let mut batch = Batch::default();
+            for row in &rows {
+                append(shard, row, &mut batch);
+            }
+            let mut out = CopyRows::default();
+            self.encoder.rows(&batch, &mut out)?;
+            return Ok(CopyStep::Rows(out));
+        }
+    }
+
+    /// Appends the greeting, which is the first row of the stream.
+    fn greet(&mut self, out: CopyRows) -> Result<CopyRows> {
+        let replica = self.database.replica();
+        let hello = Hello {
+            cluster: self.database.cluster().to_string(),
+            shards: self.database.node().shards(),
+            writer: replica.and_then(|replica| replica.writer()),
+            writable: replica.is_none(),
+            origins: self.database.origins(),
+        };
+        self.message(Kind::Hello, &encoded(&hello)?, out)
+    }
+
+    /// Returns a message with the roles and views if they have changed since they were last sent.
+    fn changed_catalog(&mut self) -> Result<Option<CopyRows>> {
+        let current = self.database.shared().objects.current();
+        if self.catalog.as_ref().is_some_and(|sent| Arc::ptr_eq(sent, &current)) {
+            return Ok(None);
+        }
+        let catalog = encoded(&*current)?;
+        self.catalog = Some(current);
+        self.message(Kind::Catalog, &catalog, CopyRows::default()).map(Some)
+    }
+
+    /// Samples a heartbeat if one is due, and returns the pending heartbeat once the stream has reached its positions.
+    fn heartbeat(&mut self) -> Result<Option<CopyRows>> {
+        if self.mark.is_none() && Instant::now() >= self.mark_at {
+            self.mark = self.database.heartbeat();
+            self.mark_at = Instant::now() + HEARTBEAT_INTERVAL;
+        }
+        let sent = self.subscription.positions();
+        self.progress.set_sent(&sent);
+        let Some((at, positions)) = self.mark.take_if(|(_, positions)| sent.covers(positions))
+        else {
+            return Ok(None);
+        };
+        self.progress.set_sent_until(at);
+        let heartbeat = crate::state::replica::Heartbeat { at, positions: positions.to_string() };
+        self.message(Kind::Heartbeat, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
+    }
+
+    fn message(&mut self, kind: Kind, payload: &[u8], mut out: CopyRows) -> Result<CopyRows> {
+        let nothing = [Datum::Null, Datum::Int4(kind.number()), Datum::Null, Datum::Null];
+        let mut values = vec![Datum::Int4(NO_SHARD)];
+        values.extend(nothing);
+        values.push(Datum::Bytea(payload.into()));
+        let batch = Batch { width: values.len(), rows: 1, values };
+        self.encoder.rows(&batch, &mut out)?;
+        Ok(out)
+    }
+}
+
+/// Appends a log entry to `batch` as one row.
+fn append(shard: ShardId, row: &LogRow, batch: &mut Batch) {
+    // Terms and node ids use all 64 bits, so they are reinterpreted as signed `bigint` values.
+    let signed = |number: u64| Datum::Int8(i64::from_be_bytes(number.to_be_bytes()));
+    let values = [
+        Datum::Int4(i32::from(shard.0)),
+        signed(row.index.0),
+        Datum::Int4(Kind::Row(row.kind).number()),
+        signed(row.leader.term),
+        signed(row.leader.node),
+        Datum::Bytea(row.payload.as_ref().into()),
+    ];
+    batch.width = values.len();
+    batch.rows += 1;
+    batch.values.extend(values);
+}
+
+fn encoded(value: &impl serde::Serialize) -> Result<Vec<u8>> {
+    serde_json::to_vec(value).map_err(|error| SqlError::internal(error.to_string()))
+}
+
+fn failed(error: StoreError) -> SqlError {
+    match error {
+        StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the log feed was closed"),
+        error => error.into(),
+    }
+}
+
+impl CopySource for ReplicationStream {
+    fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
+        self.step().boxed()
+    }
+}

@@ -1,0 +1,76 @@
+//! Stored session defaults: `ALTER ROLE` and `ALTER DATABASE` with `SET` and `RESET`.
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{DefaultsChange, RoleName};
+
+use super::roles::{require_role_admin, role_name};
+use crate::state::node::is_database_name;
+use crate::state::roles::PUBLIC_ROLE;
+use crate::state::session::access::Access;
+use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
+
+/// Changes the session defaults of one role, or of all roles if `role` is `None`.
+pub(super) fn alter_defaults(
+    access: &mut Access,
+    role: Option<&RoleName>,
+    database: Option<&str>,
+    change: &DefaultsChange,
+) -> Result<()> {
+    if let Some(name) = database.filter(|name| !is_database_name(name)) {
+        let message = format!("database \"{name}\" does not exist");
+        return Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, message));
+    }
+    let name = match role {
+        Some(role) => {
+            let name = role_name(access, role);
+            // Every role may change its own defaults.
+            if name != access.names.user() {
+                require_role_admin(access, "alter role", &name)?;
+            }
+            name
+        }
+        None => {
+            access.names.require_superuser("alter settings of all roles")?;
+            PUBLIC_ROLE.to_owned()
+        }
+    };
+    let change = checked(access, change)?;
+    access.define(move |objects| {
+        if name == PUBLIC_ROLE {
+            objects.roles.entry(name.clone()).or_default();
+        }
+        let role = objects.role_mut(&name)?;
+        match &change {
+            CheckedChange::Set(setting, value) => role.set_default(setting, Some(value)),
+            CheckedChange::Reset(setting) => role.set_default(setting, None),
+            CheckedChange::ResetAll { superuser } => {
+                // Only a superuser's RESET ALL removes superuser-only settings.
+                role.settings.retain(|(setting, _)| !superuser && is_for_superusers(setting));
+            }
+        }
+        Ok(())
+    })
+}
+
+enum CheckedChange {
+    Set(String, String),
+    Reset(String),
+    ResetAll { superuser: bool },
+}
+
+fn checked(access: &Access, change: &DefaultsChange) -> Result<CheckedChange> {
+    let (name, value) = match change {
+        DefaultsChange::Set(name, values) => (name, SessionSettings::joined(name, values)),
+        DefaultsChange::FromCurrent(name) => (name, access.settings.get(name)?.to_owned()),
+        DefaultsChange::Reset(name) => {
+            access.names.check_may_set(name)?;
+            return Ok(CheckedChange::Reset(name.clone()));
+        }
+        DefaultsChange::ResetAll => {
+            return Ok(CheckedChange::ResetAll { superuser: access.names.is_superuser() });
+        }
+    };
+    access.names.check_may_set(name)?;
+    check_default(name, &value, &access.settings.shared())?;
+    Ok(CheckedChange::Set(name.clone(), value))
+}

@@ -1,0 +1,76 @@
+//! `GRANT role TO role` and `REVOKE`.
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{GrantRole, RoleName};
+
+use super::roles::{is_role_admin, role_name};
+use crate::state::roles::no_role;
+use crate::state::session::access::Access;
+use crate::state::session::api::Severity;
+
+/// Grants or revokes role memberships.
+pub(super) fn grant_role(access: &mut Access, grant: &GrantRole) -> Result<()> {
+    for of in &grant.granted {
+        check_may_grant(access, of)?;
+    }
+    if grant.roles.contains(&RoleName::Public) {
+        return Err(no_role("public"));
+    }
+    let members: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
+    report_redundant_memberships(access, grant, &members);
+    let GrantRole { grant: grants, granted, admin_option, .. } = grant.clone();
+    access.define(move |objects| {
+        for of in &granted {
+            for member in &members {
+                if grants {
+                    objects.add_member(of, member, admin_option)?;
+                } else {
+                    objects.remove_member(of, member, admin_option)?;
+                }
+            }
+        }
+        Ok(())
+    })
+}
+
+fn check_may_grant(access: &Access, of: &str) -> Result<()> {
+    let objects = access.names.objects();
+    if !objects.roles.contains_key(of) || of == "public" {
+        return Err(no_role(of));
+    }
+    if objects.is_superuser(of) {
+        return access.names.require_superuser(&format!("grant role \"{of}\""));
+    }
+    if is_role_admin(access, of) || objects.may_grant(access.names.user(), of) {
+        return Ok(());
+    }
+    let message = format!("must have admin option on role \"{of}\"");
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+}
+
+/// Raises a notice for each granted membership that already exists, and a warning for each revoked one that does not.
+fn report_redundant_memberships(access: &mut Access, grant: &GrantRole, members: &[String]) {
+    let objects = access.names.objects();
+    for of in &grant.granted {
+        for member in members {
+            let before = objects.roles.get(member).and_then(|role| role.member_of.get(of));
+            let (severity, message) = match before {
+                Some(before) if grant.grant && (before.admin || !grant.admin_option) => {
+                    let message = format!("role \"{member}\" is already a member of role \"{of}\"");
+                    (Severity::Notice, message)
+                }
+                None if !grant.grant => (
+                    Severity::Warning,
+                    format!("role \"{member}\" is not a member of role \"{of}\""),
+                ),
+                _ => continue,
+            };
+            let state = if severity == Severity::Notice {
+                SqlState::SUCCESSFUL_COMPLETION
+            } else {
+                SqlState::WARNING
+            };
+            access.notices.add(severity, SqlError::new(state, message));
+        }
+    }
+}

@@ -1,0 +1,368 @@
+//! CREATE, ALTER and DROP ROLE, GRANT and REVOKE on tables, and CREATE VIEW.
+
+use std::collections::BTreeSet;
+
+use rotabase_queries::catalog::{Entry, PUBLIC};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions, pgbench_hint};
+use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_raft::Feature;
+
+use crate::state::roles;
+use crate::state::roles::{Attribute, Objects, Privilege, Role, StoredView};
+use crate::state::scram::{SALT_BYTES, ScramVerifier};
+use crate::state::session::access::Access;
+use crate::state::session::api::{Execution, Severity};
+
+/// Executes CREATE VIEW.
+pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Execution> {
+    access.names.require_superuser("create views")?;
+    let view = StoredView::of(&create.view, access.names.user());
+    let (catalog, _) = access.names.catalog();
+    // A view may shadow a built-in view, but not a table.
+    let is_built_in =
+        matches!(catalog.find(Some(&view.schema), &view.name, &[]), Some(Entry::Relation(_)));
+    let replace = create.replace;
+    access.define(move |objects| {
+        let name = &view.name;
+        let before = objects.views.get(name).cloned();
+        if is_built_in && replace {
+            let message = format!("\"{name}\" is not a view");
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        }
+        if is_built_in || (before.is_some() && !replace) {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_TABLE,
+                format!("relation \"{name}\" already exists"),
+            ));
+        }
+        let stored = match before {
+            // A replaced view keeps its owner and its grants.
+            Some(before) => {
+                StoredView { columns: view.columns.clone(), query: view.query.clone(), ..before }
+            }
+            None => {
+                objects.remove_grants(name);
+                StoredView { oid: objects.next_oid(), ..view.clone() }
+            }
+        };
+        objects.views.insert(name.clone(), stored);
+        Ok(())
+    })?;
+    Ok(Execution::Done("CREATE VIEW".to_owned()))
+}
+
+/// Returns whether the current role may create, alter and grant the role `name`. A superuser always may. A role with
+/// CREATEROLE may unless `name` is a superuser.
+pub(super) fn is_role_admin(access: &Access, name: &str) -> bool {
+    let objects = access.names.objects();
+    let creates = |role: &Role| role.has(Attribute::CreateRole);
+    access.names.is_superuser()
+        || (objects.roles.get(access.names.user()).is_some_and(creates)
+            && !objects.is_superuser(name))
+}
+
+pub(super) fn require_role_admin(access: &Access, what: &str, name: &str) -> Result<()> {
+    if is_role_admin(access, name) { Ok(()) } else { access.names.require_superuser(what) }
+}
+
+pub(super) fn create_role(access: &mut Access, name: &str, options: &RoleOptions) -> Result<()> {
+    require_role_admin(access, "create role", name)?;
+    for of in &options.in_roles {
+        let of = role_name(access, of);
+        require_role_admin(access, &format!("grant role \"{of}\""), &of)?;
+    }
+    let named = |all: &[RoleName]| -> Vec<String> {
+        all.iter().map(|name| role_name(access, name)).collect()
+    };
+    let (in_roles, members, admins) =
+        (named(&options.in_roles), named(&options.members), named(&options.admins));
+    let (name, options) = (name.to_owned(), given(access, options)?);
+    access.define(move |objects| {
+        if objects.roles.contains_key(&name) {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_OBJECT,
+                format!("role \"{name}\" already exists"),
+            ));
+        }
+        let mut role = Role::default();
+        options.apply(&mut role);
+        objects.roles.insert(name.clone(), role);
+        for of in &in_roles {
+            objects.add_member(of, &name, false)?;
+        }
+        for (members, admin) in [(&members, false), (&admins, true)] {
+            for member in members {
+                objects.add_member(&name, member, admin)?;
+            }
+        }
+        Ok(())
+    })
+}
+
+pub(super) fn alter_role(
+    access: &mut Access,
+    role: &RoleName,
+    options: &RoleOptions,
+) -> Result<()> {
+    let name = role_name(access, role);
+    // Every role may change its own password, but no other attribute.
+    let only_password =
+        RoleOptions { password: options.password.clone(), ..RoleOptions::default() } == *options;
+    if !(only_password && name == access.names.user()) {
+        require_role_admin(access, "alter role", &name)?;
+        // Only a superuser may alter a replication role, because that role's password gives access to the whole log.
+        if access.names.objects().roles.get(&name).is_some_and(|it| it.has(Attribute::Replication))
+        {
+            access.names.require_superuser("alter a replication role")?;
+        }
+    }
+    let options = given(access, options)?;
+    access.define(move |objects| {
+        options.apply(objects.role_mut(&name)?);
+        Ok(())
+    })
+}
+
+pub(super) fn rename_role(access: &mut Access, role: &RoleName, new: &str) -> Result<()> {
+    let (name, new) = (role_name(access, role), new.to_owned());
+    require_role_admin(access, "rename role", &name)?;
+    if name == access.names.session_user() {
+        return Err(SqlError::unsupported("session user cannot be renamed"));
+    }
+    if name == access.names.user() {
+        return Err(SqlError::unsupported("current user cannot be renamed"));
+    }
+    if name == roles::BOOTSTRAP_ROLE {
+        return Err(SqlError::unsupported("the bootstrap role cannot be renamed"));
+    }
+    access.define(move |objects| objects.rename_role(&name, &new))
+}
+
+pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: bool) -> Result<()> {
+    let names: Vec<String> = names.iter().map(|name| role_name(access, name)).collect();
+    for name in &names {
+        require_role_admin(access, "drop role", name)?;
+    }
+    let own = [access.names.user(), access.names.session_user(), roles::BOOTSTRAP_ROLE];
+    if names.iter().any(|name| own.contains(&name.as_str())) {
+        let message = "current user and the bootstrap role cannot be dropped";
+        return Err(SqlError::new(SqlState::OBJECT_IN_USE, message));
+    }
+    let known = access.names.objects();
+    let missing: Vec<&String> =
+        names.iter().filter(|name| !known.roles.contains_key(*name)).collect();
+    for name in missing.into_iter().filter(|_| if_exists) {
+        let message = format!("role \"{name}\" does not exist, skipping");
+        access
+            .notices
+            .add(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    }
+    access.define(move |objects| {
+        for name in &names {
+            if objects.remove_role(name) {
+                check_owns_no_view(objects, name)?;
+            } else if !if_exists {
+                return Err(roles::no_role(name));
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Fails with 2BP01 if `role` owns a view. Such a role cannot be dropped, because the view runs with its privileges.
+fn check_owns_no_view(objects: &Objects, role: &str) -> Result<()> {
+    let owned = objects.views.values().filter(|view| view.owner == role);
+    let lines: Vec<String> = owned.map(|view| format!("owner of view {}", view.name)).collect();
+    if lines.is_empty() {
+        return Ok(());
+    }
+    let message = format!("role \"{role}\" cannot be dropped because some objects depend on it");
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+        .with_detail(lines.join("\n"))
+        .with_hint("Drop the views and create them again as another role."))
+}
+
+fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
+    let for_administrators = [options.superuser, options.replication, options.bypassrls];
+    if for_administrators.contains(&Some(true)) {
+        access.names.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
+    }
+    let verifier = |password: &String| {
+        // As in PostgreSQL, a SCRAM verifier is stored as given, so that the client need not send the password.
+        if password.parse::<ScramVerifier>().is_ok() {
+            return password.clone();
+        }
+        let random = &access.database.shared().config.random;
+        let mut salt = [0; SALT_BYTES];
+        salt[..8].copy_from_slice(&random.next_u64().to_be_bytes());
+        salt[8..].copy_from_slice(&random.next_u64().to_be_bytes());
+        ScramVerifier::derive(password, salt).to_string()
+    };
+    let given = options.password.as_ref();
+    let attributes = [
+        (Attribute::CreateRole, options.createrole),
+        (Attribute::CreateDb, options.createdb),
+        (Attribute::Replication, options.replication),
+        (Attribute::BypassRls, options.bypassrls),
+        (Attribute::NoInherit, options.inherit.map(|inherits| !inherits)),
+    ];
+    Ok(GivenOptions {
+        login: options.login,
+        superuser: options.superuser,
+        attributes: attributes.into_iter().filter_map(|(it, has)| Some((it, has?))).collect(),
+        valid_until: options.valid_until.as_deref().map(|it| instant(access, it)).transpose()?,
+        connection_limit: options.connection_limit.map(connection_limit).transpose()?,
+        password: given.map(|password| NewPassword(password.as_ref().map(verifier))),
+    })
+}
+
+/// Parses the timestamp of `VALID UNTIL`, which may be `infinity`.
+fn instant(access: &Access, text: &str) -> Result<i64> {
+    let settings = access.settings.shared();
+    let context = text::ReadContext { settings: &settings, now: access.now() };
+    match text::read(PgType::TimestampTz, text, &context)? {
+        Datum::TimestampTz(at) => Ok(at),
+        other => Err(SqlError::internal(format!("{other:?} is not a timestamp"))),
+    }
+}
+
+/// Validates a `CONNECTION LIMIT`, where -1 means unlimited.
+fn connection_limit(limit: i32) -> Result<Option<u32>> {
+    if limit == -1 {
+        return Ok(None);
+    }
+    u32::try_from(limit).map(Some).map_err(|_| {
+        let message = format!("invalid connection limit: {limit}");
+        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+    })
+}
+
+pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
+    access.names.require_superuser("grant privileges")?;
+    let (GrantObjects::Tables(_) | GrantObjects::AllTablesInSchemas(_)) = &grant.objects else {
+        // Grants on schemas and on the database have no effect, because every role that can connect may use them.
+        return Ok(());
+    };
+    let tables = granted_tables(access, &grant.objects)?;
+    let privileges = granted_privileges(grant);
+    let names: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
+    let grants = grant.grant;
+    if privileges.contains(&Privilege::Truncate) {
+        check_truncate(access, grants, &privileges, (&names, &tables))?;
+    }
+    access.define(move |objects| {
+        for name in &names {
+            if name == "public" {
+                objects.roles.entry(name.clone()).or_default();
+            }
+            let role = objects.role_mut(name)?;
+            for table in &tables {
+                let held = role.grants.entry(table.clone()).or_default();
+                if grants {
+                    held.extend(&privileges);
+                } else {
+                    held.retain(|privilege| !privileges.contains(privilege));
+                }
+            }
+            role.grants.retain(|_, held| !held.is_empty());
+        }
+        Ok(())
+    })
+}
+
+/// Refuses a grant of TRUNCATE that older nodes could not read, and warns about a REVOKE that leaves it in effect.
+fn check_truncate(
+    access: &mut Access,
+    grants: bool,
+    privileges: &BTreeSet<Privilege>,
+    (roles, tables): (&[String], &[String]),
+) -> Result<()> {
+    if grants {
+        return access.require(Feature::TruncatePrivilege, "GRANT TRUNCATE");
+    }
+    let objects = access.names.objects();
+    let may_delete =
+        |role: &String| tables.iter().any(|it| objects.allows(role, Privilege::Delete, it));
+    if !privileges.contains(&Privilege::Delete) && roles.iter().any(may_delete) {
+        let message = "TRUNCATE remains allowed, because the DELETE privilege includes it";
+        access.notices.warn(SqlState::WARNING, message);
+    }
+    Ok(())
+}
+
+/// The names of the relations in a `GRANT`. Grants are stored by name, so relations outside schema `public` are omitted:
+/// every role can read them, and a grant on `rotabase.sessions` must not apply to a view named `sessions`.
+fn granted_tables(access: &Access, objects: &GrantObjects) -> Result<Vec<String>> {
+    let (catalog, _) = access.names.catalog();
+    let settings = access.settings.shared();
+    let find = |(schema, name): &(Option<String>, String)| {
+        catalog.find(schema.as_deref(), name, &settings.search_path).ok_or_else(|| {
+            let message = format!("relation \"{name}\" does not exist");
+            SqlError {
+                hint: pgbench_hint(name),
+                ..SqlError::new(SqlState::UNDEFINED_TABLE, message)
+            }
+        })
+    };
+    let entries: Vec<&Entry> = match objects {
+        GrantObjects::Tables(tables) => tables.iter().map(find).collect::<Result<_>>()?,
+        GrantObjects::AllTablesInSchemas(schemas) => {
+            schemas.iter().flat_map(|schema| catalog.entries(schema)).collect()
+        }
+        GrantObjects::Schemas(_) | GrantObjects::Databases(_) => Vec::new(),
+    };
+    let is_restricted = |entry: &&Entry| match entry {
+        Entry::Relation(relation) if relation.schema().read_as.is_some() => true,
+        _ => entry.schema() == PUBLIC,
+    };
+    Ok(entries.into_iter().filter(is_restricted).map(|entry| entry.name().to_owned()).collect())
+}
+
+pub(super) fn role_name(access: &Access, name: &RoleName) -> String {
+    match name {
+        RoleName::Name(name) => name.clone(),
+        RoleName::CurrentUser => access.names.user().to_owned(),
+        RoleName::SessionUser => access.names.session_user().to_owned(),
+        RoleName::Public => "public".to_owned(),
+    }
+}
+
+/// The validated options of CREATE ROLE or ALTER ROLE. `None` leaves an attribute unchanged.
+#[expect(clippy::option_option, reason = "the limit can be unchanged, set or cleared")]
+struct GivenOptions {
+    login: Option<bool>,
+    superuser: Option<bool>,
+    attributes: Vec<(Attribute, bool)>,
+    valid_until: Option<i64>,
+    connection_limit: Option<Option<u32>>,
+    /// `None` if the statement has no PASSWORD clause.
+    password: Option<NewPassword>,
+}
+
+/// The role's new SCRAM verifier, or `None` to remove its password.
+struct NewPassword(Option<String>);
+
+impl GivenOptions {
+    fn apply(&self, role: &mut Role) {
+        role.login = self.login.unwrap_or(role.login);
+        role.superuser = self.superuser.unwrap_or(role.superuser);
+        role.valid_until = self.valid_until.or(role.valid_until);
+        role.connection_limit = self.connection_limit.unwrap_or(role.connection_limit);
+        for (attribute, has) in &self.attributes {
+            role.set(*attribute, *has);
+        }
+        if let Some(NewPassword(verifier)) = &self.password {
+            role.verifier.clone_from(verifier);
+        }
+    }
+}
+
+fn granted_privileges(grant: &Grant) -> BTreeSet<Privilege> {
+    let all = [Privilege::Select, Privilege::Insert, Privilege::Update, Privilege::Delete];
+    let Some(named) = &grant.privileges else {
+        // DELETE implies TRUNCATE, so only REVOKE ALL must name it.
+        return all.into_iter().chain((!grant.grant).then_some(Privilege::Truncate)).collect();
+    };
+    named.iter().copied().filter_map(Privilege::from_sql).collect()
+}

@@ -1,0 +1,117 @@
+//! Renames and drops user-defined views, and sets their comments.
+
+use rotabase_queries::catalog::{Catalog, PUBLIC};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{self, ViewChange};
+
+use crate::state::roles::Objects;
+use crate::state::session::access::Access;
+use crate::state::session::api::Severity;
+
+/// The maximum size of a comment. Every change to a role or view rewrites the whole catalog, including its comments.
+const COMMENT_BYTES_MAX: usize = 64 * 1024;
+
+/// Executes DROP VIEW for views that existed when the statement was bound.
+pub(super) fn drop_views(
+    access: &mut Access,
+    views: &[(Option<String>, String)],
+    if_exists: bool,
+    cascade: bool,
+) -> Result<()> {
+    access.names.require_superuser("drop views")?;
+    let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
+    let (catalog, _) = access.names.catalog();
+    let cascaded =
+        if cascade { dependents(&catalog, &access.names.objects(), &names) } else { Vec::new() };
+    access.define(move |objects| {
+        let is_missing = |name: &&String| !if_exists && !objects.views.contains_key(*name);
+        if let Some(name) = names.iter().find(is_missing) {
+            return Err(no_view(name));
+        }
+        let cascaded = if cascade { dependents(&catalog, objects, &names) } else { Vec::new() };
+        for name in names.iter().chain(&cascaded) {
+            if objects.views.remove(name).is_some() {
+                objects.remove_grants(name);
+            }
+        }
+        Ok(())
+    })?;
+    let lines: Vec<String> =
+        cascaded.iter().map(|it| format!("drop cascades to view {it}")).collect();
+    let notice = |message: String| SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+    let notice = match lines.as_slice() {
+        [] => return Ok(()),
+        [line] => notice(line.clone()),
+        _ => notice(format!("drop cascades to {} other objects", lines.len()))
+            .with_detail(lines.join("\n")),
+    };
+    access.notices.add(Severity::Notice, notice);
+    Ok(())
+}
+
+/// Returns the other views that read one of `names`, directly or through further views.
+fn dependents(catalog: &Catalog, objects: &Objects, names: &[String]) -> Vec<String> {
+    let (mut found, mut next) = (names.to_vec(), 0);
+    while let Some(name) = found.get(next).cloned() {
+        for view in objects.views.values() {
+            if sql::reads_view(catalog, &view.query, &name) && !found.contains(&view.name) {
+                found.push(view.name.clone());
+            }
+        }
+        next += 1;
+    }
+    found.split_off(names.len())
+}
+
+/// Executes ALTER VIEW or COMMENT.
+pub(super) fn alter_view(access: &mut Access, name: &str, change: &ViewChange) -> Result<()> {
+    access.names.require_superuser("alter views")?;
+    let name = name.to_owned();
+    match change.clone() {
+        ViewChange::Rename(new) => {
+            let (catalog, _) = access.names.catalog();
+            access.define(move |objects| rename(&catalog, objects, &name, &new))
+        }
+        ViewChange::Comment { text: Some(text), .. } if text.len() > COMMENT_BYTES_MAX => {
+            Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "comment is too long")
+                .with_detail(format!("A comment has at most {COMMENT_BYTES_MAX} bytes.")))
+        }
+        ViewChange::Comment { column, text } => access.define(move |objects| {
+            let view = objects.views.get_mut(&name).ok_or_else(|| no_view(&name))?;
+            match (&column, &text) {
+                (None, _) => view.comment.clone_from(&text),
+                (Some(column), None) => _ = view.column_comments.remove(column),
+                (Some(column), Some(text)) => {
+                    view.column_comments.insert(column.clone(), text.clone());
+                }
+            }
+            Ok(())
+        }),
+    }
+}
+
+/// Renames a view. As in PostgreSQL, it keeps its OID, its grants and the views that depend on it.
+fn rename(catalog: &Catalog, objects: &mut Objects, old: &str, new: &str) -> Result<()> {
+    // Shadowing a built-in view would redirect the views that read it.
+    if objects.views.contains_key(new) || catalog.find(Some(PUBLIC), new, &[]).is_some() {
+        let message = format!("relation \"{new}\" already exists");
+        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, message));
+    }
+    let mut view = objects.views.remove(old).ok_or_else(|| no_view(old))?;
+    for other in objects.views.values_mut() {
+        other.query = sql::rename_view_in(catalog, &other.query, old, new)?;
+    }
+    new.clone_into(&mut view.name);
+    objects.views.insert(new.to_owned(), view);
+    objects.remove_grants(new);
+    for role in objects.roles.values_mut() {
+        if let Some(privileges) = role.grants.remove(old) {
+            role.grants.insert(new.to_owned(), privileges);
+        }
+    }
+    Ok(())
+}
+
+fn no_view(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_TABLE, format!("view \"{name}\" does not exist"))
+}

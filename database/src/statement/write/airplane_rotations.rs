@@ -1,0 +1,144 @@
+//! INSERT INTO `airplane_rotations`: resolves rotation names to ids and detects assignments that already exist.
+
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Part;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::Target;
+use rotabase_queries::tables::airplane_rotations::{ROTATION, ROTATION_ID, complete, key_of};
+use rotabase_queries::types::Datum;
+
+use super::insert::insert_changes;
+use super::rows::StatementCommands;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::OpenTransaction;
+use crate::state::sqlstate;
+use crate::statement::read::newest_snapshot;
+use crate::transaction::assignments::prepare_assignments;
+
+/// The feature name in the error that a cluster returns until all of its nodes support the feature.
+pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";
+
+/// Builds the commands that assign rotations to airplanes. An existing assignment is omitted if `skips` is set, and is
+/// an error otherwise.
+pub(super) fn assignment_changes(
+    access: &mut Access,
+    mut rows: Vec<Vec<Option<Datum>>>,
+    skips: bool,
+) -> Result<StatementCommands> {
+    if access.database.is_write_node() {
+        prepare_assignments(&mut rows)?;
+        return insert_changes(access, Target::AirplaneRotations, &rows, true);
+    }
+    let snapshot = newest_snapshot(access)?;
+    let reads = access.transaction.open().and_then(OpenTransaction::reads);
+    let (mut given, mut new) = (BTreeSet::new(), Vec::with_capacity(rows.len()));
+    for mut row in rows {
+        name_rotation(&mut row, &snapshot)?;
+        let (registration, rotation) = key_of(&row)?;
+        if let (Some(reads), Some(Datum::Text(_))) = (&reads, &row[ROTATION]) {
+            // The row names its rotation, so record a read of the rotation. COMMIT then detects a concurrent rename.
+            let id = AggregateId::Rotation(rotation);
+            reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
+        }
+        let missing = |id| sqlstate::refused_row(&Refusal::Missing(id), "airplane_rotations");
+        if snapshot.airplane(registration)?.is_none() {
+            return Err(missing(AggregateId::Airplane(registration)));
+        }
+        if snapshot.rotation(rotation)?.is_none() {
+            return Err(missing(AggregateId::Rotation(rotation)));
+        }
+        let is_known = snapshot.assigned_rotation(registration, rotation)?.is_some();
+        if given.insert((registration, rotation)) && !is_known {
+            complete(&mut row, &snapshot)?;
+            new.push(row);
+            continue;
+        }
+        if !skips {
+            return Err(sqlstate::rotation_already_assigned(registration, rotation));
+        }
+        if let Some(reads) = &reads {
+            let id = AggregateId::Airplane(registration);
+            reads.note([(id, snapshot.version(&id)?, Part::Leg(LegId(rotation.0)))]);
+        }
+    }
+    let mut changes = insert_changes(access, Target::AirplaneRotations, &new, true)?;
+    guard(access, &snapshot, &mut changes)?;
+    Ok(changes)
+}
+
+/// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments
+/// succeeds.
+fn guard(access: &Access, snapshot: &Snapshot, changes: &mut StatementCommands) -> Result<()> {
+    let is_alone = access.transaction.open().is_none();
+    changes.computed = is_alone;
+    let mut given = BTreeSet::new();
+    for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
+        let AggregateId::Airplane(registration) = request.id else { continue };
+        if is_alone {
+            request.expected_version = Some(snapshot.version(&request.id)?);
+        }
+        if access.cluster_supports_planning() {
+            continue;
+        }
+        // Nodes of the previous release accept only an airplane's first rotation, and only as `AssignRotation`.
+        let has_others = !snapshot.rotations_of_airplane(registration)?.is_empty();
+        if has_others || !given.insert(registration) {
+            access.require_planning(SEVERAL_ROTATIONS_FEATURE)?;
+        }
+        if let Command::AddRotation(rotation) = request.command {
+            request.command = Command::AssignRotation(rotation);
+        }
+    }
+    Ok(())
+}
+
+/// Resolves the rotation name in `row` to an id, or checks that it matches the given id.
+fn name_rotation(row: &mut [Option<Datum>], snapshot: &Snapshot) -> Result<()> {
+    let Some(Datum::Text(name)) = &row[ROTATION] else { return Ok(()) };
+    let missing = |columns: &str, values: &str| {
+        let constraint = "airplane_rotations_rotation_id_fkey";
+        let message = format!(
+            "insert or update on table \"airplane_rotations\" violates foreign key constraint \"{constraint}\""
+        );
+        let mut error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_detail(
+            format!("Key {columns}=({values}) is not present in table \"rotations\"."),
+        );
+        error.table = Some("airplane_rotations".to_owned());
+        error.constraint = Some(constraint.to_owned());
+        error
+    };
+    if let Some(Datum::Uuid(id)) = &row[ROTATION_ID] {
+        let found = snapshot.rotation(RotationId(*id))?.and_then(|found| found.name);
+        if found.as_deref() == Some(name.as_ref()) {
+            return Ok(());
+        }
+        return Err(missing("(id, name)", &format!("{id}, {name}")));
+    }
+    let id = match snapshot.rotations_named(name, 2)?.as_slice() {
+        [] => return Err(missing("(name)", name)),
+        [id] => *id,
+        _ => return Err(sqlstate::ambiguous_rotation_name(name)),
+    };
+    row[ROTATION_ID] = Some(Datum::Uuid(id.0));
+    Ok(())
+}
+
+/// Reverts the `rotation_id` of an updated `airplanes` row if the airplane is already assigned that rotation, so that
+/// the update changes no assignment.
+pub(crate) fn keep_existing_assignment(
+    old: &[Datum],
+    new: &mut [Datum],
+    snapshot: &Snapshot,
+) -> Result<()> {
+    let rotation_id = Target::Airplanes.columns().iter().position(|it| *it == "rotation_id");
+    let Some(at) = rotation_id else { return Ok(()) };
+    let (Datum::Text(registration), Datum::Uuid(id)) = (&old[0], &new[at]) else { return Ok(()) };
+    let Ok(registration) = registration.parse() else { return Ok(()) };
+    if snapshot.assigned_rotation(registration, RotationId(*id))?.is_some() {
+        new[at] = old[at].clone();
+    }
+    Ok(())
+}

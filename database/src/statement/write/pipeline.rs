@@ -1,0 +1,148 @@
+//! Pipelined INSERTs: executions that a client sends without waiting for responses, each in its own transaction. Those
+//! that write to a single aggregate are in flight together ([`Pipeline`]).
+//!
+//! This applies only if no execution can affect the rows of another: the rows must come from a VALUES list without
+//! volatile functions.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use rotabase_engine::schedule::AggregateId;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::sql::{Bound, Insert};
+use rotabase_queries::tables::command::Target;
+use rotabase_queries::tables::legs;
+use rotabase_queries::types::Datum;
+
+use super::insert::{insert_changes, submit_inserts};
+use super::rows::{StatementCommands, insert_rows, needs_time_zones};
+use super::submit::{row_error, warn_of_suspicious_values};
+use super::target::target_of;
+use crate::state::session::access::Access;
+use crate::state::session::api::Execution;
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::running;
+use crate::statement::read::{collect, exec_context};
+use crate::transaction::Pipeline;
+
+/// Returns whether a statement's executions may be pipelined. The session must not be in a transaction.
+pub(crate) fn can_pipeline(bound: &BoundStatement) -> bool {
+    let Bound::Insert(insert) = &bound.bound else { return false };
+    let Ok(planned) = bound.rows() else { return false };
+    let plain = planned.literal
+        && planned.direct.is_some()
+        && planned.instants.is_empty()
+        && insert.on_conflict.is_none()
+        && insert.returning.is_none()
+        && !insert.columns.contains(&legs::ID);
+    // On an error, fall back to sequential execution, which reports it.
+    plain && target_of(&insert.table).is_ok()
+}
+
+/// Removes and executes parameter sets from the front of `runs` for as long as each writes to a single aggregate, and
+/// always at least one. Calls `begin` with the start time of each.
+pub(crate) async fn insert_pipelined(
+    access: &mut Access,
+    bound: &BoundStatement,
+    runs: &mut VecDeque<Vec<Datum>>,
+    statement: &running::Statement,
+    begin: impl Fn(i64),
+) -> Vec<Result<Execution>> {
+    let Bound::Insert(insert) = &bound.bound else { return Vec::new() };
+    let target = match target_of(&insert.table) {
+        Ok(target) => target,
+        Err(error) => return first_failed(runs, error),
+    };
+    if let Err(error) = wait_to_insert(access, target, insert, statement).await {
+        return first_failed(runs, error);
+    }
+    let (mut pipeline, mut rows) = (Pipeline::default(), Vec::new());
+    while let Some(parameters) = runs.front() {
+        let now = access.now();
+        access.settings.begin(now);
+        begin(now);
+        let parameters = parameters.clone();
+        let changes = changes_of_run(access, insert, target, bound, statement, parameters).await;
+        let changes = match changes {
+            Ok(changes) => changes,
+            Err(error) if rows.is_empty() => return first_failed(runs, error),
+            // Leave this execution in `runs`. The next call repeats it and reports the error, after the earlier
+            // executions have completed.
+            Err(_) => break,
+        };
+        if only_aggregate(&changes).is_none() {
+            if rows.is_empty() {
+                runs.pop_front();
+                return vec![insert_unpipelined(access, target, changes, statement).await];
+            }
+            break;
+        }
+        match pipeline.push(access, changes.requests()) {
+            Ok(()) => drop(runs.pop_front()),
+            Err(error) if rows.is_empty() => return first_failed(runs, error),
+            Err(_) => break,
+        }
+        warn_of_suspicious_values(access, target, &changes);
+        rows.push(changes.rows.len());
+    }
+    let results = pipeline.submit(access).await.into_iter().zip(rows);
+    let results = results.map(|(result, rows)| match result {
+        Ok(()) => Ok(Execution::Done(format!("INSERT 0 {rows}"))),
+        Err(error) => Err(row_error(error, target, statement)),
+    });
+    results.collect()
+}
+
+/// Applies write throttling, and waits for time zone changes if the INSERT depends on them.
+async fn wait_to_insert(
+    access: &mut Access,
+    target: Target,
+    insert: &Insert,
+    statement: &running::Statement,
+) -> Result<()> {
+    access.visibility.wait_if_ahead(statement).await?;
+    if needs_time_zones(target, insert) {
+        access.visibility.wait_for_time_zones(statement).await?;
+    }
+    Ok(())
+}
+
+/// Builds the commands of one execution.
+async fn changes_of_run(
+    access: &mut Access,
+    insert: &Insert,
+    target: Target,
+    bound: &BoundStatement,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<StatementCommands> {
+    let context = exec_context(access, statement, parameters)?;
+    let (values, context) = collect(access, bound.rows()?, context, statement).await?;
+    let rows = insert_rows(target, insert, values, &context.snapshot)?;
+    insert_changes(access, target, &rows, false)
+}
+
+/// Executes one parameter set that does not write to exactly one aggregate, without pipelining.
+async fn insert_unpipelined(
+    access: &mut Access,
+    target: Target,
+    mut changes: StatementCommands,
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let none = Arc::from([]);
+    submit_inserts(access, target, &mut changes, false, statement, &none).await?;
+    warn_of_suspicious_values(access, target, &changes);
+    Ok(Execution::Done(format!("INSERT 0 {}", changes.rows.len())))
+}
+
+fn first_failed(runs: &mut VecDeque<Vec<Datum>>, error: SqlError) -> Vec<Result<Execution>> {
+    runs.pop_front();
+    vec![Err(error)]
+}
+
+/// Returns the aggregate that all commands address, if there is exactly one.
+fn only_aggregate(changes: &StatementCommands) -> Option<AggregateId> {
+    let mut requests = changes.rows.iter().flat_map(|row| &row.change.requests);
+    let first = requests.next()?.id;
+    requests.all(|request| request.id == first).then_some(first)
+}

@@ -1,0 +1,70 @@
+//! Runs a write statement in an [open write](crate::transaction::open_write): from the start if its result rows must be
+//! computed before it commits ([`super::with`]), or after a concurrent write has changed or reserved its input rows.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::types::Datum;
+use rotabase_raft::AttemptError;
+
+use super::with::run_all_parts;
+use crate::state::session::access::Access;
+use crate::state::session::api::Execution;
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::parts::Recomputation;
+use crate::state::session::running;
+use crate::transaction::open_write::{self, Attempt, AttemptResult};
+
+/// Executes a write statement in an open write, and commits it after all result rows are computed.
+pub(crate) async fn in_one_write(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    parameters: Vec<Datum>,
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let attempt = WriteStatement { bound, parameters: &parameters };
+    let written = open_write::in_one_write(access, statement, attempt).await;
+    written.map_err(|error| error.into_sql_error(statement))
+}
+
+/// Recomputes a statement if it lost a race with a concurrent write. Otherwise returns its result `written`.
+pub(crate) async fn recompute_if_stale(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    written: Result<Execution>,
+) -> Result<Execution> {
+    let Some(Recomputation { subjects, parameters }) = access.parts.take_recomputation() else {
+        return written;
+    };
+    // The result may reveal the concurrent write, for example by reporting that no row matched.
+    access.visibility.note_concurrent_write();
+    let attempt = WriteStatement { bound, parameters: &parameters };
+    let written = Box::pin(open_write::recompute(access, statement, attempt, subjects)).await;
+    written.map_err(|error| error.into_sql_error(statement))
+}
+
+struct WriteStatement<'s> {
+    bound: &'s Arc<BoundStatement>,
+    parameters: &'s [Datum],
+}
+
+impl Attempt for WriteStatement<'_> {
+    type Done = Execution;
+
+    async fn run(
+        &mut self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> AttemptResult<Execution> {
+        let execution = run_all_parts(access, self.bound, self.parameters, statement).await;
+        match (access.parts.take_recomputation(), execution) {
+            (Some(late), _) => Err(AttemptError::Late(late.subjects)),
+            // There was no leader, so nothing was stored.
+            (None, Err(error)) if error.state == SqlState::CANNOT_CONNECT_NOW => {
+                Err(AttemptError::Moved(error.into()))
+            }
+            (None, execution) => execution.map_err(open_write::failed),
+        }
+    }
+}

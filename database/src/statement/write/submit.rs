@@ -1,0 +1,110 @@
+//! Hands the rows' commands of an INSERT, UPDATE or DELETE to the write path, and reports its failures and warnings.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::tables::command::Target;
+use rotabase_queries::types::Datum;
+use rotabase_raft::{Decided, WriteError};
+
+use super::rows::StatementCommands;
+use crate::state::session::access::Access;
+use crate::state::session::api::Severity;
+use crate::state::session::parts::Recomputation;
+use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
+use crate::state::sqlstate;
+use crate::statement::copy::{SuspiciousLegs, ground_times_given};
+use crate::transaction::{self, Commands};
+
+/// Submits the commands of a statement and converts a failure into a SQL error.
+pub(super) async fn submit(
+    access: &mut Access,
+    target: Target,
+    changes: &StatementCommands,
+    statement: &running::Statement,
+    parameters: &Arc<[Datum]>,
+) -> Result<Decided> {
+    match try_submit(access, changes, statement).await {
+        Ok(decided) => Ok(decided),
+        Err(error) => Err(not_written(access, error, changes, target, statement, parameters)),
+    }
+}
+
+/// Converts a failed submission into a SQL error. If a concurrent write caused it, also marks the statement for
+/// recomputation.
+pub(super) fn not_written(
+    access: &mut Access,
+    error: SubmitError,
+    changes: &StatementCommands,
+    target: Target,
+    statement: &running::Statement,
+    parameters: &Arc<[Datum]>,
+) -> SqlError {
+    if access.transaction.open().is_none() && changes.are_stale(&error) {
+        return request_recomputation(access, changes, parameters);
+    }
+    row_error(error, target, statement)
+}
+
+/// Marks the statement for recomputation, and returns the serialization failure to report if it is not recomputed.
+pub(super) fn request_recomputation(
+    access: &mut Access,
+    changes: &StatementCommands,
+    parameters: &Arc<[Datum]>,
+) -> SqlError {
+    let parameters = Arc::clone(parameters);
+    access.parts.note_recomputation(Recomputation { subjects: changes.subjects(), parameters });
+    sqlstate::conflict()
+}
+
+/// Like [`submit`], but returns the raw error so that the caller can handle refusals.
+pub(super) async fn try_submit(
+    access: &mut Access,
+    changes: &StatementCommands,
+    statement: &running::Statement,
+) -> Result<Decided, SubmitError> {
+    let StatementCommands { computed, leg_ids, ref source, .. } = *changes;
+    let commands =
+        Commands { requests: changes.requests(), computed, leg_ids, source: source.as_ref() };
+    transaction::submit(access, commands, statement).await
+}
+
+/// Converts a failed submission into a SQL error that names the target table.
+pub(super) fn row_error(
+    error: SubmitError,
+    target: Target,
+    statement: &running::Statement,
+) -> SqlError {
+    match error {
+        SubmitError::Write(WriteError::Refused { refusal, .. }) => {
+            sqlstate::refused_row(&refusal, target.table())
+        }
+        error => error.into_sql_error(statement),
+    }
+}
+
+/// Warns about minimum ground times that were probably given in the wrong unit, and about days of origin that are far
+/// from their departures.
+pub(super) fn warn_of_suspicious_values(
+    access: &mut Access,
+    target: Target,
+    changes: &StatementCommands,
+) {
+    if matches!(target, Target::Airports | Target::Airplanes) {
+        let requests = changes.rows.iter().flat_map(|row| &row.change.requests);
+        if let Some(notice) = ground_times_given(requests.map(|it| &it.command)) {
+            access.notices.add(notice.severity, notice.error);
+        }
+    } else if target == Target::Legs {
+        let mut suspicious = SuspiciousLegs::default();
+        suspicious.ignores_seconds = access.has_written_seconds;
+        for row in &changes.rows {
+            suspicious.note(&row.change.requests);
+        }
+        access.has_written_seconds |= suspicious.has_seconds;
+        for warning in suspicious.warnings() {
+            access.notices.add(Severity::Warning, warning);
+        }
+    }
+}

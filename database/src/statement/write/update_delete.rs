@@ -1,0 +1,237 @@
+//! UPDATE and DELETE: turns the selected rows into commands, each of which carries the state that it was computed from.
+
+use std::sync::Arc;
+
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{Command, Leg, Registration, RotationId};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::plan::Expr;
+use rotabase_queries::projection::TimeZones;
+use rotabase_queries::relation::Relation;
+use rotabase_queries::sql::{Bound, Delete, Returning, Update};
+use rotabase_queries::tables::command::{self, Target};
+use rotabase_queries::tables::{follow_clocks, rotations};
+use rotabase_queries::types::Datum;
+
+use super::airplane_rotations::keep_existing_assignment;
+use super::rows::{
+    ChangedRow, StatementCommands, WantedVersion, read_version, row_key, wanted_version,
+};
+use super::submit::{request_recomputation, submit, warn_of_suspicious_values};
+use super::target::target_of;
+use crate::state::session::access::Access;
+use crate::state::session::api::Execution;
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::running;
+use crate::statement::read::{
+    LockedRows, WriteInput, collect, exec_context, load_past_snapshots, lock_written, locks_written,
+};
+
+/// An UPDATE or a DELETE.
+#[derive(Clone, Copy)]
+enum UpdateOrDelete<'a> {
+    Update(&'a Update),
+    Delete(&'a Delete),
+}
+
+impl UpdateOrDelete<'_> {
+    fn tag(&self) -> &'static str {
+        match self {
+            Self::Update(_) => "UPDATE",
+            Self::Delete(_) => "DELETE",
+        }
+    }
+
+    fn table(&self) -> &Arc<dyn Relation> {
+        match self {
+            Self::Update(update) => &update.table,
+            Self::Delete(delete) => &delete.table,
+        }
+    }
+
+    fn expected_version(&self) -> Option<&Expr> {
+        match self {
+            Self::Update(update) => update.expected_version.as_ref(),
+            Self::Delete(delete) => delete.expected_version.as_ref(),
+        }
+    }
+
+    fn returning(&self) -> Option<&Returning> {
+        match self {
+            Self::Update(update) => update.returning.as_ref(),
+            Self::Delete(delete) => delete.returning.as_ref(),
+        }
+    }
+
+    /// Builds the commands for one row of the statement's plan.
+    fn row(
+        &self,
+        target: Target,
+        row: &[Datum],
+        expected: Option<Version>,
+        (context, time_zones): (&ExecContext, &TimeZones),
+    ) -> Result<ChangedRow> {
+        let (old, rest) = row.split_at(target.columns().len());
+        match self {
+            Self::Update(update) => {
+                let (beside, values) = rest.split_at(rest.len() - update.columns.len());
+                let mut new = old.to_vec();
+                for (column, value) in update.columns.iter().zip(values) {
+                    new[*column] = value.clone();
+                }
+                follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
+                if target == Target::Airplanes {
+                    keep_existing_assignment(old, &mut new, &context.snapshot)?;
+                }
+                let change = command::update(target, old, &new, expected)?;
+                Ok(ChangedRow { change, beside: beside.to_vec() })
+            }
+            Self::Delete(_) => {
+                let (legs, airplanes) = held_by(target, old, context)?;
+                let change = command::delete(target, old, expected, &legs, &airplanes)?;
+                Ok(ChangedRow { change, beside: rest.to_vec() })
+            }
+        }
+    }
+}
+
+/// Executes an UPDATE or a DELETE.
+pub(crate) async fn update_or_delete(
+    access: &mut Access,
+    bound: &BoundStatement,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<Execution> {
+    let work = match &bound.bound {
+        Bound::Update(update) => UpdateOrDelete::Update(update),
+        Bound::Delete(delete) => UpdateOrDelete::Delete(delete),
+        _ => return Err(SqlError::internal("statement is neither UPDATE nor DELETE")),
+    };
+    let target = target_of(work.table())?;
+    let planned = bound.rows()?;
+    let (mut parameters, mut locked) = (parameters, LockedRows::new());
+    let mut input = WriteInput::of_change(access);
+    let (changes, context) = loop {
+        input.wait(access, planned, statement).await?;
+        let mut context = exec_context(access, statement, parameters)?;
+        load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
+        let given = Arc::clone(&context.parameters);
+        let selected =
+            collect(access, planned, context, statement).await.and_then(|(rows, context)| {
+                Ok((changed_rows(access, work, target, rows, &context)?, context))
+            });
+        let found = selected.as_ref().ok().map(|((changes, _), it)| (changes.rows.len(), it));
+        if input.must_repeat(planned, found)? {
+            parameters = given.to_vec();
+            continue;
+        }
+        let ((changes, is_behind), context) = selected?;
+        if is_behind {
+            return Err(request_recomputation(access, &changes, &context.parameters));
+        }
+        if !locks_written(access) {
+            break (changes, context);
+        }
+        let (locks, read) = (changes.locks(), &context.snapshot);
+        if !Box::pin(lock_written(access, locks, &mut locked, read, statement)).await? {
+            break (changes, context);
+        }
+        parameters = context.parameters.to_vec();
+    };
+    let decided = submit(access, target, &changes, statement, &context.parameters).await?;
+    warn_of_suspicious_values(access, target, &changes);
+    if let (UpdateOrDelete::Delete(_), Target::Rotations) = (work, target) {
+        report_open_legs(access, &changes);
+    }
+    changes.into_execution(target, work.tag(), &decided, work.returning(), &context)
+}
+
+/// Raises a notice with the number of legs that became open because their rotation was deleted.
+fn report_open_legs(access: &mut Access, changes: &StatementCommands) {
+    let commands = changes.rows.iter().flat_map(|row| &row.change.requests);
+    let opened = commands.filter(|it| matches!(it.command, Command::ScheduleOpenLeg(_))).count();
+    let message = match opened {
+        0 => return,
+        1 => "1 leg is now open".to_owned(),
+        legs => format!("{legs} legs are now open"),
+    };
+    access.notices.add_all(&[SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)]);
+}
+
+/// Builds the commands for the rows of the statement's plan. Also returns whether the statement requires a newer
+/// version of some row than the snapshot has, in which case it must be recomputed.
+fn changed_rows(
+    access: &mut Access,
+    work: UpdateOrDelete<'_>,
+    target: Target,
+    rows: Vec<Vec<Datum>>,
+    context: &ExecContext,
+) -> Result<(StatementCommands, bool)> {
+    let wanted = wanted_version(work.expected_version(), context)?;
+    let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
+    changes.source = Some(context.snapshot.clone());
+    let time_zones = context.snapshot.time_zones()?;
+    let mut is_behind = false;
+    for row in rows {
+        let read = read_version(target, &row, &context.snapshot)?;
+        let Some(expected) = expected_version(access, target, wanted, read) else { continue };
+        if access.parts.is_changed_already(|| row_key(target, &row)) {
+            continue;
+        }
+        is_behind |= expected.is_some_and(|expected| expected > read);
+        changes.rows.push(work.row(target, &row, expected, (context, &time_zones))?);
+    }
+    // Removals cannot make legs overlap, so a DELETE keeps the order of its rows.
+    if target == Target::Legs && matches!(work, UpdateOrDelete::Update(_)) {
+        changes.arrange();
+    }
+    Ok((changes, is_behind))
+}
+
+/// Returns the version that a row's command expects of its aggregate: `Some(None)` for any version, or `None` if the
+/// row fails the statement's version condition.
+#[expect(
+    clippy::option_option,
+    reason = "the outer option is the match, the inner one the expected version"
+)]
+fn expected_version(
+    access: &Access,
+    target: Target,
+    wanted: WantedVersion,
+    read: Version,
+) -> Option<Option<Version>> {
+    // A transaction is validated at commit, and reserved aggregates cannot change. In both cases the version read
+    // counts as the latest.
+    let is_newest = access.transaction.open().is_some() || access.parts.hold();
+    match wanted {
+        WantedVersion::Never => None,
+        WantedVersion::Version(version) if version < read || (version > read && is_newest) => None,
+        WantedVersion::Version(version) => Some(Some(version)),
+        WantedVersion::Any if access.transaction.open().is_some() => Some(None),
+        // The command carries the leg as it was read, so other legs of the aggregate may change freely.
+        WantedVersion::Any if target == Target::Legs => Some(None),
+        WantedVersion::Any => Some(Some(read)),
+    }
+}
+
+/// Returns the legs and airplanes that must be detached when a rotation is deleted. Both are empty for other tables.
+fn held_by(
+    target: Target,
+    row: &[Datum],
+    context: &ExecContext,
+) -> Result<(Vec<Leg>, Vec<Registration>)> {
+    let (Target::Rotations, Datum::Uuid(id)) = (target, &row[rotations::ID]) else {
+        return Ok((Vec::new(), Vec::new()));
+    };
+    let rotation = RotationId(*id);
+    let legs =
+        context.snapshot.legs_of_rotation(rotation)?.into_iter().map(|row| row.leg).collect();
+    let airplanes = context
+        .snapshot
+        .airplanes_of_rotation(rotation)?
+        .into_iter()
+        .map(|row| row.registration)
+        .collect();
+    Ok((legs, airplanes))
+}

@@ -1,0 +1,173 @@
+//! Statements with a data-modifying `WITH`, which consist of several parts.
+//!
+//! The parts are decided in order into one open write. It commits only after the last part has produced its rows, so an
+//! error in any part stores nothing. All parts read the snapshot from before the statement, and the RETURNING rows of a
+//! part are passed to later parts. A simple statement whose `RETURNING` can fail takes the same path.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::plan::{Expr, OutputColumn, Plan, PlanNode};
+use rotabase_queries::sql::{Bound, Returning, WritingWith};
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::Datum;
+
+use super::insert::insert;
+use super::update_delete::update_or_delete;
+use crate::state::session::access::Access;
+use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::open_transaction::OpenTransaction;
+use crate::state::session::running;
+use crate::statement::bind::plan_part;
+use crate::statement::read::{query, read_snapshot, wait_until_latest};
+use crate::transaction::cascade::cascade_in_transaction;
+
+/// The number of a common table expression that has already run, and a plan that returns its rows.
+type MaterializedCte = (usize, Arc<Plan>);
+
+/// Whether a statement outside a transaction has work left between deciding its commands and committing them.
+pub(crate) fn needs_open_write(bound: &Bound) -> bool {
+    match bound {
+        Bound::With(_) => true,
+        // Before it commits, a DELETE of rotations must look for airplane assignments that its snapshot did not show.
+        Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,
+        _ => returns_computed(bound),
+    }
+}
+
+/// Returns whether RETURNING evaluates expressions, which can fail after the commands have been decided.
+fn returns_computed(bound: &Bound) -> bool {
+    let plain = |expr: &Expr| matches!(expr, Expr::Column(..) | Expr::Literal(..));
+    returning(bound).is_some_and(|returning| !returning.expressions.iter().all(plain))
+}
+
+fn returning(bound: &Bound) -> Option<&Returning> {
+    match bound {
+        Bound::Insert(insert) => insert.returning.as_ref(),
+        Bound::Update(update) => update.returning.as_ref(),
+        Bound::Delete(delete) => delete.returning.as_ref(),
+        _ => None,
+    }
+}
+
+/// Executes all parts of a write statement.
+pub(crate) async fn run_all_parts(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    parameters: &[Datum],
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let Bound::With(with) = &bound.bound else {
+        return run_part(access, bound, parameters.to_vec(), statement).await;
+    };
+    wait_until_latest(access, statement).await?;
+    let snapshot = read_snapshot(access)?;
+    access.parts.begin(snapshot);
+    let events = access.transaction.open().map_or(0, OpenTransaction::events);
+    let execution = run_parts(access, with, bound, parameters, statement).await;
+    access.parts.end();
+    let execution = execution?;
+    cascade_in_transaction(access, events)?;
+    Ok(execution)
+}
+
+async fn run_parts(
+    access: &mut Access,
+    with: &WritingWith,
+    bound: &Arc<BoundStatement>,
+    parameters: &[Datum],
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let mut known: Vec<MaterializedCte> = Vec::with_capacity(with.writes.len());
+    for write in &with.writes {
+        let part =
+            plan_part(access, bound, statement, with_known_rows(&write.statement, &known)).await?;
+        let execution = run_part(access, &part, parameters.to_vec(), statement).await?;
+        if let (Some(columns), Execution::Rows(rows)) = (write.statement.columns(), execution) {
+            known.push((write.number, Arc::new(rows_of(rows, &columns).await?)));
+        }
+    }
+    let body = plan_part(access, bound, statement, with_known_rows(&with.body, &known)).await?;
+    let execution = run_part(access, &body, parameters.to_vec(), statement).await?;
+    let Execution::Rows(mut rows) = execution else { return Ok(execution) };
+    // Collect all rows first, because any of them can fail and nothing may be committed before that.
+    let mut all = rotabase_queries::exec::Batch {
+        width: rows.columns.len(),
+        ..rotabase_queries::exec::Batch::default()
+    };
+    while let Some(batch) = rows.next_batch().await? {
+        all.rows += batch.rows;
+        all.values.extend(batch.values);
+    }
+    let tag = match &rows.tag {
+        RowsTag::Counted(word) => RowsTag::Counted(word),
+        RowsTag::Fixed(tag) => RowsTag::Fixed(tag.clone()),
+    };
+    Ok(Execution::Rows(ResultRows::complete(Arc::clone(&rows.columns), tag, all)))
+}
+
+async fn run_part(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    parameters: Vec<Datum>,
+    statement: &running::Statement,
+) -> Result<Execution> {
+    match &bound.bound {
+        Bound::Query(_) => query(access, bound, statement.begin_part(), parameters).await,
+        Bound::Insert(of_part) => insert(access, of_part, bound, statement, parameters).await,
+        Bound::Update(_) | Bound::Delete(_) => {
+            update_or_delete(access, bound, statement, parameters).await
+        }
+        _ => Err(SqlError::internal("data-modifying WITH query has an unexpected statement type")),
+    }
+}
+
+/// Returns a copy of `part` that can refer to the rows returned by earlier parts.
+fn with_known_rows(part: &Bound, known: &[MaterializedCte]) -> Bound {
+    let mut part = part.clone();
+    if let Some(source) = source_mut(&mut part)
+        && !known.is_empty()
+    {
+        let empty = Plan::new(PlanNode::Values(Vec::new()), Vec::new());
+        let body = Box::new(std::mem::replace(source, empty));
+        let columns = Arc::clone(&body.columns);
+        *source = Plan { node: PlanNode::With { ctes: known.to_vec(), body }, columns };
+    }
+    if let Some(returning) = returning_mut(&mut part) {
+        returning.ctes.splice(0..0, known.iter().cloned());
+    }
+    part
+}
+
+fn source_mut(bound: &mut Bound) -> Option<&mut Plan> {
+    match bound {
+        Bound::Query(query) => Some(&mut query.plan),
+        Bound::Insert(insert) => Some(&mut insert.source),
+        Bound::Update(update) => Some(&mut update.source),
+        Bound::Delete(delete) => Some(&mut delete.source),
+        _ => None,
+    }
+}
+
+fn returning_mut(bound: &mut Bound) -> Option<&mut Returning> {
+    match bound {
+        Bound::Insert(insert) => insert.returning.as_mut(),
+        Bound::Update(update) => update.returning.as_mut(),
+        Bound::Delete(delete) => delete.returning.as_mut(),
+        _ => None,
+    }
+}
+
+/// Collects `rows` into a VALUES plan.
+async fn rows_of(mut rows: ResultRows, columns: &Arc<[OutputColumn]>) -> Result<Plan> {
+    let mut values = Vec::new();
+    while let Some(batch) = rows.next_batch().await? {
+        for row in batch.iter() {
+            let literals = row.iter().zip(columns.iter());
+            values
+                .push(literals.map(|(it, column)| Expr::Literal(it.clone(), column.ty)).collect());
+        }
+    }
+    Ok(Plan { node: PlanNode::Values(values), columns: Arc::clone(columns) })
+}

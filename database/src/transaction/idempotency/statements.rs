@@ -1,0 +1,214 @@
+//! Applies a session's idempotency key to its statements and transactions.
+//!
+//! The check before a commit sees only a retry that gets that far. The first attempt can also make the retry fail, or
+//! leave it nothing to change. Such a retry looks the key up afterwards, and reports the duplicate instead.
+//!
+//! A write that changes nothing still uses its key, because a retry might find something to change. It stores one event
+//! that only carries the key.
+
+use rotabase_engine::schedule::{AggregateId, Command, Schedule};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::IdempotencyKey;
+use rotabase_queries::sql::Bound;
+use rotabase_raft::{Feature, KeyError, Request, WriteError};
+use uuid::Uuid;
+
+use super::lookup::{check_locally, check_unused};
+use crate::state::node::COMMAND_DEADLINE;
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::access::{Access, RunningWrite};
+use crate::state::session::api::Severity;
+use crate::state::session::running;
+use crate::state::sqlstate;
+use crate::transaction::unique_keys;
+
+/// Records the start of a statement. Fails a write early if this node knows that its key is used.
+pub(crate) fn begin(access: &mut Access, bound: &Bound) -> Result<()> {
+    match bound {
+        Bound::Insert(_)
+        | Bound::Update(_)
+        | Bound::Delete(_)
+        | Bound::With(_)
+        | Bound::Truncate(_)
+        | Bound::Call(_) => begin_write(access),
+        // A COPY starts to write after its input has arrived. If it failed earlier, psql would run the input as SQL.
+        Bound::CopyFrom(_) | Bound::Explain(_) => Ok(()),
+        _ => {
+            if bound.writes() && access.in_transaction() {
+                access.key.running = Some(RunningWrite::Catalog);
+            }
+            Ok(())
+        }
+    }
+}
+
+/// Like [`begin`], for a statement that may write events.
+pub(crate) fn begin_write(access: &mut Access) -> Result<()> {
+    access.key.is_spent = false;
+    access.key.transaction_writes |= access.transaction.open().is_some();
+    access.key.running = Some(RunningWrite::Events);
+    check_known_uses(access)
+}
+
+/// Returns whether the statement that has just run needs [`finish`].
+pub(crate) fn end_statement(access: &mut Access, has_succeeded: bool) -> bool {
+    let is_affected = match access.key.running.take() {
+        Some(RunningWrite::Events) => !(has_succeeded && access.key.is_spent),
+        Some(RunningWrite::Catalog) => !has_succeeded,
+        None => false,
+    };
+    is_affected && access.settings.idempotency_key().is_some()
+}
+
+/// Completes a write that stored nothing: records its key, or replaces its result with the duplicate error.
+pub(crate) async fn finish<T>(
+    access: &mut Access,
+    result: Result<T>,
+    statement: &running::Statement,
+) -> Result<T> {
+    match result {
+        Err(error) => Err(explain_failure(access, error, statement).await),
+        // The statement saw only changes that this node has applied. COMMIT finds all others.
+        Ok(done) if access.transaction.open().is_some() => check_known_uses(access).map(|()| done),
+        Ok(done) => record_key(access, statement).await.map(|()| done),
+    }
+}
+
+/// Stores the session's key for a write that has changed nothing. Fails if the key is used.
+pub(crate) async fn record_key(access: &mut Access, statement: &running::Statement) -> Result<()> {
+    let Some(key) = session_key(access)? else { return Ok(()) };
+    let database = &access.database;
+    if !database.node().supports(Feature::RecordedKeys) {
+        confirm_unused(access, statement).await?;
+        let message = "the idempotency key was not recorded, because for a write that changes nothing this requires a newer version on all nodes of the cluster";
+        access.notices.warn(SqlState::WARNING, message);
+        return Ok(());
+    }
+    let id = AggregateId::IdempotencyKey(Uuid::from_u128(key.lock_hash()));
+    let requests = (vec![Request::new(id, Command::RecordKey)], LegIdSource::Generated);
+    let timeouts = running::write_timeouts(statement.timeout());
+    match unique_keys::execute(database, requests, access.metadata(), timeouts, false).await {
+        Ok(outcome) => {
+            access.visibility.note_written(&outcome.positions);
+            access.key.is_spent = true;
+            Ok(())
+        }
+        Err(error) => Err(lookup_failed(access, error, statement).await),
+    }
+}
+
+/// Warns that a local key ends with a statement or an implicit transaction that has not written.
+pub(crate) fn warn_if_unused(access: &mut Access) {
+    if !access.key.is_spent && !access.key.transaction_writes {
+        let message =
+            "the idempotency key was not used, because a local setting ends with its transaction";
+        let warning = SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+            .with_hint("Run BEGIN first, and then SET LOCAL rotabase.idempotency_key.");
+        access.notices.add(Severity::Warning, warning);
+    }
+}
+
+/// Returns the duplicate error if the key is used, and otherwise `error`. If the lookup fails, returns that failure,
+/// because `error` would suggest that the change was never applied.
+pub(crate) async fn explain_failure(
+    access: &mut Access,
+    error: SqlError,
+    statement: &running::Statement,
+) -> SqlError {
+    if sqlstate::is_used_key(&error) {
+        note_duplicate(access, statement).await;
+        return error;
+    }
+    let is_interrupted = matches!(
+        error.state,
+        SqlState::TRANSACTION_RESOLUTION_UNKNOWN
+            | SqlState::CANNOT_CONNECT_NOW
+            | SqlState::QUERY_CANCELED
+            | SqlState::ADMIN_SHUTDOWN
+    );
+    if is_interrupted {
+        return error;
+    }
+    confirm_unused(access, statement).await.err().unwrap_or(error)
+}
+
+/// Fails if any node has committed a change with the session's key. Waits for an attempt that is still in doubt.
+pub(crate) async fn confirm_unused(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<()> {
+    let Some(key) = session_key(access)? else { return Ok(()) };
+    let database = &access.database;
+    let checking = tokio::time::timeout(COMMAND_DEADLINE, async {
+        let positions = unique_keys::settle(database.node(), &key).await?;
+        check_unused(database, &key, &positions).await
+    });
+    let Err(error) = statement.wait(checking).await?.unwrap_or(Err(WriteError::Deadline)) else {
+        return Ok(());
+    };
+    Err(lookup_failed(access, error, statement).await)
+}
+
+/// Converts the error of a lookup, and records if it found a duplicate.
+async fn lookup_failed(
+    access: &mut Access,
+    error: WriteError<Schedule>,
+    statement: &running::Statement,
+) -> SqlError {
+    if is_used(&error) {
+        note_duplicate(access, statement).await;
+    }
+    sqlstate::write_error(error)
+}
+
+/// Fails if this node has applied a change with the session's key.
+fn check_known_uses(access: &mut Access) -> Result<()> {
+    let Some(key) = session_key(access)? else { return Ok(()) };
+    let Err(error) = check_locally(&access.database, &key) else { return Ok(()) };
+    if is_used(&error) {
+        note_applied_duplicate(access);
+    }
+    Err(sqlstate::write_error(error))
+}
+
+/// Returns the session's key, if it is set. Fails during a rolling upgrade while some node cannot read keys.
+fn session_key(access: &Access) -> Result<Option<IdempotencyKey>> {
+    let Some(key) = access.settings.idempotency_key() else { return Ok(None) };
+    if !access.database.node().supports_idempotency_keys() {
+        return Err(sqlstate::write_error(WriteError::Key(KeyError::Unsupported)));
+    }
+    Ok(Some(IdempotencyKey { role: access.names.user().to_owned(), key }))
+}
+
+fn is_used(error: &WriteError<Schedule>) -> bool {
+    matches!(error, WriteError::Key(KeyError::Used { .. }))
+}
+
+/// Records that the key is used. The first attempt then counts as the session's own write, so that `rotabase.position`
+/// covers it.
+async fn note_duplicate(access: &mut Access, statement: &running::Statement) {
+    if !access.database.is_write_node() {
+        return note_applied_duplicate(access);
+    }
+    access.key.is_spent = true;
+    if let Ok(Ok(positions)) = statement.wait(access.database.read_barrier()).await {
+        access.visibility.note_written(&positions);
+    }
+}
+
+/// Like [`note_duplicate`], for a first attempt that this node's projections contain.
+fn note_applied_duplicate(access: &mut Access) {
+    access.key.is_spent = true;
+    let snapshot = access.database.projections().snapshot();
+    access.visibility.note_written(snapshot.positions());
+}
+
+/// Clears the setting if a transaction has committed the key or failed as a duplicate, and has ended.
+///
+/// An open transaction keeps a used key. It could otherwise roll back to a savepoint and commit without the key.
+pub(crate) fn clear_if_spent(access: &mut Access) {
+    if access.key.is_spent && !access.in_transaction() {
+        access.key.is_spent = false;
+        access.settings.clear_idempotency_key();
+    }
+}

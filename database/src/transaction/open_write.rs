@@ -1,0 +1,264 @@
+//! Statements whose commands are decided into a write that stays open until the statement has finished: a
+//! data-modifying `WITH`, COPY, procedures, and any statement that has lost a race with a concurrent write.
+//!
+//! An error in any part stores nothing. After a lost race, the statement runs again with the contended rows and
+//! aggregates reserved ([`rotabase_raft::Node::store_computed`]).
+
+use std::time::Duration;
+
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::Positions;
+use rotabase_engine::schedule::{Refusal, Schedule};
+use rotabase_raft::remote::RetryBudget;
+use rotabase_raft::{AttemptError, Computed, Decided, Request, Subject, Write, WriteError};
+use uuid::Uuid;
+
+use super::cascade::missing_cascade;
+use super::row_locks::lock_wait_ended;
+use super::submit::{Commands, note_stored};
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::node::{COMMAND_DEADLINE, leg_ids};
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::References;
+use crate::state::session::parts::OpenWrite;
+use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
+use crate::transaction::assignments::check_assignments;
+use crate::transaction::unique_keys;
+
+/// The maximum time that deciding one chunk of a large write may wait for other statements.
+pub(super) const CHUNK_DEADLINE: Duration = Duration::from_secs(60);
+
+/// The maximum time for committing a large write.
+pub(super) const COMMIT_DEADLINE: Duration = Duration::from_secs(3600);
+
+/// The reason why an attempt stored nothing.
+pub(crate) type Failure = AttemptError<Schedule, SubmitError>;
+
+pub(crate) type AttemptResult<T> = Result<T, Failure>;
+
+/// A statement that can be run again.
+pub(crate) trait Attempt: Send + Sync {
+    /// The statement's result.
+    type Done: Send;
+
+    /// Whether the statement may have millions of commands. The write then keeps no copy of them.
+    const IS_BULK: bool = false;
+
+    /// Whether its commands wait for reserved aggregates, because running it again is expensive.
+    const WAITS: bool = false;
+
+    /// Returns the ids of the changes that the statement undoes.
+    fn undoes(&self) -> &[Uuid] {
+        &[]
+    }
+
+    /// Computes the statement's commands and [submits](super::submit) them.
+    fn run(
+        &mut self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> impl Future<Output = AttemptResult<Self::Done>> + Send;
+}
+
+/// Runs a statement until all its commands are committed as one write. The session must not be in a transaction.
+pub(crate) async fn in_one_write<A: Attempt>(
+    access: &mut Access,
+    statement: &running::Statement,
+    attempt: A,
+) -> Result<A::Done, SubmitError> {
+    let (node, moves) = (access.database.node().clone(), RetryBudget::default());
+    let mut runner = Runner { access, statement, attempt, moves };
+    loop {
+        match runner.run(node.begin(runner.metadata()), false).await {
+            Ok(done) => return Ok(done),
+            Err(AttemptError::Late(contended)) => {
+                return recompute(runner.access, statement, runner.attempt, contended).await;
+            }
+            Err(AttemptError::Moved(_)) if statement.wait(runner.moves.wait(&node)).await? => {}
+            Err(AttemptError::Moved(error) | AttemptError::Failed(error)) => return Err(error),
+        }
+    }
+}
+
+/// Like [`in_one_write`], for a statement that has lost a race for the `contended` rows and aggregates.
+pub(crate) async fn recompute<A: Attempt>(
+    access: &mut Access,
+    statement: &running::Statement,
+    attempt: A,
+    contended: Vec<Subject<Schedule>>,
+) -> Result<A::Done, SubmitError> {
+    let (node, moves) = (access.database.node().clone(), RetryBudget::default());
+    node.store_computed(&mut Runner { access, statement, attempt, moves }, contended).await
+}
+
+/// Classifies the failure of an attempt. `subjects` returns what to reserve after a conflict.
+pub(crate) fn classify(
+    error: SubmitError,
+    subjects: impl FnOnce() -> Vec<Subject<Schedule>>,
+) -> Failure {
+    match &error {
+        SubmitError::Write(WriteError::Conflict | WriteError::VersionMismatch { .. }) => {
+            AttemptError::Late(subjects())
+        }
+        SubmitError::Write(cause) if cause.is_retryable(false) => AttemptError::Moved(error),
+        _ => AttemptError::Failed(error),
+    }
+}
+
+/// Converts an error that running the statement again would not avoid.
+pub(crate) fn failed(error: impl Into<SubmitError>) -> Failure {
+    AttemptError::Failed(error.into())
+}
+
+/// Decides commands on top of those in the statement's open write.
+pub(super) async fn decide(
+    access: &mut Access,
+    Commands { requests, leg_ids, .. }: Commands<'_>,
+    statement: &running::Statement,
+) -> Result<Decided, SubmitError> {
+    let mut open = access.parts.close().ok_or(WriteError::Conflict)?;
+    open.leg_ids = open.leg_ids.max(leg_ids);
+    let result = if open.is_bulk {
+        if leg_ids.needs_check() {
+            leg_ids::note_requests(&mut open.bulk_leg_ids, &requests);
+        }
+        statement.wait(open.write.decide(requests, CHUNK_DEADLINE)).await?
+    } else {
+        let deadline = running::write_timeouts(statement.timeout()).started;
+        let result = open.write.decide(requests.clone(), deadline).await;
+        match &result {
+            Ok(decided) => {
+                if access.database.is_write_node() {
+                    check_assignments(&requests, decided)?;
+                }
+                open.decided.extend(requests);
+            }
+            Err(WriteError::Refused {
+                refusal: Refusal::AlreadyExists(_) | Refusal::LegExists(_),
+                ..
+            }) => {
+                open = decide_again(access, open, deadline).await?;
+            }
+            Err(_) => {}
+        }
+        result
+    };
+    open.has_commands |= result.is_ok();
+    access.parts.open(open);
+    Ok(result?)
+}
+
+/// Decides the earlier commands of an aborted write in a new one. A refusal aborts a write, but ON CONFLICT DO NOTHING
+/// must continue after a duplicate key.
+async fn decide_again(
+    access: &Access,
+    mut open: OpenWrite,
+    deadline: Duration,
+) -> Result<OpenWrite, WriteError<Schedule>> {
+    // Dropping the aborted write releases its reservations shortly afterwards.
+    open.write = access.database.node().begin(access.metadata());
+    if !open.decided.is_empty() {
+        let again = open.write.decide(open.decided.clone(), deadline).await;
+        again.map_err(|_| WriteError::Conflict)?;
+    }
+    Ok(OpenWrite { write: open.write.nowait(true), holds: false, ..open })
+}
+
+/// The attempts of one statement.
+struct Runner<'s, A> {
+    access: &'s mut Access,
+    statement: &'s running::Statement,
+    attempt: A,
+    moves: RetryBudget,
+}
+
+impl<A: Attempt> Runner<'_, A> {
+    /// Runs the statement once, and commits its commands through `write`, which `holds` its aggregates or nothing.
+    async fn run(&mut self, write: Write<Schedule>, holds: bool) -> AttemptResult<A::Done> {
+        let Self { access, statement, attempt, moves } = self;
+        access.parts.open(OpenWrite::new(write.nowait(!A::WAITS), holds, A::IS_BULK));
+        let mut result = attempt.run(access, statement).await;
+        if let Some(mut open) = access.parts.close().filter(|open| open.has_commands) {
+            moves.record_progress();
+            let mut decided = std::mem::take(&mut open.decided);
+            if result.is_ok()
+                && let Err(failure) = commit(access, open, &mut decided, statement).await
+            {
+                result = Err(failure);
+            }
+            if let Err(AttemptError::Late(contended)) = &mut result {
+                contended.extend(decided.iter().map(Request::subject));
+            }
+        }
+        if matches!(result, Err(AttemptError::Late(_))) {
+            // The next result may reveal the concurrent write, for example by reporting that no row matched.
+            access.visibility.note_concurrent_write();
+        }
+        result
+    }
+}
+
+impl<A: Attempt> Computed<Schedule> for Runner<'_, A> {
+    type Done = A::Done;
+    type Error = SubmitError;
+
+    fn metadata(&self) -> Metadata {
+        Metadata { undoes: self.attempt.undoes().into(), ..self.access.metadata() }
+    }
+
+    async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> AttemptResult<A::Done> {
+        self.access.visibility.wait_for(after, self.statement).await.map_err(failed)?;
+        self.run(write, true).await
+    }
+
+    async fn stopped(&self) -> SubmitError {
+        lock_wait_ended(self.access, self.statement).await.into()
+    }
+
+    fn failed(&self, error: WriteError<Schedule>) -> SubmitError {
+        error.into()
+    }
+}
+
+/// Completes the cascade of a fully decided write, checks its keys and commits it. `decided` is its copy of the commands.
+async fn commit(
+    access: &mut Access,
+    mut open: OpenWrite,
+    decided: &mut Vec<Request<Schedule>>,
+    statement: &running::Statement,
+) -> AttemptResult<()> {
+    let late = || AttemptError::Late(Vec::new());
+    let unstored = |error: WriteError<Schedule>| classify(error.into(), Vec::new);
+    let commands = decided.iter().filter_map(|it| Some((it.id, it.command.as_ref()?)));
+    let references = References::of_commands(commands);
+    let cascade = missing_cascade(access, &references, statement).await.map_err(failed)?;
+    if !cascade.is_empty() {
+        decided.extend_from_slice(&cascade);
+        match statement.wait(open.write.decide(cascade, COMMAND_DEADLINE)).await.map_err(failed)? {
+            Err(WriteError::Refused { .. }) => return Err(late()),
+            result => drop(result.map_err(unstored)?),
+        }
+    }
+    if access.settings.idempotency_key() != open.write.metadata().idempotency_key {
+        // The statement has set its key with `set_config` after its write began. The next attempt starts with that key.
+        return Err(late());
+    }
+    let (ids, deadline) = if open.is_bulk {
+        (open.bulk_leg_ids, COMMIT_DEADLINE)
+    } else {
+        (leg_ids::to_check(decided, open.leg_ids), COMMAND_DEADLINE)
+    };
+    // If a leg id was taken meanwhile, the next attempt finds that leg, and fails or follows its `ON CONFLICT` clause. A
+    // load with the client's ids could only fail, and is not repeated for that.
+    let may_find_leg = !open.is_bulk || open.leg_ids == LegIdSource::FoundFree;
+    let checking = unique_keys::check(&mut open.write, &access.database, ids);
+    match statement.wait(checking).await.map_err(failed)? {
+        Err(error) if may_find_leg && leg_ids::is_taken(&error) => return Err(late()),
+        checked => checked.map_err(unstored)?,
+    }
+    // The commit can no longer be cancelled, so that the client learns its outcome.
+    let outcome = open.write.commit(deadline).await.map_err(unstored)?;
+    note_stored(access, &outcome);
+    Ok(())
+}

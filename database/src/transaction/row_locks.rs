@@ -1,0 +1,85 @@
+//! Takes a transaction's row locks, and limits the waits for them.
+
+use std::time::Duration;
+
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::{LockError, RowLock};
+
+use crate::state::session::access::Access;
+use crate::state::session::running;
+use crate::state::sqlstate;
+
+/// Returns the error that ends a wait for locks: a cancellation, `statement_timeout` or `lock_timeout`.
+pub(crate) async fn lock_wait_ended(access: &Access, statement: &running::Statement) -> SqlError {
+    let timeout = async {
+        match lock_timeout(access) {
+            Some(timeout) => tokio::time::sleep(timeout).await,
+            None => std::future::pending().await,
+        }
+    };
+    statement.wait(timeout).await.map_or_else(|stopped| stopped, |()| lock_timed_out())
+}
+
+/// Locks rows for the transaction. If `waits` is false, returns the indexes of the rows that other transactions have
+/// locked.
+pub(crate) async fn lock_rows(
+    access: &mut Access,
+    rows: Vec<RowLock<Schedule>>,
+    waits: bool,
+    statement: &running::Statement,
+) -> Result<Vec<usize>> {
+    let timeout = lock_timeout(access);
+    let held = access.transaction.row_locks(access.database.node());
+    let locking = async {
+        match timeout {
+            Some(timeout) => tokio::time::timeout(timeout, held.lock(rows, waits)).await.ok(),
+            None => Some(held.lock(rows, waits).await),
+        }
+    };
+    let error = match statement.wait(locking).await {
+        Ok(Some(Ok(()))) => return Ok(Vec::new()),
+        Ok(Some(Err(LockError::Busy(busy)))) => return Ok(busy),
+        Ok(Some(Err(error))) => refused(error),
+        Ok(None) => lock_timed_out(),
+        Err(stopped) => stopped,
+    };
+    held.stop_waiting();
+    Err(error)
+}
+
+/// Returns `lock_timeout`, or `None` if it is 0.
+fn lock_timeout(access: &Access) -> Option<Duration> {
+    let text = access.settings.get("lock_timeout").ok()?;
+    let read = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;
+    u64::try_from(read).ok().filter(|it| *it > 0).map(Duration::from_millis)
+}
+
+/// Waits until the session sees everything that any node has decided so far.
+pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statement) -> Result<()> {
+    let newest = access.database.settled_barrier();
+    let newest = statement.wait(newest).await??;
+    access.visibility.note_seen(&newest);
+    access.visibility.wait_for(&newest, statement).await
+}
+
+/// Returns error 55P03 for an expired `lock_timeout`.
+fn lock_timed_out() -> SqlError {
+    SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
+}
+
+/// Converts a lock error into the error for the client.
+fn refused(error: LockError<Schedule>) -> SqlError {
+    match error {
+        LockError::Deadlock => SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
+            .with_detail("The transactions wait for each other's row locks.")
+            .with_hint("The transaction might succeed if retried."),
+        LockError::Full => SqlError::new(SqlState::OUT_OF_MEMORY, "out of shared memory")
+            .with_hint(
+                "Too many rows are locked, or too many transactions are waiting for row locks.",
+            ),
+        LockError::Busy(_) => sqlstate::conflict(),
+        LockError::Unreachable(error) => sqlstate::write_error(error),
+    }
+}

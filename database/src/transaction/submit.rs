@@ -1,0 +1,200 @@
+//! The one entry to the write path: every statement hands its commands to [`submit`].
+//!
+//! ```text
+//! commands ──▶ admit ──┬─▶ the statement's open write ──▶ cascade, keys ──▶ commit ──┐
+//!                      ├─▶ the open transaction ──────────▶ COMMIT ──────────────────┤
+//!                      └─▶ the shards, in one step ──────────────────────────────────┴─▶ note_stored
+//! ```
+
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::schedule::{Command, Schedule};
+use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::projection::Snapshot;
+use rotabase_raft::{Decided, Outcome, Request};
+
+use super::open_write::{self, Attempt, AttemptResult};
+use crate::state::blocking::blocking;
+use crate::state::node::COMMAND_DEADLINE;
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::access::Access;
+use crate::state::session::open_transaction::OpenTransaction;
+use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
+use crate::state::write_node::refusal::refusal;
+use crate::transaction::assignments::is_assignment;
+use crate::transaction::time_zone_names::warn_if_ambiguous;
+use crate::transaction::unique_keys;
+
+/// The maximum number of commands that a statement in a transaction decides on the connection's task. Larger statements
+/// use a blocking thread.
+const DECIDED_INLINE_MAX: usize = 64;
+
+/// Commands, and where their values come from.
+#[derive(Debug, Default)]
+pub(crate) struct Commands<'s> {
+    pub(crate) requests: Vec<Request<Schedule>>,
+    /// Whether they were computed from rows that were read, and can therefore be stale.
+    pub(crate) computed: bool,
+    /// Where the ids of the inserted legs come from.
+    pub(crate) leg_ids: LegIdSource,
+    /// The snapshot from which the changed rows were read, if it is known.
+    pub(crate) source: Option<&'s Snapshot>,
+}
+
+/// Decides commands. Adds their events to the statement's open write or to the open transaction, or else stores them.
+pub(crate) async fn submit(
+    access: &mut Access,
+    commands: Commands<'_>,
+    statement: &running::Statement,
+) -> Result<Decided, SubmitError> {
+    if commands.requests.is_empty() {
+        return Ok(Decided::default());
+    }
+    if admit(access, &commands.requests)? {
+        access.visibility.note_time_zones();
+    }
+    if access.parts.are_open() {
+        return Box::pin(open_write::decide(access, commands, statement)).await;
+    }
+    if let Some(txn) = access.transaction.lend_open() {
+        return add_to_transaction(access, txn, commands).await;
+    }
+    let Commands { requests, computed, leg_ids, .. } = commands;
+    if access.database.is_write_node() && requests.iter().any(is_assignment) {
+        let assignments = Assignments { requests, leg_ids };
+        return Box::pin(open_write::in_one_write(access, statement, assignments)).await;
+    }
+    let (count, timeouts) = (requests.len(), running::write_timeouts(statement.timeout()));
+    let (requests, metadata) = ((requests, leg_ids), access.metadata());
+    let outcome = unique_keys::execute(&access.database, requests, metadata, timeouts, computed);
+    let outcome = outcome.await?;
+    note_stored(access, &outcome);
+    access.visibility.note_commands(count);
+    Ok(Decided { versions: outcome.versions, emitted: outcome.emitted })
+}
+
+/// The commands of statements that [`submit`] would each store in one step. They are in flight together instead.
+#[derive(Debug, Default)]
+pub(crate) struct Pipeline {
+    statements: Vec<(Vec<Request<Schedule>>, Metadata)>,
+    /// For each statement, its number of commands and whether they change time zones.
+    admitted: Vec<(usize, bool)>,
+}
+
+impl Pipeline {
+    /// Adds a statement without keys, whose commands are all for one aggregate.
+    pub(crate) fn push(
+        &mut self,
+        access: &mut Access,
+        requests: Vec<Request<Schedule>>,
+    ) -> Result<()> {
+        self.admitted.push((requests.len(), admit(access, &requests)?));
+        self.statements.push((requests, access.metadata()));
+        Ok(())
+    }
+
+    /// Stores the statements in order, and returns the result of each.
+    pub(crate) async fn submit(self, access: &mut Access) -> Vec<Result<(), SubmitError>> {
+        let storing = access.database.node().execute_pipelined(self.statements, COMMAND_DEADLINE);
+        let outcomes = storing.await.into_iter().zip(self.admitted);
+        let results = outcomes.map(|(outcome, (count, changes_time_zones))| {
+            let outcome = outcome?;
+            if changes_time_zones {
+                access.visibility.note_time_zones();
+            }
+            note_stored(access, &outcome);
+            access.visibility.note_commands(count);
+            Ok(())
+        });
+        results.collect()
+    }
+}
+
+/// Checks that the session may submit commands. Returns whether they change airport time zones, which later inserts of
+/// legs must see.
+fn admit(access: &mut Access, requests: &[Request<Schedule>]) -> Result<bool> {
+    let commands = || requests.iter().filter_map(|request| request.command.as_ref());
+    if !commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
+        return Ok(commands().any(|it| matches!(it, Command::RemoveAirport)));
+    }
+    if access.database.is_write_node() {
+        return Err(refusal("Only full nodes can distribute an airport's time zone."));
+    }
+    access.require_planning("setting an airport's time zone")?;
+    warn_if_ambiguous(commands(), &mut access.notices);
+    Ok(true)
+}
+
+/// Decides commands against the transaction's view, and puts the transaction back. A write node has no view, and
+/// defers the commands until COMMIT.
+async fn add_to_transaction(
+    access: &mut Access,
+    mut txn: OpenTransaction,
+    Commands { requests, leg_ids, source, .. }: Commands<'_>,
+) -> Result<Decided, SubmitError> {
+    let decided = if access.database.is_write_node() {
+        txn.defer(requests).map(|()| Decided::default()).map_err(SubmitError::Sql)
+    } else if let Err(error) = ensure_snapshot(access, &mut txn) {
+        Err(error)
+    } else if requests.len() <= DECIDED_INLINE_MAX {
+        txn.note_leg_ids(leg_ids);
+        txn.decide(&requests, source)
+    } else {
+        txn.note_leg_ids(leg_ids);
+        let source = source.cloned();
+        let deciding = blocking(move || Ok((txn.decide(&requests, source.as_ref()), txn)));
+        let (decided, returned) = deciding.await?;
+        txn = returned;
+        decided
+    };
+    access.transaction.put_back(txn);
+    decided
+}
+
+/// Gives the transaction its first snapshot if it has none.
+fn ensure_snapshot(access: &Access, txn: &mut OpenTransaction) -> Result<(), SubmitError> {
+    if !txn.has_view() {
+        txn.advance(&access.database.shared().projections.snapshot())?;
+    }
+    Ok(())
+}
+
+/// Records the outcome of a write, which may have stored no events, for later reads and for the verdict.
+pub(super) fn note_stored(access: &mut Access, outcome: &Outcome) {
+    access.visibility.note_written(&outcome.positions);
+    access.key.is_spent |= outcome.stored_key;
+    if !access.cluster_supports_planning() && access.note().is_some() {
+        let message = "the note was not stored, because it requires a newer version on all nodes of the cluster";
+        access.notices.warn(SqlState::WARNING, message);
+    }
+    // An empty `emitted` does not mean that nothing was stored: the outcome of a `Write` has no event counts, and
+    // only the log shows whether it stored a change.
+    let emitted = &outcome.emitted;
+    if access.settings.wants_verdict() && (emitted.is_empty() || emitted.iter().any(|it| *it > 0)) {
+        access.stored = Some((outcome.transaction, outcome.timestamp));
+    }
+}
+
+/// Commands that assign rotations on a write node, which can detect a repeated assignment only between deciding and
+/// committing them. If an airplane is locked, they wait in the lock queue, where `lock_timeout` and deadlock detection
+/// apply.
+struct Assignments {
+    requests: Vec<Request<Schedule>>,
+    leg_ids: LegIdSource,
+}
+
+impl Attempt for Assignments {
+    type Done = Decided;
+
+    async fn run(
+        &mut self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> AttemptResult<Decided> {
+        let (requests, leg_ids) = (self.requests.clone(), self.leg_ids);
+        let commands = Commands { requests, leg_ids, ..Commands::default() };
+        let decided = open_write::decide(access, commands, statement).await;
+        let subjects = || self.requests.iter().map(Request::subject).collect();
+        decided.map_err(|error| open_write::classify(error, subjects))
+    }
+}

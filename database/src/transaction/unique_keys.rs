@@ -1,0 +1,237 @@
+//! Checks the keys that must be unique across all shards: a write's idempotency key, and the ids of its new legs.
+//!
+//! A fully decided write locks all its keys at once ([`rotabase_raft::KeyLocks`]), looks them up, and commits while it
+//! holds the locks. A write without such keys skips these steps.
+//!
+//! On a single node, a small write with new leg ids takes the locks first and then commits in one step, in the same log
+//! entry as concurrent statements. It falls back to the general order if an id may be taken or an aggregate is reserved.
+
+use std::time::Duration;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::Positions;
+use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
+use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, NewLegIds, key_lock_aggregate};
+use rotabase_raft::remote::RetryBudget;
+use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, Write, WriteError};
+use tokio::time::{Instant, timeout_at};
+
+use crate::state::node::leg_ids::{LegIdSource, wait_for_projections};
+use crate::state::node::{COMMAND_DEADLINE, Database, leg_ids};
+use crate::transaction::idempotency::lookup::check_unused;
+
+/// Writes that add more legs than this sort and look up their ids on a blocking thread.
+pub(crate) const INLINE_IDS_MAX: usize = 256;
+
+/// How long a write keeps its key locks while its outcome is unknown. In effect, it keeps them until the node closes.
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
+
+type Result<T> = std::result::Result<T, WriteError<Schedule>>;
+
+/// Locks and looks up the keys that a fully decided write introduces. On success no other write can introduce them before
+/// this one ends.
+///
+/// A used idempotency key takes precedence over a taken leg id. That fails with [`Refusal::LegExists`], and the refusal
+/// names no request. Dropping the future is safe, provided that the write is dropped too.
+pub(crate) async fn check(
+    write: &mut Write<Schedule>,
+    database: &Database,
+    changes: LegIdChanges,
+) -> Result<()> {
+    let is_large = changes.additions() > INLINE_IDS_MAX;
+    let ids = run(is_large, move || changes.into_new_ids()).await?.map_err(taken)?;
+    let key = IdempotencyKey::of(write.metadata()).filter(|_| write.has_events());
+    if ids.is_empty() && key.is_none() {
+        return Ok(());
+    }
+    let hash = key.as_ref().map(IdempotencyKey::lock_hash);
+    let locks = KeyLocks::new(hash.into_iter().chain(ids.keys()), key_lock_aggregate);
+    let is_local = !is_large && key.is_none() && write.node().is_sole_voter();
+    let positions = if is_local {
+        write.lock_keys_locally(locks).await?
+    } else {
+        write.lock_keys(locks).await?
+    };
+    if is_local && are_free_at(database, &ids, &positions)? {
+        return Ok(());
+    }
+    if let Some(key) = &key {
+        check_unused(database, key, &positions).await?;
+    }
+    if ids.is_empty() {
+        return Ok(());
+    }
+    wait_for_projections(write.node(), database.projections(), &positions).await?;
+    let snapshot = database.projections().snapshot();
+    match run(is_large, move || ids.first_taken(&snapshot)).await?.map_err(WriteError::Store)? {
+        Some(id) => Err(taken(id)),
+        None => Ok(()),
+    }
+}
+
+/// Returns `true` if a single node has no committed leg with one of the ids, without waiting for the projections.
+/// `false` proves nothing.
+pub(crate) async fn are_free(database: &Database, ids: &NewLegIds) -> Result<bool> {
+    are_free_at(database, ids, &database.node().published_barrier().await?)
+}
+
+fn are_free_at(database: &Database, ids: &NewLegIds, positions: &Positions) -> Result<bool> {
+    let unapplied = &database.shared().unapplied_leg_ids;
+    unapplied
+        .are_free((database.node(), database.projections()), ids, positions)
+        .map_err(WriteError::Store)
+}
+
+/// Returns positions that cover every write that has locked an idempotency key so far. Waits for the outcome of such
+/// a write if it is still in doubt.
+pub(crate) async fn settle(node: &Node<Schedule>, key: &IdempotencyKey) -> Result<Positions> {
+    let mut write = node.begin(Metadata::default());
+    write.lock_keys(KeyLocks::new([key.lock_hash()], key_lock_aggregate)).await
+}
+
+/// Stores one statement as [`Node::execute`] does, with its keys checked. With `nowait` it fails with
+/// [`WriteError::Conflict`] instead of waiting for aggregates, as [`Node::execute_computed`] does.
+pub(crate) async fn execute(
+    database: &Database,
+    (requests, ids): (Vec<Request<Schedule>>, LegIdSource),
+    metadata: Metadata,
+    timeouts: Timeouts,
+    nowait: bool,
+) -> Result<Outcome> {
+    let changes = leg_ids::to_check(&requests, ids);
+    if changes.additions() > 0 || metadata.idempotency_key.is_some() {
+        return Box::pin(execute_checked(
+            database,
+            (requests, changes),
+            metadata,
+            timeouts,
+            nowait,
+        ))
+        .await;
+    }
+    if nowait {
+        database.node().execute_computed(requests, metadata, timeouts).await
+    } else {
+        database.node().execute(requests, metadata, timeouts).await
+    }
+}
+
+/// Like [`execute`], for commands that belong to no session. Later reads on this node see their events.
+pub(crate) async fn execute_for_node(
+    database: &Database,
+    requests: (Vec<Request<Schedule>>, LegIdSource),
+    metadata: Metadata,
+) -> Result<Outcome> {
+    let outcome = execute(database, requests, metadata, COMMAND_DEADLINE.into(), false).await?;
+    database.shared().acknowledged.note(&outcome.positions);
+    Ok(outcome)
+}
+
+/// Like [`execute`], for a statement that has an idempotency key or adds legs with the ids in `changes`.
+async fn execute_checked(
+    database: &Database,
+    (requests, changes): (Vec<Request<Schedule>>, LegIdChanges),
+    metadata: Metadata,
+    timeouts: Timeouts,
+    nowait: bool,
+) -> Result<Outcome> {
+    let node = database.node();
+    let until = Instant::now() + timeouts.started;
+    if node.is_sole_voter()
+        && metadata.idempotency_key.is_none()
+        && changes.additions() <= INLINE_IDS_MAX
+        && let Ok(ids) = changes.clone().into_new_ids()
+    {
+        let statement = (requests.as_slice(), &metadata);
+        match execute_in_one_step(database, statement, &ids, (until, timeouts.ended)).await {
+            Ok(Some(outcome)) => return Ok(outcome),
+            Ok(None) | Err(WriteError::Conflict) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    let mut moves = RetryBudget::default();
+    loop {
+        let mut write = node.begin(metadata.clone()).nowait(nowait);
+        let checked = timeout_at(until, async {
+            let decided = write.decide(requests.clone(), timeouts.started).await?;
+            let checked = check(&mut write, database, changes.clone()).await;
+            checked.map_err(|error| with_request(error, &requests))?;
+            moves.record_progress();
+            Ok(decided)
+        });
+        let error = match checked.await.unwrap_or(Err(WriteError::Deadline)) {
+            Ok(decided) => match write.commit(timeouts.ended).await {
+                Ok(outcome) => {
+                    let (versions, emitted) = (decided.versions, decided.emitted);
+                    return Ok(Outcome { versions, emitted, ..outcome });
+                }
+                Err(error) => error,
+            },
+            Err(error) => {
+                drop(write);
+                error
+            }
+        };
+        let is_late = nowait && matches!(error, WriteError::Conflict);
+        if is_late || !moves.explain(&error) || !moves.wait(node).await {
+            return Err(error);
+        }
+    }
+}
+
+/// Locks the ids on a single node and stores the statement, which must start before `until`. Returns `None` if an id may
+/// be taken. A holder of key locks must not wait, so a reserved aggregate fails with [`WriteError::Conflict`].
+async fn execute_in_one_step(
+    database: &Database,
+    (requests, metadata): (&[Request<Schedule>], &Metadata),
+    ids: &NewLegIds,
+    (until, outcome_timeout): (Instant, Duration),
+) -> Result<Option<Outcome>> {
+    let node = database.node();
+    let locked = timeout_at(until, async {
+        let turn = node.key_turn(KeyLocks::new(ids.keys(), key_lock_aggregate)).await?;
+        are_free(database, ids).await.map(|are_free| are_free.then_some(turn))
+    });
+    let Some(turn) = locked.await.unwrap_or(Err(WriteError::Deadline))? else { return Ok(None) };
+    let (node, requests, metadata) = (node.clone(), requests.to_vec(), metadata.clone());
+    let started = until.saturating_duration_since(Instant::now());
+    // A separate task keeps the locks until the outcome is final, even if the caller stops waiting.
+    let stored = tokio::spawn(async move {
+        let timeouts = Timeouts { started, ended: OUTCOME_TIMEOUT };
+        let outcome = node.execute_computed(requests, metadata, timeouts).await;
+        drop(turn);
+        outcome
+    });
+    match timeout_at(until + outcome_timeout, stored).await {
+        Ok(Ok(outcome)) => outcome.map(Some),
+        Ok(Err(_)) | Err(_) => Err(WriteError::OutcomeUnknown),
+    }
+}
+
+fn taken(id: LegId) -> WriteError<Schedule> {
+    WriteError::Refused { request: 0, refusal: Refusal::LegExists(id) }
+}
+
+/// Sets the request index of a refusal from [`check`] to the last request that adds the refused leg.
+fn with_request(
+    error: WriteError<Schedule>,
+    requests: &[Request<Schedule>],
+) -> WriteError<Schedule> {
+    let WriteError::Refused { refusal: Refusal::LegExists(id), .. } = error else { return error };
+    let adds = |request: &Request<Schedule>| matches!(&request.command, Some(Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg)) if leg.id == id);
+    let request = requests.iter().rposition(adds).unwrap_or(0);
+    WriteError::Refused { request, refusal: Refusal::LegExists(id) }
+}
+
+/// Runs large work on a blocking thread, and small work in place.
+async fn run<T: Send + 'static>(
+    is_large: bool,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T> {
+    if !is_large {
+        return Ok(work());
+    }
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| WriteError::Store(StoreError::Io(error.to_string())))
+}

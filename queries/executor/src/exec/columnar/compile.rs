@@ -1,0 +1,54 @@
+//! Compiles a plan into a flow, by mapping each plan node to its stage.
+
+use rotabase_values::error::Result;
+
+use super::flow::Flow;
+use super::{aggregate, join, scan, window};
+use crate::exec::builder::Builder;
+use crate::plan::{Expr, JoinKind, Plan, PlanNode};
+
+impl Flow {
+    /// Compiles a plan into a flow, or returns `None` if it cannot run on columns.
+    pub(crate) fn of(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
+        if !builder.allows_columnar(plan) {
+            return Ok(None);
+        }
+        match &plan.node {
+            PlanNode::Scan { .. } => scan::stage(builder, plan),
+            PlanNode::Filter { input, predicate } => {
+                let Some(input) = Self::input(builder, input)? else { return Ok(None) };
+                input.filtered(builder, Some(predicate))
+            }
+            PlanNode::Project { input, expressions } => {
+                let Some(input) = Self::input(builder, input)? else { return Ok(None) };
+                Ok(input.projected(expressions))
+            }
+            PlanNode::Join { left, right, kind, on, lateral: false } => {
+                if matches!(kind, JoinKind::Right | JoinKind::Full) {
+                    return Ok(None);
+                }
+                join::stage(builder, left, right, *kind, on.as_ref())
+            }
+            PlanNode::Window { input, calls } => window::stage(builder, input, calls),
+            PlanNode::Aggregate { input, group, grouping_sets, aggregates } => {
+                aggregate::stage(builder, input, group, grouping_sets, aggregates)
+            }
+            PlanNode::Distinct { input, on: None } => {
+                // DISTINCT is equivalent to grouping by all columns.
+                let columns = input.columns.iter().enumerate();
+                let group: Vec<Expr> = columns.map(|(at, it)| Expr::Column(at, it.ty)).collect();
+                if group.is_empty() {
+                    return Ok(None);
+                }
+                aggregate::stage(builder, input, &group, &[(0..group.len()).collect()], &[])
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Like [`Flow::of`], for the input of another stage. Adds the counters for `EXPLAIN ANALYZE` if they are
+    /// requested.
+    pub(super) fn input(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
+        Ok(Self::of(builder, plan)?.map(|flow| flow.counted(builder, plan)))
+    }
+}

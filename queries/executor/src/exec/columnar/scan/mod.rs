@@ -1,0 +1,62 @@
+//! The columnar scan stage, which searches the packed table.
+
+mod deferred_filter;
+mod packed;
+
+use rotabase_projection::column::ColumnKind;
+use rotabase_values::PgType;
+use rotabase_values::error::Result;
+
+use self::packed::PackedScan;
+use super::filter::is_row_local;
+use super::flow::{Flow, FlowColumn};
+use crate::exec::builder::Builder;
+use crate::plan::{Plan, PlanNode, ScanAccess};
+
+/// Returns the representation of a type in a packed table.
+fn kind(ty: PgType) -> Option<ColumnKind> {
+    if ty == PgType::Text { Some(ColumnKind::Code) } else { fixed(ty) }
+}
+
+/// Returns the column kind for a fixed-width type, or `None` for other types.
+pub(super) fn fixed(ty: PgType) -> Option<ColumnKind> {
+    Some(match ty {
+        PgType::Int4 => ColumnKind::Int4,
+        PgType::Int8 => ColumnKind::Int8,
+        PgType::Date => ColumnKind::Date,
+        PgType::TimestampTz => ColumnKind::TimestampTz,
+        PgType::Uuid => ColumnKind::Uuid,
+        _ => return None,
+    })
+}
+
+/// Compiles a scan node into a flow for another stage, if its table is packed.
+pub(super) fn stage(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
+    flow(builder, plan, false)
+}
+
+/// Like [`stage`], for a scan whose parent reads rows. Its flow only adds parallelism, so only full scans get one.
+pub(super) fn root(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
+    let is_whole = matches!(&plan.node, PlanNode::Scan { access, filter, .. }
+        if access.may_be_whole() && filter.as_ref().is_none_or(is_row_local));
+    if is_whole && builder.allows_columnar(plan) { flow(builder, plan, true) } else { Ok(None) }
+}
+
+fn flow(builder: &mut Builder<'_>, plan: &Plan, is_root: bool) -> Result<Option<Flow>> {
+    let Some(columns) = flow_columns(plan) else { return Ok(None) };
+    let scan = PackedScan::compile(builder, plan, &columns, is_root)?;
+    Ok(scan.map(|scan| Flow { columns, stage: Box::new(scan) }))
+}
+
+/// Returns the output columns if `plan` scans a packed table.
+fn flow_columns(plan: &Plan) -> Option<Vec<FlowColumn>> {
+    let PlanNode::Scan { relation, columns, access, .. } = &plan.node else { return None };
+    if matches!(access, ScanAccess::Count) || !relation.keeps_columns(columns) {
+        return None;
+    }
+    let column = |column: &usize| {
+        let column = relation.schema().columns.get(*column)?;
+        Some(FlowColumn { kind: kind(column.ty)?, nullable: !column.not_null })
+    };
+    columns.iter().map(column).collect()
+}

@@ -1,0 +1,196 @@
+//! Conflict detection at COMMIT: compares concurrent changes with a transaction's reads and writes.
+
+mod predicates;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use predicates::{ConflictCheck, touched};
+use rotabase_engine::position::{Positions, Version};
+use rotabase_engine::schedule::{AggregateId, Event, LegId};
+use rotabase_projection::{Since, Snapshot, part_of};
+use rotabase_values::error::Result;
+
+use super::{AggregateKind, Cancel, PartsRead, ReadSet};
+use crate::tables::references::References;
+
+/// What a transaction has read and written.
+#[derive(Debug)]
+pub struct Footprint<'a> {
+    /// Its events in order, each with its aggregate and version.
+    pub events: &'a [(AggregateId, Version, Event)],
+    /// The version of each written aggregate before those events.
+    pub bases: &'a BTreeMap<AggregateId, Version>,
+    /// The aggregates whose version must not have changed, because a statement required that version.
+    pub pinned: &'a BTreeSet<AggregateId>,
+    /// The references to rotations that the events add and remove.
+    pub references: References,
+    /// Its recorded reads.
+    pub reads: &'a ReadSet,
+    /// The log positions of its first snapshot.
+    pub first: &'a Positions,
+    /// Its latest snapshot, without its own events.
+    pub base: &'a Snapshot,
+    /// Whether it is SERIALIZABLE.
+    pub serializable: bool,
+    /// Whether its rotation assignments may be added to concurrent ones for the same airplane.
+    pub adds_rotations: bool,
+}
+
+/// The object on which a transaction conflicts with a concurrent one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Conflict {
+    /// An aggregate that was changed, created or removed.
+    Aggregate(AggregateId),
+    /// A leg that was changed, inserted or deleted.
+    Leg(LegId),
+    /// There are too many concurrent changes to examine individually.
+    Anything,
+}
+
+impl Footprint<'_> {
+    /// Returns the first conflict, if any. `newest` must contain every decision that precedes this commit.
+    pub fn conflict(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
+        if let Some(conflict) = self.overtaken(newest)? {
+            return Ok(Some(conflict));
+        }
+        if self.references.removes_rotations()
+            && let Some((_, airplane)) = self.references.dangling(newest)?.first()
+        {
+            return Ok(Some(Conflict::Aggregate(AggregateId::Airplane(*airplane))));
+        }
+        for (id, read) in self.reads.aggregates() {
+            if let Some(conflict) = self.changed(id, read, newest)? {
+                return Ok(Some(conflict));
+            }
+        }
+        for leg in self.reads.absent_legs() {
+            if newest.leg(*leg)?.is_some() {
+                return Ok(Some(Conflict::Leg(*leg)));
+            }
+        }
+        if self.serializable {
+            return self.touched(newest, cancel);
+        }
+        self.changed_kind(newest, cancel)
+    }
+
+    /// Finds a write-write conflict: a row that both this transaction and a concurrent one have changed.
+    fn overtaken(&self, newest: &Snapshot) -> Result<Option<Conflict>> {
+        let mut changed: BTreeMap<&AggregateId, Vec<&Event>> = BTreeMap::new();
+        for (id, base) in self.bases {
+            if newest.version(id)? != *base {
+                changed.insert(id, Vec::new());
+            }
+        }
+        if changed.is_empty() {
+            return Ok(None);
+        }
+        for (id, _, event) in self.events {
+            changed.get_mut(id).into_iter().for_each(|events| events.push(event));
+        }
+        for (id, events) in changed {
+            let base = self.bases[id];
+            if self.pinned.contains(id) {
+                return Ok(Some(Conflict::Aggregate(*id)));
+            }
+            let since = newest.since(id, base, events.iter().copied().filter_map(Event::leg_id))?;
+            let is_assignment = |event: &Event| {
+                matches!(event, Event::RotationAssigned { .. } | Event::RotationUnassigned { .. })
+            };
+            let one = events.into_iter().find(|it| {
+                is_overtaken([*it].into_iter(), &since, base)
+                    || (is_assignment(it) && !self.adds_rotations && since.has_itself_changed(base))
+            });
+            if let Some(event) = one {
+                let of_leg = event.leg_id().map(Conflict::Leg);
+                return Ok(Some(of_leg.unwrap_or(Conflict::Aggregate(*id))));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Finds a concurrent change to the parts of an aggregate that the transaction has read.
+    fn changed(
+        &self,
+        id: &AggregateId,
+        read: &PartsRead,
+        newest: &Snapshot,
+    ) -> Result<Option<Conflict>> {
+        if newest.version(id)? == read.version {
+            return Ok(None);
+        }
+        let since = newest.since(id, read.version, read.legs.keys().copied())?;
+        let itself = || read.itself.is_some_and(|version| since.has_itself_changed(version));
+        if read.whole || itself() {
+            return Ok(Some(Conflict::Aggregate(*id)));
+        }
+        if read.time_zone
+            && let AggregateId::Airport(code) = id
+            && self.base.airport(*code)?.and_then(|row| row.time_zone)
+                != newest.airport(*code)?.and_then(|row| row.time_zone)
+        {
+            return Ok(Some(Conflict::Aggregate(*id)));
+        }
+        if self.reads.saw_no_legs(read)
+            && let AggregateId::Rotation(rotation) = id
+            && newest.rotation(*rotation)?.is_some_and(|row| row.legs > 0)
+        {
+            return Ok(Some(Conflict::Aggregate(*id)));
+        }
+        let mut legs = read.legs.iter();
+        let Some((leg, _)) = legs.find(|(leg, version)| since.has_changed(**leg, **version)) else {
+            return Ok(None);
+        };
+        Ok(Some(match id {
+            AggregateId::Airplane(_) => Conflict::Aggregate(*id),
+            _ => Conflict::Leg(*leg),
+        }))
+    }
+
+    /// Finds a concurrent change to a kind of aggregate that the transaction is treated as having read in full.
+    fn changed_kind(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
+        let is_read = |id: &AggregateId| self.reads.reads_whole(AggregateKind::of(id));
+        let kinds = [
+            AggregateKind::Airport,
+            AggregateKind::Airplane,
+            AggregateKind::Rotation,
+            AggregateKind::Flight,
+        ];
+        if !kinds.into_iter().any(|kind| self.reads.reads_whole(kind)) {
+            return Ok(None);
+        }
+        let Some(changes) = newest.changes_after(self.first, cancel)? else {
+            return Ok(Some(Conflict::Anything));
+        };
+        Ok(changes.aggregates.into_iter().find(is_read).map(Conflict::Aggregate))
+    }
+
+    /// Finds a concurrent change that matches a predicate of a SERIALIZABLE transaction.
+    fn touched(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
+        let Some(changes) = newest.changes_after(self.first, cancel)? else {
+            return Ok(Some(Conflict::Anything));
+        };
+        if self.reads.reads_everything() {
+            return Ok(changes.aggregates.first().copied().map(Conflict::Aggregate));
+        }
+        let is_read = |id: &&AggregateId| self.reads.reads_unconditionally(AggregateKind::of(id));
+        if let Some(id) = changes.aggregates.iter().find(is_read) {
+            return Ok(Some(Conflict::Aggregate(*id)));
+        }
+        let judged =
+            ConflictCheck { changes: &changes, own: self.bases, before: self.base, after: newest };
+        Ok(touched(self.reads.conditions(), &judged, cancel)?.map(Conflict::Aggregate))
+    }
+}
+
+/// Returns whether another transaction has changed, after `version`, a row that one of `events` also changes.
+pub fn is_overtaken<'e>(
+    mut events: impl Iterator<Item = &'e Event>,
+    since: &Since,
+    version: Version,
+) -> bool {
+    events.any(|event| match part_of(event) {
+        Some(part) => since.has_changed(part, version),
+        None => since.has_itself_changed(version),
+    })
+}

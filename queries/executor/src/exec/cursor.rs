@@ -1,0 +1,125 @@
+//! The executor's entry point: a cursor that returns the result of a query in batches.
+
+use std::fmt;
+use std::sync::Arc;
+
+use rotabase_projection::readers::without_readers;
+use rotabase_values::error::Result;
+
+use super::build::builder;
+use crate::exec::environment::{Env, Statement};
+use crate::exec::explain::Analysis;
+use crate::exec::large_values::LargeValues;
+use crate::exec::operators::BoxOperator;
+use crate::exec::{Batch, ExecContext, Reservation};
+use crate::plan::{Plan, PlanNode, references, size, walk};
+use crate::relation::{PUBLIC, RelationKind};
+
+/// The maximum depth of a plan that runs [briefly](Cursor::run_briefly), which must fit the stack of any thread.
+const BRIEF_DEPTH_MAX: usize = 48;
+
+/// A running query. It only advances when [`Cursor::next`] is called.
+pub struct Cursor {
+    statement: Arc<Statement>,
+    root: BoxOperator,
+    plan: Arc<Plan>,
+    finished: bool,
+}
+
+impl Cursor {
+    /// Builds the operators for an optimised plan ([`crate::optimize::optimize`]), without reading any rows.
+    pub fn open(plan: Arc<Plan>, context: ExecContext) -> Result<Self> {
+        Self::open_with(plan, Statement::new(context), None)
+    }
+
+    /// Returns whether a plan may be passed to [`Cursor::run_briefly`]: it is shallow, has no side effects, and reads
+    /// only the writable tables. Other relations may wait for the log archive.
+    pub fn can_run_briefly(plan: &Plan) -> bool {
+        let mut is_stored = true;
+        walk::each_plan(plan, &mut |plan| {
+            if let PlanNode::Scan { relation, .. } = &plan.node {
+                let schema = relation.schema();
+                is_stored &= schema.schema == PUBLIC && schema.kind == RelationKind::Table;
+            }
+        });
+        is_stored
+            && references::is_repeatable_plan(plan)
+            && !size::is_deeper_than(plan, BRIEF_DEPTH_MAX)
+    }
+
+    /// Opens a cursor and passes it to `read`, on a thread that must not block. The operators call `is_late` whenever
+    /// they check for cancellation. Returns `None` once it returns `true`, or if a function receives long arguments.
+    /// The caller must then run the plan again on another thread.
+    pub fn run_briefly<T>(
+        plan: Arc<Plan>,
+        context: ExecContext,
+        is_late: impl FnMut() -> bool + Send + 'static,
+        read: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Option<Result<T>> {
+        let cancel = context.eval.cancel.clone();
+        let mut statement = Statement::unshared(context);
+        statement.large_values = LargeValues::brief();
+        let statement = Arc::new(statement);
+        let run = || read(&mut Self::open_with(plan, Arc::clone(&statement), None)?);
+        let result = cancel.within(is_late, || without_readers(run));
+        result.filter(|_| !statement.large_values.is_outgrown())
+    }
+
+    /// Like [`Cursor::open`], but records each operator's rows, loops and time for `EXPLAIN ANALYZE`.
+    pub(crate) fn open_analyzed(
+        plan: Arc<Plan>,
+        context: ExecContext,
+        analysis: &mut Analysis,
+    ) -> Result<Self> {
+        Self::open_with(plan, Statement::new(context), Some(analysis))
+    }
+
+    fn open_with(
+        plan: Arc<Plan>,
+        statement: Arc<Statement>,
+        analysis: Option<&mut Analysis>,
+    ) -> Result<Self> {
+        let root = builder(&statement, analysis).operator(&plan)?;
+        Ok(Self { statement, root, plan, finished: false })
+    }
+
+    /// Returns the next batch, which is never empty, or `None` at the end of the result.
+    #[expect(
+        clippy::should_implement_trait,
+        reason = "returns a Result of batches, unlike Iterator::next"
+    )]
+    pub fn next(&mut self) -> Result<Option<Batch>> {
+        self.next_rows(crate::exec::BATCH_ROWS)
+    }
+
+    /// Like [`Cursor::next`], with a hint that the caller needs only about `rows` rows.
+    pub fn next_rows(&mut self, rows: usize) -> Result<Option<Batch>> {
+        if self.finished {
+            return Ok(None);
+        }
+        self.statement.context.eval.cancel.check()?;
+        let result = self.root.next(Env::new(&self.statement).with_row_hint(rows));
+        self.finished = !matches!(result, Ok(Some(_)));
+        result
+    }
+
+    /// Returns an empty reservation against the query's memory budget, with which a test competes with the operators.
+    #[doc(hidden)]
+    pub fn reservation(&self) -> Reservation {
+        self.statement.reservation()
+    }
+
+    /// Returns the plan being executed.
+    pub fn plan(&self) -> &Arc<Plan> {
+        &self.plan
+    }
+}
+
+impl fmt::Debug for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cursor")
+            .field("columns", &self.plan.columns)
+            .field("finished", &self.finished)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,559 @@
+//! The scan operator: full scans, index ranges, key lists and row counts. It also records its reads in the
+//! transaction's read set. If possible, it [searches](crate::exec::search) the packed table instead of reading stored
+//! rows.
+
+pub(crate) mod ordered;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use rotabase_values::Datum;
+use rotabase_values::error::{Result, SqlError};
+
+use crate::exec::builder::Builder;
+use crate::exec::environment::Env;
+use crate::exec::expression::Compiled;
+use crate::exec::key::compare;
+use crate::exec::operators::filter::retain;
+use crate::exec::operators::{BoxOperator, Operator};
+use crate::exec::search::{Demand, Search, SearchRows};
+use crate::exec::tracked::Tracked;
+use crate::exec::{BATCH_ROWS, Batch, Condition, Reads};
+use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references, walk};
+use crate::relation::{AccessPath, Bound, Relation, RowScan};
+
+/// The minimum number of rows per read if there is a filter, even when the caller needs fewer.
+const FILTERED_ROWS_MIN: usize = 64;
+
+struct Scan {
+    source: Source,
+    predicate: Option<ReadPredicate>,
+    filter: Option<Compiled>,
+    /// `None` if the relation is never packed.
+    searching: Option<Box<Searching>>,
+    state: Progress,
+    /// The number of rows that the next read requests. It doubles whenever the filter rejects a whole batch, up to
+    /// [`BATCH_ROWS`].
+    chunk: usize,
+    /// The maximum number of rows that the parent will read.
+    bound: Option<usize>,
+    /// Whether rows must be in the order of the access path.
+    is_ordered: bool,
+}
+
+/// The search of a scan.
+struct Searching {
+    search: Search,
+    /// The conjuncts that the search does not evaluate, unless the scan's whole filter is evaluated instead.
+    residual: Option<Compiled>,
+    /// The positions of the columns that this remaining filter reads, or `None` if there is no such filter.
+    used: Option<Vec<usize>>,
+    /// The table columns to return.
+    output: Vec<usize>,
+    rows: SearchRows,
+}
+
+/// The read predicate of a scan in a SERIALIZABLE transaction.
+pub(crate) struct ReadPredicate {
+    columns: Vec<usize>,
+    filter: Option<Expr>,
+    condition: Option<Arc<Condition>>,
+}
+
+/// The relation, columns and access path of a scan. The direct path uses it too.
+#[derive(Debug)]
+pub(crate) struct Source {
+    pub(crate) relation: Arc<dyn Relation>,
+    /// The relation's columns to read. If `rows_only` is set, this is just column 0.
+    pub(crate) columns: Vec<usize>,
+    /// Whether the scan has no output columns. One column is then read to count the rows, and dropped.
+    pub(crate) rows_only: bool,
+    /// How rows map to aggregates for read tracking, or `None` if the relation is not tracked.
+    tracked: Option<Tracked>,
+    pub(crate) access: CompiledAccess,
+    /// Whether `access` specifies a complete unique key.
+    is_key: bool,
+}
+
+/// An access path with compiled key and bound expressions.
+#[derive(Debug)]
+pub(crate) enum CompiledAccess {
+    Full,
+    Index {
+        index: usize,
+        prefix: Vec<Compiled>,
+        lower: Option<(Compiled, bool)>,
+        upper: Option<(Compiled, bool)>,
+        backward: bool,
+    },
+    IndexAny {
+        index: usize,
+        keys: Compiled,
+        lower: Option<(Compiled, bool)>,
+        upper: Option<(Compiled, bool)>,
+    },
+    Count,
+}
+
+enum Progress {
+    Start,
+    Reading { scan: Box<dyn RowScan>, access: AccessPath, rest: VecDeque<AccessPath> },
+    Searching,
+    End,
+}
+
+/// Builds the operator of a [`PlanNode::Scan`].
+pub(crate) fn build(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
+    Ok(Box::new(Scan::new(builder, plan)?))
+}
+
+impl ReadPredicate {
+    /// Prepares the read predicate of a scan, if the transaction tracks predicates.
+    pub(crate) fn new(
+        builder: &Builder<'_>,
+        columns: &[usize],
+        filter: Option<&Expr>,
+    ) -> Option<Self> {
+        let reads = builder.statement().context.reads.as_deref()?;
+        let new = || Self { columns: columns.to_vec(), filter: filter.cloned(), condition: None };
+        reads.keeps_conditions().then(new)
+    }
+
+    /// Adds a range to the predicate, which enters the read set with its first range.
+    pub(crate) fn note(
+        &mut self,
+        source: &Source,
+        access: &AccessPath,
+        env: &Env<'_>,
+    ) -> Result<()> {
+        let context = &env.statement.context;
+        let Some(reads) = &context.reads else { return Ok(()) };
+        if self.condition.is_none() {
+            let filter = self.filter.as_ref();
+            let condition = Condition::new(context, &source.relation, &self.columns, filter);
+            self.condition = condition.map(Arc::new).inspect(|it| reads.note_condition(it));
+        }
+        let Some(condition) = &self.condition else { return Ok(()) };
+        condition.add(access);
+        if !condition.tracked().note_version(access, &source.columns, &context.snapshot, reads)? {
+            reads.note_beyond_versions();
+        }
+        Ok(())
+    }
+}
+
+impl Source {
+    /// Compiles a scan's access.
+    pub(crate) fn compile(
+        relation: &Arc<dyn Relation>,
+        columns: &[usize],
+        access: &ScanAccess,
+        compile: &mut dyn FnMut(&Expr) -> Result<Compiled>,
+    ) -> Result<Self> {
+        let access = match access {
+            ScanAccess::Full => CompiledAccess::Full,
+            ScanAccess::Count => CompiledAccess::Count,
+            ScanAccess::Index { index, prefix, lower, upper, backward, .. } => {
+                CompiledAccess::Index {
+                    index: *index,
+                    prefix: prefix.iter().map(&mut *compile).collect::<Result<_>>()?,
+                    lower: compile_bound(lower.as_ref(), compile)?,
+                    upper: compile_bound(upper.as_ref(), compile)?,
+                    backward: *backward,
+                }
+            }
+            ScanAccess::IndexAny { index, keys, lower, upper, .. } => CompiledAccess::IndexAny {
+                index: *index,
+                keys: compile(keys)?,
+                lower: compile_bound(lower.as_ref(), compile)?,
+                upper: compile_bound(upper.as_ref(), compile)?,
+            },
+        };
+        let rows_only = columns.is_empty();
+        let columns = if rows_only { vec![0] } else { columns.to_vec() };
+        // The past cannot change, so time-travel reads need no tracking.
+        let tracked = match relation.instant() {
+            Some(_) => None,
+            None => Tracked::of(relation.schema()),
+        };
+        let is_key = match &access {
+            CompiledAccess::Index { index, prefix, lower: None, upper: None, .. } => {
+                relation.is_key(*index, prefix.len())
+            }
+            _ => false,
+        };
+        Ok(Self { relation: Arc::clone(relation), columns, rows_only, tracked, access, is_key })
+    }
+
+    /// Returns whether the access specifies a complete unique key.
+    pub(crate) fn is_key(&self) -> bool {
+        self.is_key
+    }
+
+    /// Returns whether this is an untracked lookup by unique key, which the direct path performs without opening a
+    /// scan.
+    pub(crate) fn is_one_row(&self, env: &Env<'_>) -> bool {
+        self.is_key && self.tracking(env).is_none()
+    }
+
+    /// Opens a scan of one range. Its rows have [`Source::read_width`] columns.
+    pub(crate) fn open(&self, access: &AccessPath, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
+        let (context, reserve) = (&env.statement.context, || env.statement.reservation());
+        let Some((tracked, reads)) = self.tracking(env) else {
+            return self.relation.scan_within(context, access, &self.columns, &reserve);
+        };
+        tracked.note_access(access, &context.snapshot, reads)?;
+        let columns: Vec<usize> = self.columns.iter().chain(tracked.columns()).copied().collect();
+        self.relation.scan_within(context, access, &columns, &reserve)
+    }
+
+    /// Records a range that is read without [`Source::open`], if the transaction tracks individual rows.
+    pub(crate) fn note_access(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
+        let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
+        tracked.note_access(access, &env.statement.context.snapshot, reads)
+    }
+
+    /// Returns the relation's mapping and the read set, if the transaction tracks individual rows.
+    fn tracking<'e>(&self, env: &Env<'e>) -> Option<(Tracked, &'e Reads)> {
+        let reads = env.statement.context.reads.as_deref()?;
+        (!reads.keeps_conditions()).then_some((self.tracked?, reads))
+    }
+
+    /// Returns the number of columns read: those in `columns`, followed by those needed for read tracking.
+    pub(crate) fn read_width(&self, env: &Env<'_>) -> usize {
+        let told = self.tracking(env).map_or(0, |(tracked, _)| tracked.columns().len());
+        self.columns.len() + told
+    }
+
+    /// Records rows in the transaction's read set, if it tracks individual rows of this relation. The rows must still
+    /// have all [`Source::read_width`] columns.
+    pub(crate) fn note(&self, rows: &[Datum], env: &Env<'_>) -> Result<()> {
+        let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
+        let (width, wanted) = (self.read_width(env), self.columns.len());
+        let told = rows.chunks_exact(width).map(|row| &row[wanted..]);
+        let counts = self.columns.iter().any(|column| tracked.is_derived_from_legs(*column));
+        tracked.note_rows(told, counts, &env.statement.context.snapshot, reads)
+    }
+
+    /// Records the rows of a batch as read, and removes the columns that were not requested.
+    fn strip(&self, batch: &mut Batch, env: &Env<'_>) -> Result<()> {
+        let width = self.width();
+        if batch.width == width {
+            return Ok(());
+        }
+        self.note(&batch.values, env)?;
+        let mut place = 0;
+        let read = batch.width;
+        batch.values.retain(|_| {
+            place += 1;
+            (place - 1) % read < width
+        });
+        batch.width = width;
+        Ok(())
+    }
+
+    /// Returns the number of output columns.
+    pub(crate) fn width(&self) -> usize {
+        if self.rows_only { 0 } else { self.columns.len() }
+    }
+
+    /// Evaluates the access path into the ranges to read, in order.
+    pub(crate) fn accesses(&self, env: &Env<'_>) -> Result<VecDeque<AccessPath>> {
+        let mut accesses = VecDeque::new();
+        match &self.access {
+            CompiledAccess::Full | CompiledAccess::Count => accesses.push_back(AccessPath::Full),
+            CompiledAccess::Index { index, prefix, lower, upper, backward } => {
+                accesses.extend(index_access(
+                    *index,
+                    prefix,
+                    lower.as_ref(),
+                    upper.as_ref(),
+                    *backward,
+                    env,
+                )?);
+            }
+            CompiledAccess::IndexAny { index, keys, lower, upper } => {
+                let keys = keys.eval(&[], env)?;
+                let Datum::Array(array) = &*keys else { return Ok(accesses) };
+                let (Some(lower), Some(upper)) =
+                    (bound(lower.as_ref(), env)?, bound(upper.as_ref(), env)?)
+                else {
+                    return Ok(accesses);
+                };
+                let mut keys: Vec<Datum> =
+                    array.elements.iter().filter(|key| !key.is_null()).cloned().collect();
+                keys.sort_by(compare);
+                keys.dedup_by(|left, right| compare(left, right).is_eq());
+                accesses.extend(keys.into_iter().map(|key| AccessPath::Index {
+                    index: *index,
+                    prefix: vec![key],
+                    lower: lower.clone(),
+                    upper: upper.clone(),
+                    backward: false,
+                }));
+            }
+        }
+        Ok(accesses)
+    }
+
+    /// Returns the relation's row count, scanning it if no count is maintained.
+    pub(crate) fn count(&self, env: &Env<'_>) -> Result<i64> {
+        if let Some(count) = self.relation.count(&env.statement.context)? {
+            return Ok(i64::try_from(count).unwrap_or(i64::MAX));
+        }
+        let (context, reserve) = (&env.statement.context, || env.statement.reservation());
+        let mut scan =
+            self.relation.scan_within(context, &AccessPath::Full, &self.columns, &reserve)?;
+        let mut rows = 0;
+        let mut values = Vec::new();
+        loop {
+            env.check()?;
+            let more = scan.next(BATCH_ROWS, &mut values)?;
+            rows += values.len() / self.columns.len();
+            values.clear();
+            if !more {
+                return Ok(i64::try_from(rows).unwrap_or(i64::MAX));
+            }
+        }
+    }
+}
+
+fn compile_bound(
+    bound: Option<&(Expr, bool)>,
+    compile: &mut dyn FnMut(&Expr) -> Result<Compiled>,
+) -> Result<Option<(Compiled, bool)>> {
+    let Some((bound, included)) = bound else { return Ok(None) };
+    Ok(Some((compile(bound)?, *included)))
+}
+
+/// Evaluates an index range. Returns `None` if a key or bound is null, which no row can match.
+fn index_access(
+    index: usize,
+    prefix: &[Compiled],
+    lower: Option<&(Compiled, bool)>,
+    upper: Option<&(Compiled, bool)>,
+    backward: bool,
+    env: &Env<'_>,
+) -> Result<Option<AccessPath>> {
+    let mut values = Vec::with_capacity(prefix.len());
+    for expression in prefix {
+        let value = expression.eval(&[], env)?.into_owned();
+        if value.is_null() {
+            return Ok(None);
+        }
+        values.push(value);
+    }
+    let (Some(lower), Some(upper)) = (bound(lower, env)?, bound(upper, env)?) else {
+        return Ok(None);
+    };
+    Ok(Some(AccessPath::Index { index, prefix: values, lower, upper, backward }))
+}
+
+/// Evaluates a range bound. Returns `None` if it is null.
+fn bound(bound: Option<&(Compiled, bool)>, env: &Env<'_>) -> Result<Option<Bound>> {
+    let Some((expression, included)) = bound else { return Ok(Some(Bound::Open)) };
+    let value = expression.eval(&[], env)?.into_owned();
+    Ok(if value.is_null() {
+        None
+    } else if *included {
+        Some(Bound::Included(value))
+    } else {
+        Some(Bound::Excluded(value))
+    })
+}
+
+impl Searching {
+    fn new(
+        builder: &mut Builder<'_>,
+        plan: &Plan,
+        source: &Source,
+        filter: Option<&Expr>,
+    ) -> Result<Option<Box<Self>>> {
+        let columns = &source.columns[..source.width()];
+        let compile = &mut |expr: &Expr| builder.expression(expr);
+        let Some((mut search, rest)) = Search::compile(&source.relation, columns, filter, compile)?
+        else {
+            return Ok(None);
+        };
+        search.counters = builder.counters(plan);
+        // Compiling subqueries again would double the work at each level of nesting.
+        let reuses_filter =
+            !search.has_terms() || rest.iter().any(|it| references::has_subquery(it));
+        let own = walk::conjunction(rest.into_iter().filter(|_| !reuses_filter).cloned().collect());
+        let residual = if reuses_filter { filter } else { own.as_ref() };
+        let used = residual.map(|it| references::columns(it).into_iter().collect());
+        let residual = builder.optional(own.as_ref())?;
+        let (output, rows) = (columns.to_vec(), SearchRows::default());
+        Ok(Some(Box::new(Self { search, residual, used, output, rows })))
+    }
+}
+
+impl Scan {
+    fn new(builder: &mut Builder<'_>, plan: &Plan) -> Result<Self> {
+        let PlanNode::Scan { relation, columns, access, filter, .. } = &plan.node else {
+            return Err(SqlError::internal("the plan node is not a scan"));
+        };
+        let filter = filter.as_ref();
+        let source =
+            Source::compile(relation, columns, access, &mut |expr| builder.expression(expr))?;
+        let searching = match access {
+            ScanAccess::Count => None,
+            _ => Searching::new(builder, plan, &source, filter)?,
+        };
+        let predicate = ReadPredicate::new(builder, columns, filter);
+        let filter = builder.optional(filter)?;
+        let (state, bound) = (Progress::Start, None);
+        Ok(Self { source, predicate, filter, searching, state, chunk: 0, bound, is_ordered: true })
+    }
+
+    /// Opens a scan of one range. In a SERIALIZABLE transaction, also adds the range to the read predicate.
+    fn open(
+        &mut self,
+        access: AccessPath,
+        rest: VecDeque<AccessPath>,
+        env: &Env<'_>,
+    ) -> Result<Progress> {
+        self.note_predicate(&access, env)?;
+        Ok(Progress::Reading { scan: self.source.open(&access, env)?, access, rest })
+    }
+
+    fn note_predicate(&mut self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
+        self.predicate.as_mut().map_or(Ok(()), |it| it.note(&self.source, access, env))
+    }
+
+    /// Starts a search of the packed table instead of reading `accesses`, and returns whether it could.
+    fn search(&mut self, accesses: &VecDeque<AccessPath>, env: &Env<'_>) -> Result<bool> {
+        let Some(searching) = &mut self.searching else { return Ok(false) };
+        let demand = Demand::of_operator(self.bound, self.is_ordered, env);
+        if !searching.rows.start(&searching.search, accesses, demand, env)? {
+            return Ok(false);
+        }
+        for access in accesses {
+            self.note_predicate(access, env)?;
+            self.source.note_access(access, env)?;
+        }
+        self.state = Progress::Searching;
+        Ok(true)
+    }
+
+    /// Returns the next batch of the search.
+    fn next_match(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
+        let Some(searching) = self.searching.as_deref_mut() else { return Ok(None) };
+        let Searching { search, residual, used, output, rows } = searching;
+        let columns = &self.source.columns[..self.source.width()];
+        let residual = residual.as_ref().or(self.filter.as_ref()).zip(used.as_deref());
+        self.chunk = if residual.is_some() { self.chunk.max(env.rows) } else { env.rows };
+        while rows.advance(search, self.chunk, env)? > 0 {
+            let Some((filter, used)) = residual else { return rows.batch(output).map(Some) };
+            if rows.retain(filter, columns, used, usize::MAX, env)? > 0 {
+                return rows.batch(output).map(Some);
+            }
+            self.chunk = (self.chunk * 2).min(BATCH_ROWS);
+            env.check()?;
+        }
+        self.state = Progress::End;
+        Ok(None)
+    }
+
+    /// Returns whether the filter is a constant that rejects every row.
+    fn keeps_nothing(&self) -> bool {
+        matches!(&self.filter, Some(Compiled::Constant(it)) if !matches!(it, Datum::Bool(true)))
+    }
+
+    /// Reads about `self.chunk` rows, continuing across ranges, without applying the filter. Returns `None` at the end.
+    fn read(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
+        let width = self.source.read_width(env);
+        let mut values = Vec::with_capacity(width * self.chunk.min(FILTERED_ROWS_MIN));
+        loop {
+            match &mut self.state {
+                Progress::Start | Progress::Searching | Progress::End => return Ok(None),
+                Progress::Reading { scan, access, rest } => {
+                    let before = values.len();
+                    let more = scan.next(self.chunk, &mut values)?;
+                    if let Some(it) = &mut self.searching {
+                        let read = (values.len() - before) / width;
+                        it.rows.source.note_miss(&it.search, access, read, env);
+                    }
+                    if !more {
+                        self.state = match rest.pop_front() {
+                            Some(access) => {
+                                let rest = std::mem::take(rest);
+                                self.open(access, rest, env)?
+                            }
+                            None => Progress::End,
+                        };
+                    }
+                    let rows = values.len() / width;
+                    let done = matches!(self.state, Progress::End);
+                    if rows >= self.chunk || (rows > 0 && done) {
+                        return Ok(Some(Batch { width, rows, values }));
+                    }
+                    if !done {
+                        env.check()?;
+                    }
+                }
+            }
+        }
+    }
+
+    fn next_filtered(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
+        if matches!(self.state, Progress::Start) {
+            if self.keeps_nothing() {
+                return Ok(None);
+            }
+            let mut accesses = self.source.accesses(env)?;
+            if !self.search(&accesses, env)? {
+                self.state = match accesses.pop_front() {
+                    Some(first) => self.open(first, accesses, env)?,
+                    None => Progress::End,
+                };
+            }
+        }
+        if matches!(self.state, Progress::Searching) {
+            return self.next_match(env);
+        }
+        let least = if self.filter.is_some() { FILTERED_ROWS_MIN } else { 1 };
+        self.chunk = self.chunk.max(env.rows.max(least)).min(BATCH_ROWS);
+        while let Some(mut batch) = self.read(env)? {
+            if let Some(filter) = &self.filter {
+                retain(&mut batch, filter, env)?;
+            }
+            if batch.rows > 0 {
+                self.source.strip(&mut batch, env)?;
+                return Ok(Some(batch));
+            }
+            self.chunk = (self.chunk * 2).min(BATCH_ROWS);
+            env.check()?;
+        }
+        Ok(None)
+    }
+}
+
+impl Operator for Scan {
+    fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
+        if matches!(self.source.access, CompiledAccess::Count) {
+            if matches!(self.state, Progress::End) {
+                return Ok(None);
+            }
+            self.state = Progress::End;
+            self.note_predicate(&AccessPath::Full, &env)?;
+            let count = self.source.count(&env)?;
+            return Ok(Some(Batch { width: 1, rows: 1, values: vec![Datum::Int8(count)] }));
+        }
+        self.next_filtered(&env)
+    }
+
+    fn rewind(&mut self) {
+        self.state = Progress::Start;
+        self.chunk = 0;
+        self.bound = None;
+    }
+
+    fn bound(&mut self, rows: usize) {
+        self.bound = Some(rows);
+    }
+
+    fn ignore_order(&mut self) {
+        self.is_ordered = false;
+    }
+}

@@ -1,0 +1,262 @@
+//! Evaluates window functions, and aggregates used as window functions, over one partition.
+
+use std::borrow::Cow;
+
+use rotabase_projection::memory::Reservation;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::functions::{AggregateFunction, WindowKind};
+use rotabase_values::size::heap_bytes;
+use rotabase_values::{Datum, PgType};
+
+use crate::exec::builder::Builder;
+use crate::exec::environment::Env;
+use crate::exec::expression::Compiled;
+use crate::exec::operators::window::Partition;
+use crate::exec::operators::window::frame::{CompiledFrame, FrameRows};
+use crate::exec::operators::window::moving::{Inputs, MovingAggregate};
+use crate::plan::{Expr, WindowCall, WindowCallee};
+
+/// The value of an argument, or `None` if there is none. It is borrowed if it exists already, as in an input row.
+type Value<'a> = Option<Cow<'a, Datum>>;
+
+/// A compiled window call.
+pub(super) struct Call {
+    callee: WindowCallee,
+    arguments: Vec<Compiled>,
+    /// The types of the arguments.
+    types: Vec<PgType>,
+    filter: Option<Compiled>,
+    frame: CompiledFrame,
+}
+
+impl Call {
+    /// Compiles a call.
+    pub(super) fn new(builder: &mut Builder<'_>, call: &WindowCall) -> Result<Self> {
+        Ok(Self {
+            callee: call.function,
+            arguments: builder.expressions(&call.arguments)?,
+            types: call.arguments.iter().map(Expr::ty).collect(),
+            filter: builder.optional(call.filter.as_ref())?,
+            frame: CompiledFrame::new(builder, &call.frame)?,
+        })
+    }
+
+    /// Evaluates the call for each row of a partition. `results` is indexed by input row number. Reserves the
+    /// memory of new values in `memory`.
+    pub(super) fn run(
+        &self,
+        partition: &Partition<'_>,
+        results: &mut [Datum],
+        memory: &mut Reservation,
+        env: &Env<'_>,
+    ) -> Result<()> {
+        let kind = match self.callee {
+            WindowCallee::Aggregate(function) => {
+                return self.aggregate(function, partition, results, memory, env);
+            }
+            WindowCallee::Window(function) => function.kind,
+        };
+        match kind {
+            WindowKind::Ntile => self.ntile(partition, results, env),
+            WindowKind::Lag | WindowKind::Lead => {
+                for place in 0..partition.len() {
+                    results[partition.number(place)] =
+                        retain(self.neighbour(kind, partition, place, env)?, memory)?;
+                }
+                Ok(())
+            }
+            WindowKind::FirstValue | WindowKind::LastValue | WindowKind::NthValue => {
+                let frame = self.frame.start(partition, env)?;
+                for place in 0..partition.len() {
+                    let rows = frame.rows(place)?;
+                    results[partition.number(place)] =
+                        retain(self.framed_value(kind, partition, place, &rows, env)?, memory)?;
+                }
+                Ok(())
+            }
+            _ => {
+                for place in 0..partition.len() {
+                    results[partition.number(place)] = ranked(kind, partition, place);
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Evaluates an argument over a row. Returns `None` if the call has no such argument.
+    fn argument<'a>(&'a self, number: usize, row: &'a [Datum], env: &Env<'a>) -> Result<Value<'a>> {
+        self.arguments.get(number).map(|argument| argument.eval(row, env)).transpose()
+    }
+
+    fn ntile(&self, partition: &Partition<'_>, results: &mut [Datum], env: &Env<'_>) -> Result<()> {
+        let Some(buckets) = self.argument(0, partition.row(0), env)?.as_deref().and_then(integer)
+        else {
+            return Ok(());
+        };
+        let buckets =
+            usize::try_from(buckets).ok().filter(|buckets| *buckets > 0).ok_or_else(|| {
+                SqlError::new(
+                    SqlState::INVALID_ARGUMENT_FOR_NTILE_FUNCTION,
+                    "argument of ntile must be greater than zero",
+                )
+            })?;
+        let (small, larger) = (partition.len() / buckets, partition.len() % buckets);
+        // The first buckets hold one row more, until the remainder is used up.
+        let behind_larger = larger * (small + 1);
+        for place in 0..partition.len() {
+            let bucket = if place < behind_larger {
+                place / (small + 1)
+            } else {
+                larger + (place - behind_larger) / small.max(1)
+            };
+            results[partition.number(place)] =
+                Datum::Int4(i32::try_from(bucket + 1).unwrap_or(i32::MAX));
+        }
+        Ok(())
+    }
+
+    fn neighbour<'a>(
+        &'a self,
+        kind: WindowKind,
+        partition: &Partition<'a>,
+        place: usize,
+        env: &Env<'a>,
+    ) -> Result<Value<'a>> {
+        let row = partition.row(place);
+        let offset = match self.argument(1, row, env)? {
+            None => 1,
+            Some(offset) => match integer(&offset) {
+                Some(offset) => offset,
+                None => return Ok(None),
+            },
+        };
+        let offset = if kind == WindowKind::Lag { -offset } else { offset };
+        let target = i64::try_from(place).ok().and_then(|place| place.checked_add(offset));
+        let target = target
+            .and_then(|target| usize::try_from(target).ok())
+            .filter(|target| *target < partition.len());
+        match target {
+            Some(target) => self.argument(0, partition.row(target), env),
+            None => self.argument(2, row, env),
+        }
+    }
+
+    fn framed_value<'a>(
+        &'a self,
+        kind: WindowKind,
+        partition: &Partition<'a>,
+        place: usize,
+        rows: &FrameRows,
+        env: &Env<'a>,
+    ) -> Result<Value<'a>> {
+        let target = match kind {
+            WindowKind::FirstValue => rows.nth(0),
+            WindowKind::LastValue => rows.last(),
+            _ => {
+                let Some(number) =
+                    self.argument(1, partition.row(place), env)?.as_deref().and_then(integer)
+                else {
+                    return Ok(None);
+                };
+                let number = usize::try_from(number)
+                    .ok()
+                    .and_then(|number| number.checked_sub(1))
+                    .ok_or_else(|| {
+                        SqlError::new(
+                            SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
+                            "argument of nth_value must be greater than zero",
+                        )
+                    })?;
+                rows.nth(number)
+            }
+        };
+        target.map_or(Ok(None), |target| self.argument(0, partition.row(target), env))
+    }
+
+    fn aggregate(
+        &self,
+        function: &'static AggregateFunction,
+        partition: &Partition<'_>,
+        results: &mut [Datum],
+        memory: &mut Reservation,
+        env: &Env<'_>,
+    ) -> Result<()> {
+        let mut input_memory = memory.sibling();
+        let inputs = self.inputs(function, partition, &mut input_memory, env)?;
+        let frame = self.frame.start(partition, env)?;
+        let mut running = MovingAggregate::default();
+        for place in 0..partition.len() {
+            let rows = frame.rows(place)?;
+            results[partition.number(place)] = running.value(rows, &inputs, memory, env)?;
+        }
+        Ok(())
+    }
+
+    /// Evaluates the aggregate's arguments for each row of the partition. The aggregate skips the rows that fail
+    /// `FILTER`, and those with a null argument if it is strict.
+    fn inputs(
+        &self,
+        function: &'static AggregateFunction,
+        partition: &Partition<'_>,
+        memory: &mut Reservation,
+        env: &Env<'_>,
+    ) -> Result<Inputs<'_>> {
+        let mut inputs =
+            Inputs { function, types: &self.types, counts: vec![0], values: Vec::new() };
+        for place in 0..partition.len() {
+            let row = partition.row(place);
+            let before = inputs.values.len();
+            for argument in &self.arguments {
+                inputs.values.push(retain(Some(argument.eval(row, env)?), memory)?);
+            }
+            let passed_over = function.strict && inputs.values[before..].iter().any(Datum::is_null);
+            let filtered = match &self.filter {
+                Some(filter) => filter.test(row, env)? != Some(true),
+                None => false,
+            };
+            inputs.counts.push(inputs.counts[place] + usize::from(!passed_over && !filtered));
+        }
+        Ok(inputs)
+    }
+}
+
+/// Converts an argument's value into a result. A computed value needs memory of its own.
+fn retain(value: Value<'_>, memory: &mut Reservation) -> Result<Datum> {
+    if let Some(Cow::Owned(computed)) = &value {
+        memory.grow(heap_bytes(computed))?;
+    }
+    Ok(value.map(Cow::into_owned).unwrap_or_default())
+}
+
+/// Evaluates the ranking functions, which depend only on a row's position and peer group.
+fn ranked(kind: WindowKind, partition: &Partition<'_>, place: usize) -> Datum {
+    let peers = partition.peers(place);
+    let count = |count: usize| Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX));
+    match kind {
+        WindowKind::RowNumber => count(place + 1),
+        WindowKind::Rank => count(peers.start + 1),
+        WindowKind::DenseRank => count(partition.group_of[place] + 1),
+        WindowKind::PercentRank if partition.len() < 2 => Datum::Float8(0.0),
+        WindowKind::PercentRank => Datum::Float8(float(peers.start) / float(partition.len() - 1)),
+        WindowKind::CumeDist => Datum::Float8(float(peers.end) / float(partition.len())),
+        _ => Datum::Null,
+    }
+}
+
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "row counts are far below 2^53"
+)]
+fn float(count: usize) -> f64 {
+    count as f64
+}
+
+fn integer(value: &Datum) -> Option<i64> {
+    match value {
+        Datum::Int2(value) => Some(i64::from(*value)),
+        Datum::Int4(value) => Some(i64::from(*value)),
+        Datum::Int8(value) => Some(*value),
+        _ => None,
+    }
+}

@@ -1,0 +1,348 @@
+//! Maps the rows and lookups of a relation to the aggregates that they depend on, for [`super::Reads`] and
+//! [`super::condition`].
+
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{AggregateId, FlightId, FlightNumber, LegId, RotationId};
+use rotabase_projection::Snapshot;
+use rotabase_values::Datum;
+use rotabase_values::error::Result;
+
+use super::reads::{Part, Reads};
+use crate::relation::{AccessPath, RelationSchema};
+
+/// A relation whose reads a transaction tracks, because its rows derive from aggregates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tracked {
+    Airports,
+    Airplanes,
+    AirplaneRotations,
+    Rotations,
+    Legs,
+    ContinuityViolations,
+    GroundTimeViolations,
+    DesignatorViolations,
+    ScheduleViolations,
+    /// The relation `changes`, in either schema.
+    Changes,
+    /// Any other relation, such as the event history or one derived from several tables. Every change may affect it.
+    Other,
+}
+
+/// The columns of `rotations` that are derived from legs.
+const ROTATION_FROM_LEGS: std::ops::RangeInclusive<usize> = 2..=4;
+
+/// The columns of `airplane_rotations` that are derived from legs.
+const ASSIGNMENT_FROM_LEGS: std::ops::RangeInclusive<usize> = 3..=4;
+
+/// The column `airplanes.rotation_id`. It is derived from legs, because the times of the airplane's rotations determine
+/// its value.
+const AIRPLANE_ROTATION: usize = 3;
+
+impl Tracked {
+    /// Classifies a relation. Returns `None` if it does not show schedule data.
+    pub(crate) fn of(schema: &RelationSchema) -> Option<Self> {
+        // A relation or function outside `public` shows schedule data only if `read_as` ties it to a schedule table.
+        if schema.schema != crate::relation::PUBLIC && schema.read_as.is_none() {
+            return None;
+        }
+        Some(match schema.name {
+            "airports" => Self::Airports,
+            "airplanes" => Self::Airplanes,
+            "airplane_rotations" => Self::AirplaneRotations,
+            "rotations" => Self::Rotations,
+            "legs" => Self::Legs,
+            "continuity_violations" => Self::ContinuityViolations,
+            "ground_time_violations" => Self::GroundTimeViolations,
+            "designator_violations" => Self::DesignatorViolations,
+            "schedule_violations" => Self::ScheduleViolations,
+            "changes" => Self::Changes,
+            // Default to `Other`, which every change may affect, so that a new relation cannot escape SERIALIZABLE
+            // checks.
+            _ => Self::Other,
+        })
+    }
+
+    /// Returns the columns that identify the aggregates and versions that a row depends on.
+    pub(crate) fn columns(self) -> &'static [usize] {
+        match self {
+            Self::Airports => &[0, 2],
+            Self::Airplanes => &[0, 4],
+            Self::AirplaneRotations => &[0, 1],
+            // `id`, `legs` (the number of legs) and `version`.
+            Self::Rotations => &[0, 2, 5],
+            // `id`, `rotation_id`, `carrier`, `flight_number`, `suffix` and `version`.
+            Self::Legs => &[0, 1, 2, 3, 4, 16],
+            Self::ContinuityViolations => &[1, 2],
+            // `registration`, `leg_id` and `next_leg_id`.
+            Self::GroundTimeViolations => &[1, 2, 3],
+            Self::DesignatorViolations => &[5],
+            Self::ScheduleViolations => &[2, 3],
+            Self::Changes | Self::Other => &[],
+        }
+    }
+
+    /// Returns whether this is one of the five writable tables, whose changed rows can be compared by primary key.
+    pub(crate) fn has_own_rows(self) -> bool {
+        matches!(
+            self,
+            Self::Airports
+                | Self::Airplanes
+                | Self::AirplaneRotations
+                | Self::Rotations
+                | Self::Legs
+        )
+    }
+
+    /// Returns the version column, if changes to other rows of the same aggregate also increment it.
+    pub(crate) fn shared_version(self) -> Option<usize> {
+        match self {
+            Self::Rotations => Some(5),
+            Self::Legs => Some(16),
+            _ => None,
+        }
+    }
+
+    /// Returns whether a column is derived from rows of `legs`.
+    pub(crate) fn is_derived_from_legs(self, column: usize) -> bool {
+        match self {
+            Self::Rotations => ROTATION_FROM_LEGS.contains(&column),
+            Self::Airplanes => column == AIRPLANE_ROTATION,
+            Self::AirplaneRotations => ASSIGNMENT_FROM_LEGS.contains(&column),
+            _ => false,
+        }
+    }
+
+    /// Records the aggregate whose version covers every row that a lookup could find now or later, for a SERIALIZABLE
+    /// transaction. Returns whether there is such an aggregate. `columns` lists the columns that are read.
+    pub(crate) fn note_version(
+        self,
+        access: &AccessPath,
+        columns: &[usize],
+        snapshot: &Snapshot,
+        reads: &Reads,
+    ) -> Result<bool> {
+        let AccessPath::Index { index, prefix, .. } = access else { return Ok(false) };
+        let Some(first) = prefix.first() else { return Ok(false) };
+        let id = match (self, *index) {
+            (Self::Airports, 0) => airport(first),
+            (Self::Airplanes, 0) if !columns.contains(&AIRPLANE_ROTATION) => airplane(first),
+            (Self::Rotations, 0) | (Self::Legs, 1) => rotation(first),
+            (Self::Legs, 0) => holder(first, snapshot)?,
+            _ => None,
+        };
+        let Some(id) = id else { return Ok(false) };
+        reads.note([(id, snapshot.version(&id)?, Part::Conditional)]);
+        Ok(true)
+    }
+
+    /// Records a lookup itself, so that the read set also covers an empty result, such as a missing key or a rotation
+    /// without legs.
+    pub(crate) fn note_access(
+        self,
+        access: &AccessPath,
+        snapshot: &Snapshot,
+        reads: &Reads,
+    ) -> Result<()> {
+        if let (Self::AirplaneRotations, AccessPath::Index { index: 0, prefix, .. }) =
+            (self, access)
+            && let [registration, Datum::Uuid(rotation)] = prefix.as_slice()
+            && let Some(id) = airplane(registration)
+        {
+            reads.note([(id, snapshot.version(&id)?, Part::Leg(LegId(*rotation)))]);
+            return Ok(());
+        }
+        let key = match access {
+            AccessPath::Index { index, prefix, .. } => prefix.first().map(|first| (*index, first)),
+            AccessPath::Full => None,
+        };
+        let id = match (self, key) {
+            (Self::Airports, Some((0, key))) => airport(key),
+            (Self::Airplanes, Some((0, key))) => airplane(key),
+            (Self::Rotations, Some((0, key))) => rotation(key),
+            (Self::Legs, Some((1, key)))
+            | (
+                Self::ContinuityViolations | Self::GroundTimeViolations | Self::ScheduleViolations,
+                Some((0, key)),
+            ) => return note_legs_of(key, snapshot, reads),
+            (Self::Legs, Some((0, Datum::Uuid(id)))) => {
+                if is_absent(LegId(*id), snapshot)? {
+                    reads.note_absent_leg(LegId(*id));
+                }
+                None
+            }
+            (Self::Legs, _) => {
+                reads.note_scanned_legs();
+                None
+            }
+            _ => None,
+        };
+        if let Some(id) = id {
+            reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
+        }
+        Ok(())
+    }
+
+    /// Records rows that consist of [`Tracked::columns`]. `counts` is true if the statement reads a column that is
+    /// derived from legs ([`Tracked::is_derived_from_legs`]), which reveals whether a rotation is empty.
+    pub(crate) fn note_rows<'r>(
+        self,
+        rows: impl Iterator<Item = &'r [Datum]>,
+        counts: bool,
+        snapshot: &Snapshot,
+        reads: &Reads,
+    ) -> Result<()> {
+        let mut noted = Vec::new();
+        for row in rows {
+            self.parts(row, counts, snapshot, &mut |id, version, part| {
+                let version = match version {
+                    Some(version) => version,
+                    None => snapshot.version(&id)?,
+                };
+                noted.push((id, version, part));
+                Ok(())
+            })?;
+        }
+        reads.note(noted);
+        Ok(())
+    }
+
+    fn parts(
+        self,
+        row: &[Datum],
+        counts: bool,
+        snapshot: &Snapshot,
+        note: &mut dyn FnMut(AggregateId, Option<Version>, Part) -> Result<()>,
+    ) -> Result<()> {
+        let mut itself =
+            |id: Option<AggregateId>, v| id.map_or(Ok(()), |id| note(id, version(v), Part::Itself));
+        match (self, row) {
+            (Self::Airports, [code, v]) => itself(airport(code), v),
+            (Self::Airplanes, [registration, v]) => itself(airplane(registration), v),
+            (Self::AirplaneRotations, [registration, Datum::Uuid(rotation)]) => {
+                let part = Part::Leg(LegId(*rotation));
+                airplane(registration).map_or(Ok(()), |id| note(id, None, part))
+            }
+            (Self::Rotations, [id, legs, v]) => {
+                itself(rotation(id), v)?;
+                match (rotation(id), legs) {
+                    (Some(id), Datum::Int8(0)) => {
+                        let part = if counts { Part::NoLegs } else { Part::Bare };
+                        note(id, version(v), part)
+                    }
+                    _ => Ok(()),
+                }
+            }
+            (Self::Legs, [Datum::Uuid(leg), id, carrier, number, suffix, v]) => {
+                let id = rotation(id).or_else(|| flight(carrier, number, suffix));
+                id.map_or(Ok(()), |id| note(id, version(v), Part::Leg(LegId(*leg))))
+            }
+            (Self::GroundTimeViolations, [registration, legs @ ..]) => {
+                itself(airplane(registration), &Datum::Null)?;
+                note_held(legs, snapshot, note)
+            }
+            (
+                Self::ContinuityViolations | Self::DesignatorViolations | Self::ScheduleViolations,
+                legs,
+            ) => note_held(legs, snapshot, note),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns whether a leg is missing both with and without the transaction's own events. If the transaction has deleted
+/// the leg, a lookup's empty result does not depend on concurrent writes.
+fn is_absent(id: LegId, snapshot: &Snapshot) -> Result<bool> {
+    if snapshot.leg(id)?.is_some() {
+        return Ok(false);
+    }
+    let committed = snapshot.committed();
+    Ok(committed.is(snapshot) || committed.leg(id)?.is_none())
+}
+
+/// Records reads of legs given only by id, looking up the aggregate that holds each.
+fn note_held(
+    legs: &[Datum],
+    snapshot: &Snapshot,
+    note: &mut dyn FnMut(AggregateId, Option<Version>, Part) -> Result<()>,
+) -> Result<()> {
+    for leg in legs {
+        if let (Datum::Uuid(leg), Some(id)) = (leg, holder(leg, snapshot)?) {
+            note(id, None, Part::Leg(LegId(*leg)))?;
+        }
+    }
+    Ok(())
+}
+
+/// Records [`Part::NoLegs`] for the rotation `id` if it has no legs or does not exist.
+fn note_legs_of(id: &Datum, snapshot: &Snapshot, reads: &Reads) -> Result<()> {
+    let Some(AggregateId::Rotation(id)) = rotation(id) else { return Ok(()) };
+    if snapshot.rotation(id)?.is_none_or(|row| row.legs == 0) {
+        let id = AggregateId::Rotation(id);
+        reads.note([(id, snapshot.version(&id)?, Part::NoLegs)]);
+    }
+    Ok(())
+}
+
+/// Returns the primary key of an aggregate's own row in the table `tracked`, if it has one there.
+pub(crate) fn key_of(tracked: Tracked, id: &AggregateId) -> Option<Datum> {
+    match (tracked, id) {
+        (Tracked::Airports, AggregateId::Airport(code)) => Some(Datum::text(code.as_str())),
+        (Tracked::Airplanes, AggregateId::Airplane(registration)) => {
+            Some(Datum::text(registration.as_str()))
+        }
+        (Tracked::Rotations, AggregateId::Rotation(id)) => Some(Datum::Uuid(id.0)),
+        _ => None,
+    }
+}
+
+/// Returns the values of the `legs` columns that identify a flight.
+pub(crate) fn flight_key(id: &FlightId) -> Vec<Datum> {
+    let number = Datum::Int4(i32::from(id.number.get()));
+    vec![Datum::text(id.carrier.as_str()), number, Datum::text(id.suffix.to_string())]
+}
+
+fn version(datum: &Datum) -> Option<Version> {
+    match datum {
+        Datum::Int8(version) => u64::try_from(*version).ok().map(Version),
+        _ => None,
+    }
+}
+
+fn text(datum: &Datum) -> Option<&str> {
+    match datum {
+        Datum::Text(text) => Some(text),
+        _ => None,
+    }
+}
+
+fn airport(code: &Datum) -> Option<AggregateId> {
+    text(code)?.parse().ok().map(AggregateId::Airport)
+}
+
+fn airplane(registration: &Datum) -> Option<AggregateId> {
+    text(registration)?.parse().ok().map(AggregateId::Airplane)
+}
+
+/// Returns the rotation with this id, unless it is null.
+pub(super) fn rotation(id: &Datum) -> Option<AggregateId> {
+    match id {
+        Datum::Uuid(id) => Some(AggregateId::Rotation(RotationId(*id))),
+        _ => None,
+    }
+}
+
+/// Returns the flight with this designator.
+pub(super) fn flight(carrier: &Datum, number: &Datum, suffix: &Datum) -> Option<AggregateId> {
+    let Datum::Int4(number) = number else { return None };
+    Some(AggregateId::Flight(FlightId {
+        carrier: text(carrier)?.parse().ok()?,
+        number: FlightNumber::new(i64::from(*number))?,
+        suffix: text(suffix)?.parse().ok()?,
+    }))
+}
+
+/// Returns the aggregate that holds a leg.
+fn holder(leg: &Datum, snapshot: &Snapshot) -> Result<Option<AggregateId>> {
+    let Datum::Uuid(id) = leg else { return Ok(None) };
+    Ok(snapshot.leg(LegId(*id))?.map(|row| row.owner.aggregate()))
+}

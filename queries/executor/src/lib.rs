@@ -1,0 +1,19 @@
+//! Plans and their execution.
+//!
+//! The binder produces a typed [`plan`] over [relations](relation). [`optimize`] orders its joins and chooses access
+//! paths, and [`exec`] runs it against one snapshot. [`tables`] presents the projections as relations, and converts
+//! changed rows into commands. [`subscription`] produces the rows of `SUBSCRIBE`.
+//!
+//! This crate neither resolves names nor submits commands.
+
+pub mod as_of;
+pub mod budget;
+pub mod ctid;
+pub mod exec;
+pub mod instant;
+pub mod names;
+pub mod optimize;
+pub mod plan;
+pub mod relation;
+pub mod subscription;
+pub mod tables;

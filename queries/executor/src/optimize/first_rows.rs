@@ -1,0 +1,325 @@
+//! Reduces the input of a grouping or a window function when only the first rows of an order are returned.
+//!
+//! Cached columns return a scan's rows in any order without reading all of them. The rewrites read that order only up
+//! to the last group or partition that can contribute to the result:
+//!
+//! - A grouping under `ORDER BY .. LIMIT` finds the first distinct values of the leading sort keys, and looks up the
+//!   rows of each value.
+//! - A window under `ORDER BY .. LIMIT` on its partition keys reads up to the end of the last needed partition.
+//! - A window under an upper bound on `row_number` or `rank` reads that number of rows, with the peers of the last one.
+//!
+//! The original operators, sorts and filters stay in the plan and run on the reduced input.
+
+use std::sync::Arc;
+
+use rotabase_values::functions::WindowKind;
+use rotabase_values::functions::bounds::End;
+use rotabase_values::{Datum, PgType};
+
+use super::estimate::{self, Estimate, OuterRows, values};
+use super::lateral::LOOKUP_NODES_MAX;
+use super::limits::ConsumedRows;
+use super::predicate::{Compared, cast, compare, ends};
+use super::{ordered_join, pushdown, shape};
+use crate::budget::PlanningBudget;
+use crate::exec::expression::comparison::Comparison;
+use crate::exec::search::Search;
+use crate::plan::{
+    Expr, FrameBound, JoinKind, Plan, PlanNode, SortKey, WindowCall, WindowCallee, references,
+    size, walk,
+};
+
+/// The least factor by which the input of a grouping must shrink. The remaining rows are read twice and one at a time,
+/// whereas the whole input would be aggregated on columns.
+const GROUPING_REDUCTION_MIN: f64 = 64.0;
+
+/// The least factor by which the input of a window must shrink.
+const WINDOW_REDUCTION_MIN: f64 = 16.0;
+
+/// The lookups of a grouping must be this many times cheaper than grouping the whole input.
+const GAIN_MIN: f64 = 4.0;
+
+/// The first rows of an order.
+struct FirstRows {
+    /// The order. Each key is a column.
+    keys: Vec<SortKey>,
+    /// The number of rows, as an `int8`.
+    count: Expr,
+    /// The estimated value of `count`.
+    wanted: f64,
+}
+
+/// Applies the rewrites wherever they are valid and pay off, including in subqueries.
+pub(super) fn reduce_inputs(plan: &mut Plan, budget: &PlanningBudget) {
+    walk::each_plan_mut(plan, &mut |plan| {
+        let reduction = match plan.node {
+            PlanNode::Limit { .. } => below_limit(plan, budget),
+            PlanNode::Filter { .. } => below_rank_bound(plan, budget),
+            _ => None,
+        };
+        if let Some((input, reduced)) = reduction {
+            *input = reduced;
+        }
+    });
+}
+
+/// If `plan` limits a sorted grouping or window, returns the input of that operator and its replacement.
+fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p mut Plan, Plan)> {
+    let PlanNode::Limit { input, limit: Some(limit), offset, .. } = &mut plan.node else {
+        return None;
+    };
+    let (sort, _) = below_projections(input, Vec::new())?;
+    let PlanNode::Sort { input, keys } = &mut sort.node else { return None };
+    let (operator, keys) = below_projections(input, keys.clone())?;
+    let keys = keys_of_input(operator, &keys);
+    if keys.is_empty()
+        || matches!(limit, Expr::Literal(Datum::Null, _))
+        || !references::is_repeatable_plan(operator)
+    {
+        return None;
+    }
+    let ConsumedRows { count, estimate: wanted } = ConsumedRows::of(limit, offset.as_ref())?;
+    let first = FirstRows { keys, count, wanted };
+    match &mut operator.node {
+        PlanNode::Window { input, .. } => {
+            first.with_ties(input, budget).map(|reduced| (&mut **input, reduced))
+        }
+        PlanNode::Aggregate { input, .. } | PlanNode::Distinct { input, .. } => {
+            first.of_groups(input, budget).map(|reduced| (&mut **input, reduced))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the leading `keys` that are constant within each group or partition of `operator`, over its input.
+fn keys_of_input(operator: &Plan, keys: &[SortKey]) -> Vec<SortKey> {
+    let (input, keys) = match &operator.node {
+        PlanNode::Aggregate { input, group, grouping_sets, .. } if grouping_sets.len() == 1 => {
+            (input, leading_columns(keys, group))
+        }
+        PlanNode::Distinct { input, on: None } => (input, keys.to_vec()),
+        PlanNode::Window { calls, .. } => {
+            let partitions_by = |call: &WindowCall, key: &SortKey| {
+                call.partition.iter().any(|it| is_same_column(it, &key.expression))
+            };
+            let shared =
+                keys.iter().take_while(|key| calls.iter().all(|it| partitions_by(it, key)));
+            return shared.cloned().collect();
+        }
+        _ => return Vec::new(),
+    };
+    // A lookup by equality would miss the group of nulls.
+    let can_look_up = |key: &SortKey| is_never_null(input, &key.expression);
+    keys.into_iter().take_while(can_look_up).collect()
+}
+
+/// If `plan` filters a window by an upper bound on a rank, returns the input of the window and its replacement.
+fn below_rank_bound<'p>(
+    plan: &'p mut Plan,
+    budget: &PlanningBudget,
+) -> Option<(&'p mut Plan, Plan)> {
+    let PlanNode::Filter { input: window, predicate } = &mut plan.node else { return None };
+    if !matches!(window.node, PlanNode::Window { .. })
+        || !references::is_repeatable(predicate)
+        || !references::is_repeatable_plan(window)
+    {
+        return None;
+    }
+    let PlanNode::Window { input, calls } = &mut window.node else { return None };
+    let keys = calls.first()?.order.clone();
+    if keys.is_empty() || !calls.iter().all(|call| needs_no_later_rows(call, &keys)) {
+        return None;
+    }
+    let is_rank = |expr: &Expr| {
+        let call = column(expr).and_then(|it| calls.get(it.checked_sub(input.columns.len())?));
+        matches!(call.map(|it| it.function), Some(WindowCallee::Window(function))
+            if matches!(function.kind, WindowKind::RowNumber | WindowKind::Rank))
+    };
+    let comparisons = walk::conjuncts_of(predicate).into_iter().filter_map(Compared::of);
+    let bound = comparisons.flat_map(Compared::both_ways).find(|it| {
+        is_rank(it.left) && ends(it.comparison).contains(&End::Upper) && is_integer(it.right)
+    })?;
+    // No rank satisfies a null or negative bound. `LIMIT` would ignore the former and reject the latter.
+    let inputs = vec![cast(bound.right.clone(), PgType::Int8)?, shape::bigint(0)];
+    let count = Expr::Extreme { inputs, greatest: true, ty: PgType::Int8 };
+    let first = FirstRows { keys, count, wanted: estimate::row_count(bound.right) };
+    first.with_ties(input, budget).map(|reduced| (&mut **input, reduced))
+}
+
+/// Whether a call has one partition in the order of `keys`, and depends on no row after the peers of the current one.
+fn needs_no_later_rows(call: &WindowCall, keys: &[SortKey]) -> bool {
+    let is_same = |(left, right): (&SortKey, &SortKey)| {
+        is_same_column(&left.expression, &right.expression)
+            && (left.descending, left.nulls_first) == (right.descending, right.nulls_first)
+    };
+    let looks_back = match call.function {
+        WindowCallee::Window(function) => match function.kind {
+            WindowKind::RowNumber | WindowKind::Rank | WindowKind::DenseRank => true,
+            // An explicit offset can be negative.
+            WindowKind::Lag => call.arguments.len() == 1,
+            _ => false,
+        },
+        WindowCallee::Aggregate(_) => matches!(call.frame.end, FrameBound::CurrentRow),
+    };
+    looks_back
+        && call.partition.is_empty()
+        && call.order.len() == keys.len()
+        && call.order.iter().zip(keys).all(is_same)
+}
+
+/// Whether an expression is an integer constant or parameter, whose evaluation cannot fail.
+fn is_integer(expr: &Expr) -> bool {
+    matches!(expr.ty(), PgType::Int2 | PgType::Int4 | PgType::Int8)
+        && (matches!(expr, Expr::Parameter(..)) || values::constant(expr).is_some())
+}
+
+impl FirstRows {
+    /// Returns the first rows of `input` and the rows that tie with the last one, if those are few.
+    fn with_ties(self, input: &Plan, budget: &PlanningBudget) -> Option<Plan> {
+        if !may_reorder(input, budget) {
+            return None;
+        }
+        let all = estimate::of(input, OuterRows::NONE);
+        let rows = self.wanted + all.rows / self.groups(&all).rows.max(1.0);
+        if rows * WINDOW_REDUCTION_MIN > all.rows {
+            return None;
+        }
+        let ordered = in_order(input, &self.keys, rows, budget)?;
+        let (limit, ties) = (Some(self.count), Some(self.keys));
+        Some(shape::wrap(ordered, |input| PlanNode::Limit { input, limit, offset: None, ties }))
+    }
+
+    /// Returns the rows of `input` that have one of the first distinct values of the keys, if those rows are few and
+    /// cheap to look up. The keys must never be null.
+    fn of_groups(self, input: &Plan, budget: &PlanningBudget) -> Option<Plan> {
+        if !may_reorder(input, budget) {
+            return None;
+        }
+        let all = estimate::of(input, OuterRows::NONE);
+        let groups = self.groups(&all);
+        let rows = self.wanted * all.rows / groups.rows.max(1.0);
+        if rows * GROUPING_REDUCTION_MIN > all.rows {
+            return None;
+        }
+        let equality = |key: &SortKey| {
+            let (column, ty) = references::column_at(&key.expression, 0)?;
+            compare(key.expression.clone(), Comparison::Equal, Expr::Outer { depth: 1, column, ty })
+        };
+        let conditions = self.keys.iter().map(equality).collect::<Option<Vec<_>>>()?;
+        let on = Some(self.expressions());
+        let ordered = in_order(input, &self.keys, rows, budget)?;
+        let distinct = shape::wrap(ordered, |input| PlanNode::Distinct { input, on });
+        let first = shape::limit(distinct, self.count);
+        let mut lookup = input.clone();
+        references::add_levels(&mut lookup, 1);
+        let lookup = pushdown::push(lookup, conditions, budget);
+        let of_keys = estimate::of(&first, OuterRows::NONE);
+        let each = estimate::of(&lookup, of_keys.as_outer());
+        // Unlike `rows`, the estimate of a lookup accounts for skewed keys.
+        if self.wanted * each.rows * GROUPING_REDUCTION_MIN > all.rows
+            || (of_keys.cost + self.wanted * each.cost) * GAIN_MIN > groups.cost
+        {
+            return None;
+        }
+        let join = shape::join(first, lookup, JoinKind::Inner, None, true);
+        let looked_up = shape::columns_of(&join).split_off(input.columns.len());
+        Some(shape::project(join, looked_up, Arc::clone(&input.columns)))
+    }
+
+    fn expressions(&self) -> Vec<Expr> {
+        self.keys.iter().map(|key| key.expression.clone()).collect()
+    }
+
+    /// Estimates the grouping of all rows by the keys.
+    fn groups(&self, all: &Estimate) -> Estimate {
+        estimate::distinct_values(all.clone(), &self.expressions())
+    }
+}
+
+/// Whether a plan is small enough to be copied, reads cached columns, and reads neither a CTE nor a past state. The
+/// columns of a past state may not be cached.
+fn may_reorder(plan: &Plan, budget: &PlanningBudget) -> bool {
+    let (mut is_cached, mut is_excluded) = (false, false);
+    walk::each_plan(plan, &mut |plan| match &plan.node {
+        PlanNode::Scan { relation, columns, .. } => {
+            is_cached |= relation.keeps_columns(columns);
+            is_excluded |= relation.instant().is_some();
+        }
+        PlanNode::CteScan { .. } => is_excluded = true,
+        _ => {}
+    });
+    let nodes = size::of_plan(plan);
+    is_cached && !is_excluded && nodes <= LOOKUP_NODES_MAX && budget.allows_copy(nodes * 2)
+}
+
+/// Returns a plan that produces the first `rows` rows of `plan` in the order of `keys` without reading the others.
+fn in_order(plan: &Plan, keys: &[SortKey], rows: f64, budget: &PlanningBudget) -> Option<Plan> {
+    let sorted =
+        || shape::wrap(plan.clone(), |input| PlanNode::Sort { input, keys: keys.to_vec() });
+    match &plan.node {
+        PlanNode::Scan { relation, columns, .. } => {
+            let is_searchable = |key: &SortKey| {
+                column(&key.expression).and_then(|it| Search::column(columns, it)).is_some()
+            };
+            (relation.keeps_columns(columns) && keys.iter().all(is_searchable)).then(sorted)
+        }
+        PlanNode::Project { input, expressions } => {
+            let below =
+                Some(leading_columns(keys, expressions)).filter(|it| it.len() == keys.len());
+            let ordered = in_order(input, &below?, rows, budget)?;
+            Some(shape::project(ordered, expressions.clone(), Arc::clone(&plan.columns)))
+        }
+        _ => ordered_join::in_order(&sorted(), rows, budget),
+    }
+}
+
+/// Returns the first node below any projections, and the leading `keys` that are columns of that node. Returns `None`
+/// if a projection is volatile.
+fn below_projections(plan: &mut Plan, keys: Vec<SortKey>) -> Option<(&mut Plan, Vec<SortKey>)> {
+    if !matches!(plan.node, PlanNode::Project { .. }) {
+        return Some((plan, keys));
+    }
+    let PlanNode::Project { input, expressions } = &mut plan.node else { return None };
+    if !expressions.iter().all(references::is_repeatable) {
+        return None;
+    }
+    below_projections(input, leading_columns(&keys, expressions))
+}
+
+/// Rewrites `keys` over the input of `expressions`, up to the first key that is not a column of that input.
+fn leading_columns(keys: &[SortKey], expressions: &[Expr]) -> Vec<SortKey> {
+    let below = |key: &SortKey| {
+        let expression = expressions.get(column(&key.expression)?)?;
+        column(expression).map(|_| SortKey { expression: expression.clone(), ..*key })
+    };
+    keys.iter().map_while(below).collect()
+}
+
+/// Whether `expr` is a `NOT NULL` table column that no outer join in `plan` extends with nulls.
+fn is_never_null(plan: &Plan, expr: &Expr) -> bool {
+    let Some((position, ty)) = references::column_at(expr, 0) else { return false };
+    match &plan.node {
+        PlanNode::Scan { relation, columns, .. } => {
+            relation.schema().columns[columns[position]].not_null
+        }
+        PlanNode::Project { input, expressions } => is_never_null(input, &expressions[position]),
+        PlanNode::Filter { input, .. } => is_never_null(input, expr),
+        PlanNode::Join { left, right, kind, .. } => {
+            match position.checked_sub(left.columns.len()) {
+                None => {
+                    !matches!(kind, JoinKind::Right | JoinKind::Full) && is_never_null(left, expr)
+                }
+                Some(at) => *kind == JoinKind::Inner && is_never_null(right, &Expr::Column(at, ty)),
+            }
+        }
+        _ => false,
+    }
+}
+
+fn column(expr: &Expr) -> Option<usize> {
+    references::column_at(expr, 0).map(|(column, _)| column)
+}
+
+fn is_same_column(left: &Expr, right: &Expr) -> bool {
+    column(left).is_some_and(|left| Some(left) == column(right))
+}

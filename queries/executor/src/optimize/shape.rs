@@ -1,0 +1,87 @@
+//! Builds the plan nodes that rewrites insert.
+
+use std::sync::Arc;
+
+use rotabase_values::{Datum, PgType};
+
+use crate::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, references, walk};
+
+/// Returns an empty placeholder plan.
+pub(super) fn nothing() -> Plan {
+    Plan::new(PlanNode::Values(Vec::new()), Vec::new())
+}
+
+/// Moves a plan out of its parent, leaving a placeholder.
+pub(super) fn take(plan: &mut Plan) -> Plan {
+    std::mem::replace(plan, nothing())
+}
+
+/// Puts a node that keeps the columns of its input on top of a plan.
+pub(super) fn wrap(plan: Plan, node: impl FnOnce(Box<Plan>) -> PlanNode) -> Plan {
+    let columns = Arc::clone(&plan.columns);
+    Plan { node: node(Box::new(plan)), columns }
+}
+
+/// Wraps a plan in a filter, unless `conditions` is empty.
+pub(super) fn filter(plan: Plan, conditions: Vec<Expr>) -> Plan {
+    let Some(predicate) = walk::conjunction(conditions) else { return plan };
+    wrap(plan, |input| PlanNode::Filter { input, predicate })
+}
+
+/// Wraps a plan in `LIMIT count`.
+pub(super) fn limit(plan: Plan, count: Expr) -> Plan {
+    wrap(plan, |input| PlanNode::Limit { input, limit: Some(count), offset: None, ties: None })
+}
+
+/// Returns a `bigint` constant.
+pub(super) fn bigint(number: i64) -> Expr {
+    Expr::Literal(Datum::Int8(number), PgType::Int8)
+}
+
+/// Returns a reference to each column of a plan.
+pub(super) fn columns_of(plan: &Plan) -> Vec<Expr> {
+    let columns = plan.columns.iter().enumerate();
+    columns.map(|(position, column)| Expr::Column(position, column.ty)).collect()
+}
+
+/// Returns a nameless output column for each type.
+pub(super) fn unnamed(types: impl IntoIterator<Item = PgType>) -> Arc<[OutputColumn]> {
+    types.into_iter().map(|ty| OutputColumn::computed("?column?", ty)).collect()
+}
+
+/// Computes `expressions` over a plan.
+pub(super) fn project(plan: Plan, expressions: Vec<Expr>, columns: Arc<[OutputColumn]>) -> Plan {
+    Plan { node: PlanNode::Project { input: Box::new(plan), expressions }, columns }
+}
+
+/// Joins two plans.
+pub(super) fn join(
+    left: Plan,
+    right: Plan,
+    kind: JoinKind,
+    on: Option<Expr>,
+    lateral: bool,
+) -> Plan {
+    let columns = match kind {
+        JoinKind::Semi | JoinKind::Anti => Arc::clone(&left.columns),
+        _ => left.columns.iter().chain(right.columns.iter()).cloned().collect(),
+    };
+    let (left, right) = (Box::new(left), Box::new(right));
+    Plan { node: PlanNode::Join { left, right, kind, on, lateral }, columns }
+}
+
+/// Exchanges the inputs of an inner or outer join that is not lateral, keeping the order of its output columns. `kind`
+/// is the type of the new join.
+pub(super) fn swap_inputs(plan: Plan, kind: JoinKind) -> Plan {
+    let PlanNode::Join { left, right, mut on, .. } = plan.node else { return plan };
+    let (left_width, right_width) = (left.columns.len(), right.columns.len());
+    if let Some(on) = &mut on {
+        references::renumber(on, &|column| {
+            column.checked_sub(left_width).unwrap_or(column + right_width)
+        });
+    }
+    let swapped = join(*right, *left, kind, on, false);
+    let mut expressions = columns_of(&swapped);
+    expressions.rotate_left(right_width);
+    project(swapped, expressions, plan.columns)
+}

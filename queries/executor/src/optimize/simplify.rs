@@ -1,0 +1,215 @@
+//! Rewrites conditions into equivalent ones that the other rules recognise.
+//!
+//! A condition only selects the rows for which it is true, so these rewrites do not distinguish null from false.
+
+use rotabase_values::compare::any as order_of;
+use rotabase_values::functions::bounds::{COMPARED_INSTANT, DATES_OF_TIME, End, TIMES_OF_DATE};
+use rotabase_values::{Datum, PgType};
+
+use super::predicate::{Compared, Restriction, Test, call, compare, is_fixed, is_temporal, truth};
+use crate::exec::expression::comparison::Comparison;
+use crate::plan::equality::same;
+use crate::plan::{Call, Expr, references, walk};
+
+/// The most conjuncts of an `OR` branch that are looked for in the other branches.
+const COMMON_FACTORS_MAX: usize = 32;
+
+/// Simplifies a condition and splits it into its conjuncts. A condition that is always true has none.
+pub(super) fn conjuncts(condition: Expr) -> Vec<Expr> {
+    let mut conjuncts = Vec::new();
+    add(condition, &mut conjuncts);
+    if conjuncts.iter().any(|it| matches!(it, Expr::Literal(..))) {
+        return vec![truth(false)];
+    }
+    conjuncts
+}
+
+fn add(condition: Expr, out: &mut Vec<Expr>) {
+    match condition {
+        Expr::And(inputs) => inputs.into_iter().for_each(|input| add(input, out)),
+        Expr::Or(branches) => disjunction(branches, out),
+        Expr::Not(input) => negation(*input, out),
+        Expr::IsBool { input, value: true, negated: false } => add(*input, out),
+        Expr::IsBool { input, value: false, negated: false } => negation(*input, out),
+        Expr::Literal(Datum::Bool(true), _) => {}
+        Expr::IsNull(input) if let Some(is_null) = nullness(&input) => add(truth(is_null), out),
+        Expr::IsNotNull(input) if let Some(is_null) = nullness(&input) => add(truth(!is_null), out),
+        Expr::IsDistinct { left, right, negated: true }
+            if [&left, &right].into_iter().any(|it| nullness(it) == Some(false))
+                && let Some(equal) = compare(*left.clone(), Comparison::Equal, *right.clone())
+                && Compared::of(&equal).is_some() =>
+        {
+            out.push(equal);
+        }
+        Expr::Call(it) => comparison(it, out),
+        other => out.push(other),
+    }
+}
+
+/// Returns whether a constant is null, or `None` for a record and any other expression.
+fn nullness(expr: &Expr) -> Option<bool> {
+    match expr {
+        Expr::Literal(value, ty) if *ty != PgType::Record => Some(value.is_null()),
+        _ => None,
+    }
+}
+
+/// Adds the conjuncts of `NOT input`.
+fn negation(input: Expr, out: &mut Vec<Expr>) {
+    match input {
+        Expr::Not(inner) => add(*inner, out),
+        Expr::Or(branches) => branches.into_iter().for_each(|branch| negation(branch, out)),
+        Expr::Literal(Datum::Bool(value), _) => add(truth(!value), out),
+        Expr::IsNull(it) if it.ty() != PgType::Record => add(Expr::IsNotNull(it), out),
+        Expr::IsNotNull(it) if it.ty() != PgType::Record => add(Expr::IsNull(it), out),
+        Expr::Call(it) => {
+            let condition = with_one_type(it);
+            let opposite = Compared::of(&condition)
+                .and_then(|it| compare(it.left.clone(), opposite(it.comparison), it.right.clone()));
+            match opposite {
+                Some(opposite) => add(opposite, out),
+                None => out.push(Expr::Not(Box::new(condition))),
+            }
+        }
+        other => out.push(Expr::Not(Box::new(other))),
+    }
+}
+
+fn opposite(comparison: Comparison) -> Comparison {
+    match comparison {
+        Comparison::Equal => Comparison::NotEqual,
+        Comparison::NotEqual => Comparison::Equal,
+        Comparison::Less => Comparison::GreaterOrEqual,
+        Comparison::LessOrEqual => Comparison::Greater,
+        Comparison::Greater => Comparison::LessOrEqual,
+        Comparison::GreaterOrEqual => Comparison::Less,
+    }
+}
+
+/// Adds a call. Comparisons of constants are folded, because clients that interpolate their parameters send optional
+/// filters such as `'' = '' OR carrier = ''` and `carrier = coalesce('LH', carrier)`.
+fn comparison(mut it: Call, out: &mut Vec<Expr>) {
+    for argument in &mut it.arguments {
+        if let Expr::Coalesce(inputs, ty) = argument
+            && let Some(Expr::Literal(value, _)) = inputs.first()
+            && !value.is_null()
+        {
+            *argument = Expr::Literal(value.clone(), *ty);
+        }
+    }
+    let condition = with_one_type(it);
+    let may_fold = matches!(&condition, Expr::Call(it)
+        if matches!(&*it.arguments, [Expr::Literal(..), _] | [_, Expr::Literal(Datum::Bool(_), _)]));
+    let compared = may_fold.then(|| Compared::of(&condition)).flatten();
+    match compared.map(|it| (it.left, it.comparison, it.right)) {
+        Some((Expr::Literal(left, _), comparison, Expr::Literal(right, _))) => {
+            let is_known = !left.is_null() && !right.is_null();
+            add(truth(is_known && comparison.holds(order_of(left, right))), out);
+        }
+        Some((left, Comparison::Equal, Expr::Literal(Datum::Bool(true), _))) => {
+            add(left.clone(), out);
+        }
+        _ => out.push(condition),
+    }
+}
+
+/// Rewrites a comparison between two of `date`, `timestamp` and `timestamptz` into one within a single type. Returns
+/// any other call unchanged.
+fn with_one_type(it: Call) -> Expr {
+    let converted = match (it.function.arguments, &*it.arguments) {
+        ([first, second], [left, right])
+            if first != second && is_temporal(*first) && is_temporal(*second) =>
+        {
+            mixed_comparison(it.function.name)
+                .and_then(|comparison| convert_operand(Compared { left, comparison, right }))
+        }
+        _ => None,
+    };
+    converted.unwrap_or(Expr::Call(it))
+}
+
+/// Returns the comparison of a function with a name such as `date_lt_timestamp`.
+fn mixed_comparison(name: &str) -> Option<Comparison> {
+    Some(match name.split('_').nth(1)? {
+        "eq" => Comparison::Equal,
+        "ne" => Comparison::NotEqual,
+        "lt" => Comparison::Less,
+        "le" => Comparison::LessOrEqual,
+        "gt" => Comparison::Greater,
+        "ge" => Comparison::GreaterOrEqual,
+        _ => return None,
+    })
+}
+
+fn convert_operand(compared: Compared<'_>) -> Option<Expr> {
+    let [forward, backward] = compared.both_ways();
+    let is_finer =
+        |it: &Compared<'_>| it.left.ty() == PgType::TimestampTz || it.right.ty() == PgType::Date;
+    let Compared { left: fine, comparison, right: coarse } =
+        if is_finer(&forward) { forward } else { backward };
+    let (fine, coarse) = (fine.clone(), coarse.clone());
+    if fine.ty() == PgType::TimestampTz {
+        return compare(fine, comparison, call(&COMPARED_INSTANT, vec![coarse]));
+    }
+    // Rounding a fixed timestamp to a date leaves the other operand untouched.
+    let rounding = match comparison {
+        Comparison::Greater | Comparison::LessOrEqual => Some(End::Lower),
+        Comparison::Less | Comparison::GreaterOrEqual => Some(End::Upper),
+        Comparison::Equal | Comparison::NotEqual => None,
+    };
+    match rounding.filter(|_| is_fixed(&fine)) {
+        Some(end) => {
+            compare(coarse, comparison.commuted(), call(DATES_OF_TIME.at(end), vec![fine]))
+        }
+        None => compare(fine, comparison, call(TIMES_OF_DATE.at(End::Lower), vec![coarse])),
+    }
+}
+
+/// Adds the conjuncts of an `OR`: those that all branches have in common, and the `OR` of the remainders.
+fn disjunction(inputs: Vec<Expr>, out: &mut Vec<Expr>) {
+    let mut branches: Vec<Vec<Expr>> = Vec::with_capacity(inputs.len());
+    for input in inputs {
+        let mut branch = conjuncts(input);
+        match &mut *branch {
+            [Expr::Literal(..)] => {}
+            [Expr::Or(nested)] => branches.extend(nested.drain(..).map(walk::conjuncts)),
+            _ => branches.push(branch),
+        }
+    }
+    match &mut *branches {
+        [] => return out.push(truth(false)),
+        [only] => return out.append(only),
+        _ => {}
+    }
+    let is_common = |factor: &&Expr| {
+        references::is_repeatable(factor)
+            && !references::has_subquery(factor)
+            && branches[1..].iter().all(|branch| branch.iter().any(|it| same(it, factor)))
+    };
+    let common: Vec<Expr> =
+        branches[0].iter().take(COMMON_FACTORS_MAX).filter(is_common).cloned().collect();
+    let remainders = branches.into_iter().map(|mut branch| {
+        branch.retain(|it| !common.iter().any(|factor| same(it, factor)));
+        walk::conjunction(branch)
+    });
+    // A branch without a remainder is true, and so is the `OR`.
+    let remainders: Option<Vec<Expr>> = remainders.collect();
+    out.extend(common);
+    out.extend(remainders.map(|it| in_list(&it).unwrap_or(Expr::Or(it))));
+}
+
+/// Rewrites `x = 1 OR x = 2` as `x IN (1, 2)`.
+fn in_list(branches: &[Expr]) -> Option<Expr> {
+    let first = Restriction::of(branches.first()?)?;
+    let item = |branch: &Expr| match Restriction::of(branch)? {
+        Restriction { column, ty, test: Test::Compared(Comparison::Equal, value) }
+            if (column, ty) == (first.column, first.ty) && references::is_leaf(value) =>
+        {
+            Some(value.clone())
+        }
+        _ => None,
+    };
+    let items = branches.iter().map(item).collect::<Option<_>>()?;
+    let input = Box::new(Expr::Column(first.column, first.ty));
+    Some(Expr::InList { input, items, negated: false })
+}

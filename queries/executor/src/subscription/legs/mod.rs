@@ -1,0 +1,147 @@
+//! The leg feed: the rows of `SUBSCRIBE TO leg_changes`.
+//!
+//! The feed reads the shards' logs up to a *horizon* that the projections have applied. Every transaction that starts
+//! before the horizon is therefore complete, and the history index lists all events of its legs.
+//!
+//! 1. [`log`] merges the shards by timestamp into runs of events, and tracks the [delivered](delivered) events.
+//! 2. [`transaction`] collects the events of a run's transaction from all shards.
+//! 3. [`state`] computes each leg's state from its delivered events, and finds undelivered events that precede the
+//!    transaction. Their transactions are delivered first.
+//! 4. [`changes`] applies the transaction to these states, and [`rows`] filters and formats the results.
+//!
+//! A leg's `before` depends only on the set of delivered events, which a position token describes exactly. Any node can
+//! therefore resume the feed, although two nodes may order independent transactions differently.
+
+mod changes;
+mod delivered;
+mod log;
+mod rows;
+mod state;
+mod transaction;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use rotabase_engine::feed::Feed;
+use rotabase_engine::position::{LogIndex, Position, Positions};
+use rotabase_projection::key::{Key, table};
+use rotabase_projection::rows::{Range, ReadRows as _};
+use rotabase_projection::waiting_entries::partly_folded;
+use rotabase_projection::{LegRow, Snapshot};
+use rotabase_values::error::Result;
+
+use self::changes::ChangeReader;
+use self::rows::{FeedItem, RowWriter};
+pub use self::rows::{LEG_CHANGES_COLUMNS, LegRowEncoding};
+use super::token::{PositionRange, PositionToken};
+use crate::exec::{Batch, ExecContext};
+use crate::plan::Expr;
+
+/// The maximum number of rows in one batch.
+const BATCH_ROWS_MAX: usize = 1024;
+
+/// The point at which a leg feed starts.
+#[derive(Debug)]
+pub enum LegChangesStart {
+    /// After the events of a token with internal positions.
+    After(PositionToken),
+    /// With all legs of a snapshot.
+    Snapshot(Snapshot),
+}
+
+/// The state of one subscription to the leg feed.
+#[derive(Debug)]
+pub struct LegChanges {
+    /// The initial snapshot and the keys of its unsent legs, until the last leg is read.
+    initial: Option<(Snapshot, Range)>,
+    reader: ChangeReader,
+    /// The items that are computed but not yet formatted.
+    items: VecDeque<FeedItem>,
+    writer: RowWriter,
+}
+
+impl LegChanges {
+    /// Creates a feed of the legs that satisfy `condition`. The snapshot in `context` is retained for the life of the
+    /// subscription, so it should be empty.
+    pub fn new(
+        feed: Arc<dyn Feed>,
+        start: LegChangesStart,
+        condition: Option<&Expr>,
+        encoding: LegRowEncoding,
+        context: &ExecContext,
+    ) -> Result<Self> {
+        let (token, initial) = match start {
+            LegChangesStart::After(token) => (token, None),
+            LegChangesStart::Snapshot(snapshot) => {
+                let legs = Range::prefix(Key::table(table::LEGS));
+                (applied_events(&snapshot)?, Some((snapshot, legs)))
+            }
+        };
+        Ok(Self {
+            initial,
+            writer: RowWriter::new(Arc::clone(&feed), condition, encoding, context)?,
+            reader: ChangeReader::new(feed, &token),
+            items: VecDeque::new(),
+        })
+    }
+
+    /// Allows the feed to read up to `horizon`, which the projections must have reached.
+    pub fn extend_horizon(&mut self, horizon: &Positions) {
+        self.reader.extend_horizon(horizon);
+    }
+
+    /// Returns whether all rows up to the horizon have been returned.
+    pub fn is_at_horizon(&self) -> bool {
+        self.initial.is_none() && self.items.is_empty() && self.reader.is_at_horizon()
+    }
+
+    /// Does a bounded amount of work and returns the resulting rows, which may be none. `snapshot` must cover the
+    /// horizon. This method reads from disk.
+    pub fn next_batch(&mut self, snapshot: &Snapshot) -> Result<Batch> {
+        if self.items.is_empty() {
+            match self.initial.take() {
+                Some((initial, unsent)) => self.read_initial(initial, unsent)?,
+                None => self.reader.read(snapshot, &mut self.items)?,
+            }
+        }
+        let mut batch = Batch::of_width(LEG_CHANGES_COLUMNS.len());
+        for item in self.items.drain(..self.items.len().min(BATCH_ROWS_MAX)) {
+            self.writer.append(item, &mut batch)?;
+        }
+        Ok(batch)
+    }
+
+    /// Returns a heartbeat row. The feed must be [at its horizon](Self::is_at_horizon).
+    pub fn heartbeat(&self) -> Batch {
+        let mut batch = Batch::of_width(LEG_CHANGES_COLUMNS.len());
+        self.writer.append_heartbeat(&self.reader.token(), &mut batch);
+        batch
+    }
+
+    fn read_initial(&mut self, snapshot: Snapshot, mut unsent: Range) -> Result<()> {
+        let legs = snapshot.chunk(&mut unsent, BATCH_ROWS_MAX, LegRow::decode)?;
+        self.items.extend(legs.iter().map(|row| FeedItem::Snapshot((row.leg, row.rotation()))));
+        if unsent.is_empty() {
+            self.items.push_back(FeedItem::Commit(None, self.reader.token()));
+        } else {
+            self.initial = Some((snapshot, unsent));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the events that a snapshot contains, including those that overtook an incomplete transaction.
+fn applied_events(snapshot: &Snapshot) -> Result<PositionToken> {
+    let mut token = PositionToken::from(snapshot.positions().clone());
+    for (shard, progress) in partly_folded(snapshot)? {
+        let mut after = token.prefix.get(shard);
+        for held in progress.held.into_iter().chain([LogIndex(progress.read_to.0 + 1)]) {
+            let last = Position::end_of(LogIndex(held.0.saturating_sub(1)));
+            if after < last {
+                token.ranges.push(PositionRange { shard, after, last });
+            }
+            after = Position::end_of(held);
+        }
+    }
+    Ok(token)
+}

@@ -1,0 +1,269 @@
+//! The states of legs as a subscriber knows them: the result of their delivered events.
+//!
+//! A state lists the aggregates that claim the leg, and the newest claim is visible, as in the projections. The result
+//! therefore does not depend on the order between shards. This covers a move that an old release logged as two commits,
+//! and legs that share an id.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::ControlFlow;
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::CommittedEntry;
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::feed::Feed;
+use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, RotationId, Schedule};
+use rotabase_projection::history::{EventPlace, Row, Subject, state};
+use rotabase_projection::row::{corrupted, undecoded};
+use rotabase_projection::rows::{Direction, Range, ReadRows as _};
+use rotabase_projection::{LegOwner, Snapshot};
+use rotabase_values::error::Result;
+use rustc_hash::FxHashMap;
+use smallvec::SmallVec;
+
+use super::delivered::{Delivered, split_transaction};
+
+/// The number of cached states at which the cache is emptied. A state takes about 300 bytes.
+const CACHED_LEGS_MAX: usize = 1 << 16;
+
+/// The number of delivered events that are fetched from the log together.
+const FETCHED_EVENTS_MAX: usize = 1 << 16;
+
+/// A leg and its rotation.
+pub(super) type PlacedLeg = (Leg, Option<RotationId>);
+
+/// The effect of an event on its aggregate's claim.
+#[derive(Clone, Copy, Debug)]
+enum ClaimChange {
+    Add(Leg),
+    Amend(Leg),
+    Remove,
+}
+
+/// A decoded event of a leg.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LegEvent {
+    pub(super) id: LegId,
+    pub(super) place: EventPlace,
+    owner: LegOwner,
+    change: ClaimChange,
+}
+
+impl LegEvent {
+    /// Decodes the leg event at `ordinal` of an entry.
+    pub(super) fn decode(committed: &CommittedEntry, ordinal: usize) -> Result<Self> {
+        let other_event = || corrupted("a leg's history refers to an event of another kind");
+        let stored = committed.entry.events.get(ordinal).ok_or_else(other_event)?;
+        let owner = match Schedule::decode_id(stored.aggregate) {
+            Ok(AggregateId::Rotation(rotation)) => LegOwner::Rotation(rotation),
+            Ok(AggregateId::Flight(flight)) => LegOwner::Flight(flight),
+            Ok(_) => return Err(other_event().into()),
+            Err(error) => return Err(undecoded(committed, &error).into()),
+        };
+        let event = Schedule::decode_event(stored.kind, stored.payload)
+            .map_err(|error| undecoded(committed, &error))?;
+        let change = match (&event, event.leg()) {
+            (Event::LegAdded(leg) | Event::OpenLegScheduled(leg), _) => ClaimChange::Add(**leg),
+            (_, Some(leg)) => ClaimChange::Amend(*leg),
+            (_, None) => ClaimChange::Remove,
+        };
+        let id = event.leg_id().ok_or_else(other_event)?;
+        Ok(Self { id, place: EventPlace::of(committed, ordinal), owner, change })
+    }
+
+    /// Returns whether the event can reveal or hide another aggregate's claim.
+    pub(super) fn needs_all_claims(&self) -> bool {
+        !matches!(self.change, ClaimChange::Amend(_))
+    }
+}
+
+/// Reads the leg events at `places`, with one read per log entry. Orders them by leg and then by place.
+pub(super) fn fetch_events(feed: &dyn Feed, mut places: Vec<EventPlace>) -> Result<Vec<LegEvent>> {
+    places.sort_unstable_by_key(|place| (place.shard, place.position));
+    let entry_of = |place: &EventPlace| (place.shard, place.position.index());
+    let mut events = Vec::with_capacity(places.len());
+    for of_entry in places.chunk_by(|a, b| entry_of(a) == entry_of(b)) {
+        let (shard, index) = entry_of(&of_entry[0]);
+        let committed = feed.entry(shard, index)?;
+        let committed =
+            committed.ok_or_else(|| corrupted("a leg's history refers to a missing log entry"))?;
+        for place in of_entry {
+            events.push(LegEvent::decode(&committed, place.position.ordinal())?);
+        }
+    }
+    events.sort_unstable_by_key(|event| (event.id, event.place));
+    Ok(events)
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Claim {
+    owner: LegOwner,
+    since: Timestamp,
+    leg: Leg,
+}
+
+/// The state of one leg.
+#[derive(Debug, Default)]
+pub(super) struct LegState {
+    claims: SmallVec<[Claim; 1]>,
+    /// Whether the claims result from all delivered events. Otherwise, they result from the newest change only.
+    is_complete: bool,
+    /// The timestamp of the newest applied event.
+    newest: Timestamp,
+    /// The events in the loaded period that were undelivered at the time of loading, in commit order.
+    pub(super) upcoming: VecDeque<EventPlace>,
+}
+
+impl LegState {
+    /// Returns the leg as `legs` shows it.
+    pub(super) fn visible(&self) -> Option<PlacedLeg> {
+        let newest = self.claims.iter().max_by_key(|claim| (claim.since, claim.owner));
+        newest.map(|claim| (claim.leg, claim.owner.rotation()))
+    }
+
+    pub(super) fn apply(&mut self, event: &LegEvent) {
+        let (owner, since) = (event.owner, event.place.timestamp);
+        self.newest = self.newest.max(since);
+        let own = self.claims.iter().position(|claim| claim.owner == owner);
+        match (event.change, own) {
+            (ClaimChange::Add(leg), Some(own)) => self.claims[own] = Claim { owner, since, leg },
+            (ClaimChange::Add(leg), None) => self.claims.push(Claim { owner, since, leg }),
+            (ClaimChange::Amend(leg), Some(own)) => self.claims[own].leg = leg,
+            // The event that added the claim was not read.
+            (ClaimChange::Amend(leg), None) if self.claims.is_empty() => {
+                self.claims.push(Claim { owner, since: Timestamp::default(), leg });
+            }
+            (ClaimChange::Remove, Some(own)) => _ = self.claims.remove(own),
+            (ClaimChange::Amend(_) | ClaimChange::Remove, None) => {}
+        }
+    }
+}
+
+/// The timestamps of the transactions that states are loaded for.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Period {
+    pub(super) first: Timestamp,
+    pub(super) last: Timestamp,
+}
+
+/// The sources from which states are loaded.
+#[derive(Clone, Copy)]
+pub(super) struct HistorySource<'a> {
+    pub(super) feed: &'a dyn Feed,
+    pub(super) snapshot: &'a Snapshot,
+    pub(super) delivered: &'a Delivered,
+}
+
+impl HistorySource<'_> {
+    /// Returns the places of a leg's events in a period, in commit order.
+    pub(super) fn places(&self, id: LegId, period: Period) -> Result<Vec<EventPlace>> {
+        let subject = Subject::Leg(id);
+        let from = subject.key().uint8(period.first.0);
+        let range = Range { from, ..state::until(subject, period.last) };
+        let mut places = Vec::new();
+        self.snapshot.visit(&range, Direction::Forward, &mut |key, value| {
+            places.push(Row::decode(key, value)?.first);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(places)
+    }
+
+    pub(super) fn is_delivered(&self, place: EventPlace) -> bool {
+        self.delivered.contains(place.shard, place.position)
+    }
+}
+
+/// A cache of the states of recently changed legs.
+#[derive(Debug, Default)]
+pub(super) struct LegStates(FxHashMap<LegId, LegState>);
+
+impl LegStates {
+    pub(super) fn is_full(&self) -> bool {
+        self.0.len() >= CACHED_LEGS_MAX
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    /// Returns the state of a leg that has been loaded.
+    pub(super) fn get(&mut self, id: LegId) -> &mut LegState {
+        self.0.entry(id).or_default()
+    }
+
+    /// Loads the states to which `events` are about to be applied, and their upcoming events in `period`.
+    pub(super) fn load<'e>(
+        &mut self,
+        source: HistorySource<'_>,
+        events: impl Iterator<Item = &'e LegEvent>,
+        period: Period,
+    ) -> Result<()> {
+        let mut legs = BTreeMap::<LegId, bool>::new();
+        for event in events {
+            *legs.entry(event.id).or_default() |= event.needs_all_claims();
+        }
+        self.load_legs(source, &legs, period)?;
+        // If the newest change only removed a claim, an older claim may be visible.
+        legs.retain(|id, needs_all_claims| {
+            *needs_all_claims = true;
+            self.0.get(id).is_some_and(|state| !state.is_complete && state.claims.is_empty())
+        });
+        self.load_legs(source, &legs, period)
+    }
+
+    /// Loads legs, each with a flag for whether all its claims are needed.
+    fn load_legs(
+        &mut self,
+        source: HistorySource<'_>,
+        legs: &BTreeMap<LegId, bool>,
+        period: Period,
+    ) -> Result<()> {
+        let mut unread = Vec::new();
+        for (&id, &needs_all_claims) in legs {
+            if let Some(state) =
+                self.0.get_mut(&id).filter(|it| it.is_complete || !needs_all_claims)
+            {
+                let since = Period { first: period.first.min(state.newest), ..period };
+                let places = source.places(id, since)?.into_iter();
+                state.upcoming = places.filter(|place| !source.is_delivered(*place)).collect();
+                continue;
+            }
+            let always = Period { first: Timestamp::default(), last: Timestamp(u64::MAX) };
+            let (delivered, mut upcoming): (Vec<_>, Vec<_>) =
+                source.places(id, always)?.into_iter().partition(|it| source.is_delivered(*it));
+            // The state would skip an event, so the transaction that connects the two is split.
+            if upcoming
+                .first()
+                .zip(delivered.last())
+                .is_some_and(|(next, last)| next.timestamp < last.timestamp)
+            {
+                return Err(split_transaction());
+            }
+            upcoming.retain(|place| place.timestamp <= period.last);
+            upcoming.shrink_to_fit();
+            // Unless legs share the id, the newest change holds the whole visible leg.
+            let newest = delivered.last().map(|place| place.timestamp);
+            let mut skipped = delivered.partition_point(|place| Some(place.timestamp) < newest);
+            if skipped > 0 && (needs_all_claims || has_rivals(source.snapshot, id)?) {
+                skipped = 0;
+            }
+            unread.extend_from_slice(&delivered[skipped..]);
+            let (is_complete, upcoming) = (skipped == 0, upcoming.into());
+            self.0.insert(id, LegState { is_complete, upcoming, ..LegState::default() });
+            if unread.len() >= FETCHED_EVENTS_MAX {
+                self.replay(source.feed, std::mem::take(&mut unread))?;
+            }
+        }
+        self.replay(source.feed, unread)
+    }
+
+    fn replay(&mut self, feed: &dyn Feed, places: Vec<EventPlace>) -> Result<()> {
+        for event in fetch_events(feed, places)? {
+            self.get(event.id).apply(&event);
+        }
+        Ok(())
+    }
+}
+
+fn has_rivals(snapshot: &Snapshot, id: LegId) -> Result<bool> {
+    Ok(snapshot.leg(id)?.is_some_and(|row| row.rivals > 0))
+}

@@ -1,0 +1,193 @@
+//! The `airplane_rotations` table, which assigns rotations to airplanes: its columns, its storage layout, and the
+//! commands that modify it.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{AggregateId, Command, Registration, RotationId};
+use rotabase_projection::assignment::AssignedRotation;
+use rotabase_projection::count::Count;
+use rotabase_projection::key::{Key, REGISTRATION_BYTES, table};
+use rotabase_projection::row::Fields;
+use rotabase_projection::{Snapshot, rows};
+use rotabase_values::Datum;
+use rotabase_values::PgType::{Text, TimestampTz, Uuid};
+use rotabase_values::error::Result;
+
+use super::column::{Column, nullable, place, required, shown, value_of};
+use super::command::{CommandRequests, RowChange, one, request};
+use super::given::{GivenRow, InsertRow, given};
+use super::rotations::time;
+use super::stored::range::KeyPart;
+use super::stored::{Layout, Table, Versions};
+use crate::relation::{ForeignKey, Index, RelationSchema};
+
+pub(super) static COLUMNS: [Column<()>; 5] = [
+    Column {
+        definition: required("registration", Text, "Registration of the airplane.")
+            .once(super::IDENTITY),
+        stored: |key, _, _| Ok(Datum::text(Fields(&key[1..]).code_text(REGISTRATION_BYTES)?)),
+        value: (),
+    },
+    Column {
+        definition: required("rotation_id", Uuid, "Id of the rotation.").once(super::IDENTITY),
+        stored: |key, _, _| Ok(Datum::Uuid(rotation_of(key)?.0)),
+        value: (),
+    },
+    Column {
+        definition: nullable(
+            "rotation",
+            Text,
+            "Name of the rotation. An INSERT can specify it instead of the id.",
+        )
+        .once("the name of the rotation"),
+        stored: |key, _, versions| versions.name_of(rotation_of(key)?),
+        value: (),
+    },
+    Column {
+        definition: nullable(
+            "first_departure",
+            TimestampTz,
+            "Departure time of the rotation's first leg. Maintained automatically.",
+        )
+        .maintained(),
+        stored: |key, value, _| {
+            let ends = AssignedRotation::decode(key, value)?.ends;
+            Ok(time(ends.map(|ends| ends.first.departure)))
+        },
+        value: (),
+    },
+    Column {
+        definition: nullable(
+            "last_arrival",
+            TimestampTz,
+            "Arrival time of the rotation's last leg. Maintained automatically.",
+        )
+        .maintained(),
+        stored: |key, value, _| {
+            let ends = AssignedRotation::decode(key, value)?.ends;
+            Ok(time(ends.map(|ends| ends.last.arrival)))
+        },
+        value: (),
+    },
+];
+
+/// The position of the `registration` column.
+pub const REGISTRATION: usize = place(&COLUMNS, "registration");
+/// The position of the `rotation_id` column.
+pub const ROTATION_ID: usize = place(&COLUMNS, "rotation_id");
+/// The position of the `rotation` column, which holds the rotation's name.
+pub const ROTATION: usize = place(&COLUMNS, "rotation");
+const FIRST_DEPARTURE: usize = place(&COLUMNS, "first_departure");
+const LAST_ARRIVAL: usize = place(&COLUMNS, "last_arrival");
+
+fn rotation_of(key: &[u8]) -> rows::Result<RotationId> {
+    Ok(RotationId(Fields::at(key, 1 + REGISTRATION_BYTES).uuid()?))
+}
+
+#[derive(Debug)]
+pub(super) struct AirplaneRotations;
+
+impl Table for AirplaneRotations {
+    const COUNT: Count = Count::AirplaneRotations;
+
+    fn schema() -> Arc<RelationSchema> {
+        Arc::new(RelationSchema {
+            indexes: vec![
+                Index::primary(16395, "airplane_rotations_pkey", &[REGISTRATION, ROTATION_ID]),
+                Index::plain(16396, "airplane_rotations_rotation_id_idx", &[ROTATION_ID]),
+            ],
+            foreign_keys: vec![
+                ForeignKey {
+                    name: "airplane_rotations_registration_fkey",
+                    oid: 16397,
+                    columns: vec![REGISTRATION],
+                    table: "airplanes",
+                    referenced: vec![0],
+                    cascades: true,
+                },
+                ForeignKey {
+                    cascades: true,
+                    ..ForeignKey::to_rotation(
+                        16398,
+                        "airplane_rotations_rotation_id_fkey",
+                        ROTATION_ID,
+                    )
+                },
+            ],
+            comment: "Assignments of rotations to airplanes. An airplane flies its rotations in sequence.",
+            read_as: Some("legs"),
+            ..RelationSchema::table(16394, "airplane_rotations", shown(&COLUMNS))
+        })
+    }
+
+    fn indexes() -> &'static [Layout] {
+        &[
+            Layout {
+                table: table::ASSIGNMENTS,
+                parts: &[KeyPart::Code(REGISTRATION_BYTES), KeyPart::Uuid],
+                rows: None,
+            },
+            Layout {
+                table: table::ROTATION_AIRPLANES,
+                parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
+                rows: Some(|_, key, _, keys| {
+                    let row = Key::table(table::ASSIGNMENTS).bytes(&key[17..]);
+                    keys.push(row.bytes(&key[1..17]));
+                    Ok(())
+                }),
+            },
+        ]
+    }
+
+    fn value(
+        column: usize,
+        key: &[u8],
+        value: &[u8],
+        versions: &mut Versions,
+    ) -> rows::Result<Datum> {
+        value_of(&COLUMNS, column, key, value, versions)
+    }
+}
+
+fn given_row(row: &InsertRow) -> GivenRow<'_> {
+    GivenRow { table: "airplane_rotations", column: |place| &COLUMNS[place].definition, row }
+}
+
+/// Returns a row's primary key: the airplane's registration and the rotation's id.
+pub fn key_of(row: &InsertRow) -> Result<(Registration, RotationId)> {
+    let row = given_row(row);
+    Ok((row.parse(REGISTRATION)?, RotationId(row.required_uuid(ROTATION_ID)?)))
+}
+
+/// Fills in the name and times of a new row from its rotation, and normalises its registration. Does nothing if the key
+/// is invalid or the rotation does not exist.
+pub fn complete(row: &mut InsertRow, snapshot: &Snapshot) -> Result<()> {
+    let Ok((registration, rotation)) = key_of(row) else { return Ok(()) };
+    let Some(rotation) = snapshot.rotation(rotation)? else { return Ok(()) };
+    row[REGISTRATION] = Some(Datum::text(registration.as_str()));
+    row[ROTATION] = Some(rotation.name.map_or(Datum::Null, Datum::text));
+    row[FIRST_DEPARTURE] = Some(time(rotation.first_departure));
+    row[LAST_ARRIVAL] = Some(time(rotation.last_arrival));
+    Ok(())
+}
+
+pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
+    let (registration, rotation) = key_of(row)?;
+    let mut requests: CommandRequests =
+        one(AggregateId::Airplane(registration), Command::AddRotation(rotation));
+    requests.push(request(AggregateId::Rotation(rotation), Command::RequireRotation));
+    let row = row.iter().map(|value| value.clone().unwrap_or(Datum::Null)).collect();
+    Ok(RowChange { requests, versioned_by: 0, row })
+}
+
+/// Returns no commands, because all columns are immutable or maintained.
+pub(super) fn update(old: &[Datum]) -> RowChange {
+    RowChange { requests: CommandRequests::new(), versioned_by: 0, row: old.to_vec() }
+}
+
+pub(super) fn delete(old: &[Datum]) -> Result<RowChange> {
+    let (registration, rotation) = key_of(&given(old))?;
+    let command = Command::UnassignRotation(Some(rotation));
+    let requests = one(AggregateId::Airplane(registration), command);
+    Ok(RowChange { requests, versioned_by: 0, row: old.to_vec() })
+}

@@ -1,0 +1,260 @@
+//! Translates the rows of INSERT, UPDATE, DELETE and COPY into domain commands.
+//!
+//! The input rows are already coerced to the column types. For each row, the functions here return its commands and the
+//! resulting row, so that `RETURNING` needs no further read. They neither read projections nor submit commands: the
+//! caller passes in any state that they need. Each table's own module contains its translation.
+
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{AggregateId, Command, Leg, Registration};
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::{Datum, compare};
+use smallvec::SmallVec;
+use uuid::Uuid;
+
+pub(crate) use super::column::Written;
+use super::column::{Definition, names};
+use super::{InsertRow, airplane_rotations, airplanes, airports, legs, rotations};
+
+/// A command addressed to one aggregate, as submitted to the write path.
+#[derive(Clone, Debug)]
+pub struct CommandRequest {
+    /// The target aggregate.
+    pub id: AggregateId,
+    /// The version that the aggregate must have when the command is decided, if any.
+    pub expected_version: Option<Version>,
+    /// The command.
+    pub command: Command,
+}
+
+/// The commands for one row. Most rows need only one.
+pub type CommandRequests = SmallVec<[CommandRequest; 2]>;
+
+/// The commands and the resulting row for one row of a write statement.
+#[derive(Clone, Debug)]
+pub struct RowChange {
+    /// The commands, in the order in which they must be decided.
+    pub requests: CommandRequests,
+    /// The index of the command whose outcome gives the row's `version`. It is unused if there are no commands.
+    pub versioned_by: usize,
+    /// The resulting row, with all columns of the table, or the old row for a DELETE. The caller fills in `version`
+    /// from the outcome. It is empty for an inserted leg if the caller of [`insert`] did not ask for it.
+    pub row: Vec<Datum>,
+}
+
+impl RowChange {
+    /// Appends a command that sets a new row's initial revision, unless that is the default of 1.
+    pub(super) fn begin_with(&mut self, revision: i64) {
+        if revision != 1 {
+            let id = self.requests[0].id;
+            self.requests.push(request(id, Command::Revise(revision)));
+            self.versioned_by = self.requests.len() - 1;
+        }
+    }
+}
+
+/// A writable table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Target {
+    /// `airports`.
+    Airports,
+    /// `airplanes`.
+    Airplanes,
+    /// `airplane_rotations`.
+    AirplaneRotations,
+    /// `rotations`.
+    Rotations,
+    /// `legs`.
+    Legs,
+}
+
+impl Target {
+    /// Returns the writable table with this name, if any.
+    pub fn of_table(name: &str) -> Option<Self> {
+        match name {
+            "airports" => Some(Self::Airports),
+            "airplanes" => Some(Self::Airplanes),
+            "airplane_rotations" => Some(Self::AirplaneRotations),
+            "rotations" => Some(Self::Rotations),
+            "legs" => Some(Self::Legs),
+            _ => None,
+        }
+    }
+
+    /// The table's name.
+    pub fn table(self) -> &'static str {
+        match self {
+            Self::Airports => "airports",
+            Self::Airplanes => "airplanes",
+            Self::AirplaneRotations => "airplane_rotations",
+            Self::Rotations => "rotations",
+            Self::Legs => "legs",
+        }
+    }
+
+    /// The names of the table's columns, in order.
+    pub fn columns(self) -> &'static [&'static str] {
+        match self {
+            Self::Airports => &const { names(&airports::COLUMNS) },
+            Self::Airplanes => &const { names(&airplanes::COLUMNS) },
+            Self::AirplaneRotations => &const { names(&airplane_rotations::COLUMNS) },
+            Self::Rotations => &const { names(&rotations::COLUMNS) },
+            Self::Legs => &const { names(&legs::COLUMNS) },
+        }
+    }
+
+    pub(crate) fn column(self, place: usize) -> &'static Definition {
+        match self {
+            Self::Airports => &airports::COLUMNS[place].definition,
+            Self::Airplanes => &airplanes::COLUMNS[place].definition,
+            Self::AirplaneRotations => &airplane_rotations::COLUMNS[place].definition,
+            Self::Rotations => &rotations::COLUMNS[place].definition,
+            Self::Legs => &legs::COLUMNS[place].definition,
+        }
+    }
+
+    /// Returns the position of the `version` column, if the table has one.
+    pub fn version_column(self) -> Option<usize> {
+        match self {
+            Self::Airports => Some(airports::VERSION),
+            Self::Airplanes => Some(airplanes::VERSION),
+            Self::AirplaneRotations => None,
+            Self::Rotations => Some(rotations::VERSION),
+            Self::Legs => Some(legs::VERSION),
+        }
+    }
+
+    /// Returns the position of the `revision` column, if the table has one. It is the last column, except in
+    /// `airports`.
+    pub fn revision_column(self) -> Option<usize> {
+        match self {
+            Self::Airports => Some(airports::REVISION),
+            Self::AirplaneRotations => None,
+            Self::Airplanes | Self::Rotations | Self::Legs => Some(self.columns().len() - 1),
+        }
+    }
+
+    /// Returns the number of leading columns that form the primary key.
+    pub fn key_columns(self) -> usize {
+        if self == Self::AirplaneRotations { 2 } else { 1 }
+    }
+
+    /// Returns whether an INSERT may specify `value` for a maintained column: null, or the column's initial value (1
+    /// for `version`, otherwise 0). ORMs write every column, and send one of these for the columns that the database
+    /// maintains.
+    pub fn begins_with(self, column: usize, value: &Datum) -> bool {
+        let first = i64::from(Some(column) == self.version_column());
+        match value {
+            Datum::Null => true,
+            Datum::Int8(value) => *value == first,
+            _ => false,
+        }
+    }
+
+    /// Whether a column can be given a value by INSERT.
+    pub fn insertable(self, column: usize) -> bool {
+        self.column(column).written != Written::Never
+    }
+}
+
+/// Translates an inserted row into commands. `new_id` generates the id of a rotation or leg that has none.
+/// `is_looked_at` is whether the caller reads [`RowChange::row`]. If it is false, that row is left empty for legs.
+pub fn insert(
+    target: Target,
+    row: &InsertRow,
+    is_looked_at: bool,
+    new_id: &mut dyn FnMut() -> Uuid,
+) -> Result<RowChange> {
+    match target {
+        Target::Airports => airports::insert(row),
+        Target::Airplanes => airplanes::insert(row),
+        Target::AirplaneRotations => airplane_rotations::insert(row),
+        Target::Rotations => rotations::insert(row, new_id),
+        Target::Legs => legs::insert(row, is_looked_at, new_id),
+    }
+}
+
+/// Translates the old and new row of an UPDATE into commands. `expected` is the version from the statement's
+/// `WHERE version = n`, if any.
+pub fn update(
+    target: Target,
+    old: &[Datum],
+    new: &[Datum],
+    expected: Option<Version>,
+) -> Result<RowChange> {
+    reject_immutable_changes(target, old, new)?;
+    let mut change = match target {
+        Target::Airports => airports::update(old, new)?,
+        Target::Airplanes => airplanes::update(old, new)?,
+        Target::AirplaneRotations => airplane_rotations::update(old),
+        Target::Rotations => rotations::update(old, new)?,
+        Target::Legs => legs::update(old, new)?,
+    };
+    // The version applies to the aggregate that held the old row, which is the target of the first command.
+    if let (Some(expected), Some(first)) = (expected, change.requests.first_mut()) {
+        first.expected_version = Some(expected);
+    }
+    Ok(change)
+}
+
+/// Rejects an UPDATE that changes a key or maintained column. Assigning the current value is allowed, because ORMs
+/// write every column.
+fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Result<()> {
+    for (place, name) in target.columns().iter().enumerate() {
+        let written = target.column(place).written;
+        if written == Written::Always || compare::any(&old[place], &new[place]).is_eq() {
+            continue;
+        }
+        let Written::Once(what) = written else {
+            let message = format!("column \"{name}\" can only be updated to DEFAULT");
+            let error = SqlError::new(SqlState::GENERATED_ALWAYS, message)
+                .with_detail(format!("Column \"{name}\" is a generated column."));
+            return Err(if *name == "version" {
+                error.with_hint(
+                    "To change a row only at a specific version, test the version in WHERE.",
+                )
+            } else {
+                error
+            });
+        };
+        let message =
+            format!("column \"{name}\" of relation \"{}\" cannot be updated", target.table());
+        return Err(SqlError::unsupported(message)
+            .with_detail(format!("The column is {what}."))
+            .with_hint("Delete the row and insert a new one."));
+    }
+    Ok(())
+}
+
+/// Translates a deleted row into commands. `expected` is the version from the statement's `WHERE version = n`, if any.
+/// For a rotation, the caller passes its legs, which become open legs, and the airplanes that it is assigned to.
+pub fn delete(
+    target: Target,
+    old: &[Datum],
+    expected: Option<Version>,
+    rotation_legs: &[Leg],
+    rotation_airplanes: &[Registration],
+) -> Result<RowChange> {
+    let mut change = match target {
+        Target::Airports => airports::delete(old)?,
+        Target::Airplanes => airplanes::delete(old)?,
+        Target::AirplaneRotations => airplane_rotations::delete(old)?,
+        Target::Rotations => rotations::delete(old, rotation_legs, rotation_airplanes)?,
+        Target::Legs => legs::delete(old)?,
+    };
+    let is_owner = |request: &&mut CommandRequest| {
+        target != Target::Rotations || matches!(request.id, AggregateId::Rotation(_))
+    };
+    if let (Some(expected), Some(first)) = (expected, change.requests.iter_mut().find(is_owner)) {
+        first.expected_version = Some(expected);
+    }
+    Ok(change)
+}
+
+/// Addresses a command to an aggregate at any version.
+pub fn request(id: AggregateId, command: Command) -> CommandRequest {
+    CommandRequest { id, expected_version: None, command }
+}
+
+pub(super) fn one(id: AggregateId, command: Command) -> CommandRequests {
+    SmallVec::from_iter([request(id, command)])
+}

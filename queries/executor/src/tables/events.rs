@@ -1,0 +1,475 @@
+//! The `events` relation, which exposes the event log. Rows are read from the feed, not from a projection. A scan
+//! returns exactly the events that its snapshot has applied.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::domain::{DecodeError, Domain as _};
+use rotabase_engine::entry::{CommittedEntry, Entry, Metadata, StoredEvent};
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::feed::Feed;
+use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::schedule::{AggregateId, Schedule, event_name, payload_json};
+use rotabase_engine::timeline::Timeline;
+use rotabase_projection::count::{Count, Estimates};
+use rotabase_projection::rows::Direction;
+use rotabase_projection::waiting_entries::{PartlyFolded, partly_folded};
+use rotabase_values::PgType::{self, Int4, Int8, Jsonb as JsonbType, Text, TimestampTz};
+use rotabase_values::error::{Result, SqlError};
+use rotabase_values::{Datum, Jsonb, json};
+
+use super::stored::no_column;
+use crate::exec::ExecContext;
+use crate::relation::{self, AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
+
+/// The maximum number of log entries per read in a backward scan. The scan requests fewer if the feed cannot return
+/// that many in one read.
+const WINDOW_ENTRIES_MAX: u64 = 1024;
+
+/// The `shard` value of a heartbeat row.
+const HEARTBEAT_SHARD: i32 = -1;
+
+/// The `event_type` value of a heartbeat row.
+const HEARTBEAT_TYPE: &str = "heartbeat";
+
+/// A column definition, with the function that computes its value from a log entry, an event's index in it and the
+/// entry's timeline.
+struct Column {
+    name: &'static str,
+    ty: PgType,
+    comment: &'static str,
+    value: fn(&CommittedEntry, usize, Timeline) -> Result<Datum, StoreError>,
+}
+
+static COLUMNS: [Column; 10] = [
+    Column {
+        name: "shard",
+        ty: Int4,
+        comment: "Shard whose log contains the event.",
+        value: |committed, _, _| Ok(Datum::Int4(i32::from(committed.shard.0))),
+    },
+    Column {
+        name: "position",
+        ty: Int8,
+        comment: "Position of the event in its shard's log.",
+        value: |committed, at, timeline| {
+            Ok(Datum::Int8(timeline.to_public(Position::new(committed.index, at)).to_i64()))
+        },
+    },
+    Column {
+        name: "aggregate_type",
+        ty: Text,
+        comment: "Type of the aggregate: airport, airplane, rotation or flight.",
+        value: |committed, at, _| Ok(Datum::text(aggregate(committed, at)?.type_name())),
+    },
+    Column {
+        name: "aggregate_id",
+        ty: Text,
+        comment: "Id of the aggregate that emitted the event.",
+        value: |committed, at, _| Ok(Datum::text(aggregate(committed, at)?.to_string())),
+    },
+    Column {
+        name: "version",
+        ty: Int8,
+        comment: "Sequence number of the event within its aggregate, starting at 1.",
+        value: |committed, at, _| Ok(Datum::Int8(committed.entry.events.at(at).version.to_i64())),
+    },
+    Column {
+        name: "event_type",
+        ty: Text,
+        comment: "",
+        value: |committed, at, _| {
+            let kind = committed.entry.events.at(at).kind;
+            Ok(Datum::text(event_name(kind.event_type).unwrap_or("unknown")))
+        },
+    },
+    Column {
+        name: "schema_version",
+        ty: Int4,
+        comment: "Schema version of the event's payload.",
+        value: |committed, at, _| {
+            Ok(Datum::Int4(i32::from(committed.entry.events.at(at).kind.schema_version)))
+        },
+    },
+    Column {
+        name: "payload",
+        ty: JsonbType,
+        comment: "Data of the event, as JSON.",
+        value: |committed, at, _| {
+            Ok(Datum::Jsonb(Arc::new(payload(committed.entry.events.at(at))?)))
+        },
+    },
+    Column {
+        name: "metadata",
+        ty: JsonbType,
+        comment: "User, application and transaction that caused the event.",
+        value: |committed, at, _| {
+            let Entry { events, metadata: of_entry, .. } = &*committed.entry;
+            let of_event = of_entry.get(usize::from(events.at(at).metadata)).map(metadata);
+            Ok(Datum::Jsonb(Arc::new(of_event.unwrap_or_else(|| json::object(Vec::new())))))
+        },
+    },
+    Column {
+        name: "recorded_at",
+        ty: TimestampTz,
+        comment: "Time at which the event was recorded.",
+        value: |committed, _, _| Ok(Datum::TimestampTz(committed.entry.timestamp.microseconds())),
+    },
+];
+
+fn schema() -> Arc<RelationSchema> {
+    let shown = |column: &Column| {
+        let Column { name, ty, comment, .. } = *column;
+        relation::Column { comment, ..relation::Column::required(name, ty) }
+    };
+    Arc::new(RelationSchema {
+        indexes: vec![Index::primary(16421, "events_pkey", &[0, 1])],
+        comment: "The event log: every event, in order within its shard.",
+        ..RelationSchema::view(16420, "events", COLUMNS.iter().map(shown).collect())
+    })
+}
+
+fn aggregate(committed: &CommittedEntry, at: usize) -> Result<AggregateId, StoreError> {
+    Schedule::decode_id(committed.entry.events.at(at).aggregate).map_err(|error| undecoded(&error))
+}
+
+fn value(
+    column: usize,
+    committed: &CommittedEntry,
+    at: usize,
+    timeline: Timeline,
+) -> Result<Datum, StoreError> {
+    let column = COLUMNS.get(column).ok_or_else(|| no_column(column))?;
+    (column.value)(committed, at, timeline)
+}
+
+/// The relation `events`.
+#[derive(Debug)]
+pub(crate) struct EventsRelation {
+    schema: Arc<RelationSchema>,
+    estimates: Arc<Estimates>,
+}
+
+impl EventsRelation {
+    pub(crate) fn of(estimates: &Arc<Estimates>) -> Self {
+        Self { schema: schema(), estimates: Arc::clone(estimates) }
+    }
+}
+
+impl Relation for EventsRelation {
+    fn schema(&self) -> &Arc<RelationSchema> {
+        &self.schema
+    }
+
+    fn scan(
+        &self,
+        context: &ExecContext,
+        access: &AccessPath,
+        columns: &[usize],
+    ) -> Result<Box<dyn RowScan>> {
+        let snapshot = &context.snapshot;
+        let Some(feed) = snapshot.feed() else { return Ok(Box::new(Nothing)) };
+        let beyond = partly_folded(snapshot)?;
+        let mut seen: BTreeMap<ShardId, Position> = snapshot.positions().iter().collect();
+        seen.extend(beyond.iter().map(|(shard, it)| (*shard, Position::end_of(it.read_to))));
+        let seen =
+            seen.into_iter().map(|(shard, last)| Span { shard, first: Position::START, last });
+        let (mut spans, direction) = match access {
+            AccessPath::Full => (seen.collect(), Direction::Forward),
+            AccessPath::Index { index: _, prefix, lower, upper, backward } => {
+                let direction = if *backward { Direction::Backward } else { Direction::Forward };
+                (narrowed(seen, prefix, lower, upper)?, direction)
+            }
+        };
+        if direction == Direction::Forward {
+            // The scan pops spans from the end.
+            spans.reverse();
+        }
+        Ok(Box::new(EventScan {
+            feed: Arc::clone(feed),
+            columns: columns.to_vec(),
+            as_of: snapshot.as_of(),
+            direction,
+            spans,
+            beyond,
+            window: 1,
+            entries: Vec::new(),
+            places: Vec::new(),
+        }))
+    }
+
+    fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
+        Ok(Some(context.snapshot.count(Count::Events)?))
+    }
+
+    fn estimate(&self) -> u64 {
+        self.estimates.get(Count::Events)
+    }
+
+    fn has_past(&self) -> bool {
+        true
+    }
+}
+
+/// An inclusive range of public event positions in one shard.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    shard: ShardId,
+    first: Position,
+    last: Position,
+}
+
+/// Restricts the spans to the `(shard, position)` range of an index access.
+fn narrowed(
+    seen: impl Iterator<Item = Span>,
+    prefix: &[Datum],
+    lower: &Bound,
+    upper: &Bound,
+) -> Result<Vec<Span>> {
+    let mut spans = Vec::new();
+    for mut span in seen {
+        let shard = i64::from(span.shard.0);
+        let inside = match prefix {
+            [] => above(lower, shard)? && below(upper, shard)?,
+            [of_shard, position @ ..] => {
+                let (mut first, mut last) = match position {
+                    [position, ..] => (number(position)?, number(position)?),
+                    [] => (lowest(lower)?, highest(upper)?),
+                };
+                first = first.max(span.first.to_i64());
+                last = last.min(span.last.to_i64());
+                if let (Some(first), Some(last)) =
+                    (Position::from_i64(first), Position::from_i64(last))
+                {
+                    (span.first, span.last) = (first, last);
+                }
+                number(of_shard)? == shard && first <= last
+            }
+        };
+        if inside {
+            spans.push(span);
+        }
+    }
+    Ok(spans)
+}
+
+fn number(value: &Datum) -> Result<i64> {
+    match value {
+        Datum::Int4(number) => Ok(i64::from(*number)),
+        Datum::Int8(number) => Ok(*number),
+        other => {
+            Err(SqlError::internal(format!("{other:?} is not a valid shard or position bound")))
+        }
+    }
+}
+
+fn above(lower: &Bound, value: i64) -> Result<bool> {
+    Ok(match lower {
+        Bound::Open => true,
+        Bound::Included(bound) => value >= number(bound)?,
+        Bound::Excluded(bound) => value > number(bound)?,
+    })
+}
+
+fn below(upper: &Bound, value: i64) -> Result<bool> {
+    Ok(match upper {
+        Bound::Open => true,
+        Bound::Included(bound) => value <= number(bound)?,
+        Bound::Excluded(bound) => value < number(bound)?,
+    })
+}
+
+fn lowest(lower: &Bound) -> Result<i64> {
+    Ok(match lower {
+        Bound::Open => 0,
+        Bound::Included(bound) => number(bound)?,
+        Bound::Excluded(bound) => number(bound)?.saturating_add(1),
+    })
+}
+
+fn highest(upper: &Bound) -> Result<i64> {
+    Ok(match upper {
+        Bound::Open => i64::MAX,
+        Bound::Included(bound) => number(bound)?,
+        Bound::Excluded(bound) => number(bound)?.saturating_sub(1),
+    })
+}
+
+/// An empty scan, for snapshots that have no feed.
+struct Nothing;
+
+impl RowScan for Nothing {
+    fn next(&mut self, _rows_max: usize, _out: &mut Vec<Datum>) -> Result<bool> {
+        Ok(false)
+    }
+}
+
+/// A scan of `events`. It buffers one read of the feed at a time.
+struct EventScan {
+    feed: Arc<dyn Feed>,
+    columns: Vec<usize>,
+    // For time travel, events after this timestamp are hidden.
+    as_of: Option<Timestamp>,
+    direction: Direction,
+    // A stack of the spans that remain to be read.
+    spans: Vec<Span>,
+    // For each shard, the entries within its span that the snapshot has not applied.
+    beyond: BTreeMap<ShardId, PartlyFolded>,
+    window: u64,
+    entries: Vec<CommittedEntry>,
+    // A stack of the (entry, event) indexes in `entries` that remain to be returned, with their timelines.
+    places: Vec<(usize, usize, Timeline)>,
+}
+
+impl RowScan for EventScan {
+    fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
+        let mut left = rows_max.max(1);
+        loop {
+            while let Some((entry, ordinal, timeline)) = self.places.pop() {
+                let committed = &self.entries[entry];
+                for column in &self.columns {
+                    out.push(value(*column, committed, ordinal, timeline)?);
+                }
+                left -= 1;
+                if left == 0 {
+                    return Ok(true);
+                }
+            }
+            if !self.fill()? {
+                return Ok(false);
+            }
+        }
+    }
+}
+
+impl EventScan {
+    /// Loads the next log entries. Returns `false` if no span remains.
+    fn fill(&mut self) -> Result<bool, StoreError> {
+        self.entries.clear();
+        let Some(span) = self.spans.pop() else { return Ok(false) };
+        let rest = match self.direction {
+            Direction::Forward => self.read_forward(span)?,
+            Direction::Backward => self.read_backward(span)?,
+        };
+        self.spans.extend(rest);
+        if let Some(beyond) = self.beyond.get(&span.shard) {
+            self.entries.retain(|committed| !beyond.held.contains(&committed.index));
+        }
+        for (at, committed) in self.entries.iter().enumerate() {
+            if self.as_of.is_some_and(|as_of| committed.entry.timestamp > as_of) {
+                continue;
+            }
+            let timeline = self.feed.timeline(span.shard, committed.index).unwrap_or_default();
+            let wanted = |(position, _): &(Position, StoredEvent<'_>)| {
+                (span.first..=span.last).contains(&timeline.to_public(*position))
+            };
+            self.places.extend(
+                committed
+                    .events()
+                    .filter(wanted)
+                    .map(|(position, _)| (at, position.ordinal(), timeline)),
+            );
+        }
+        if self.direction == Direction::Forward {
+            self.places.reverse();
+        }
+        Ok(true)
+    }
+
+    /// Reads entries from the start of a span and returns its remainder.
+    fn read_forward(&mut self, span: Span) -> Result<Option<Span>, StoreError> {
+        let before = LogIndex(span.first.index().0.saturating_sub(1));
+        let read = self.feed.read(span.shard, before, &mut self.entries)?;
+        let first = Position::new(LogIndex(read.0.saturating_add(1)), 0);
+        Ok((read > before && first <= span.last).then_some(Span { first, ..span }))
+    }
+
+    /// Reads from the end of a span as many entries as fit in one read of the feed, and returns its remainder.
+    fn read_backward(&mut self, span: Span) -> Result<Option<Span>, StoreError> {
+        let end = span.last.index();
+        loop {
+            let before = LogIndex(
+                end.0.saturating_sub(self.window).max(span.first.index().0.saturating_sub(1)),
+            );
+            self.entries.clear();
+            let read = self.feed.read(span.shard, before, &mut self.entries)?;
+            if read < end && self.window > 1 {
+                self.window /= 2;
+                continue;
+            }
+            self.entries.retain(|committed| committed.index <= end);
+            self.window = (self.window * 2).min(WINDOW_ENTRIES_MAX);
+            let last = Position::end_of(before);
+            return Ok((before < end && before.0 > 0 && last >= span.first)
+                .then_some(Span { last, ..span }));
+        }
+    }
+}
+
+/// Appends all columns of an event's row to `out`.
+pub(crate) fn event_row(
+    committed: &CommittedEntry,
+    ordinal: usize,
+    timeline: Timeline,
+    out: &mut Vec<Datum>,
+) -> Result<()> {
+    for column in &COLUMNS {
+        out.push((column.value)(committed, ordinal, timeline)?);
+    }
+    Ok(())
+}
+
+/// Appends a heartbeat row, which reports log positions and a time instead of an event. Its `shard` is -1 and its
+/// `event_type` is `heartbeat`. `metadata` holds `positions` as a position token, and `recorded_at` holds `now`. All
+/// other columns are null.
+pub(crate) fn heartbeat_row(positions: &Positions, now: i64, out: &mut Vec<Datum>) {
+    let mut metadata = vec![("position".to_owned(), Jsonb::from(positions.to_string()))];
+    out.extend(COLUMNS.iter().map(|column| match column.name {
+        "shard" => Datum::Int4(HEARTBEAT_SHARD),
+        "event_type" => Datum::text(HEARTBEAT_TYPE),
+        "metadata" => Datum::Jsonb(Arc::new(json::object(std::mem::take(&mut metadata)))),
+        "recorded_at" => Datum::TimestampTz(now),
+        _ => Datum::Null,
+    }));
+}
+
+fn payload(event: StoredEvent<'_>) -> Result<Jsonb, StoreError> {
+    let event =
+        Schedule::decode_event(event.kind, event.payload).map_err(|error| undecoded(&error))?;
+    let mut text = String::new();
+    payload_json(&event, &mut text);
+    json::read_stored(&text)
+        .map_err(|error| StoreError::Corrupted(format!("event payload is not valid JSON: {error}")))
+}
+
+/// Converts event metadata to `jsonb`. Absent fields are omitted. Adding the fields in key order avoids a sort.
+fn metadata(metadata: &Metadata) -> Jsonb {
+    let Metadata { user, application, correlation, transaction, note, undoes, idempotency_key } =
+        metadata;
+    let mut fields: Vec<(String, Jsonb)> = Vec::with_capacity(7);
+    if let Some(note) = note {
+        fields.push(("note".to_owned(), note.as_str().into()));
+    }
+    fields.push(("user".to_owned(), user.as_str().into()));
+    if !undoes.is_empty() {
+        let undoes = undoes.iter().map(|it| Jsonb::from(it.to_string())).collect();
+        fields.push(("undoes".to_owned(), Jsonb::Array(undoes)));
+    }
+    fields.push(("application".to_owned(), application.as_str().into()));
+    if let Some(transaction) = transaction {
+        fields.push(("transaction".to_owned(), transaction.to_string().into()));
+    }
+    if let Some(correlation) = correlation {
+        fields.push(("correlation_id".to_owned(), correlation.as_str().into()));
+    }
+    if let Some(key) = idempotency_key {
+        fields.push(("idempotency_key".to_owned(), key.as_str().into()));
+    }
+    json::object(fields)
+}
+
+/// Reports an undecodable log event as corruption.
+fn undecoded(error: &DecodeError) -> StoreError {
+    StoreError::Corrupted(error.to_string())
+}

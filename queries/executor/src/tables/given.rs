@@ -1,0 +1,177 @@
+//! Parses the SQL values of an input row into domain values, reporting invalid ones as SQL errors.
+
+use std::str::FromStr;
+
+use rotabase_engine::schedule::{MinimumGroundTime, ValueError};
+use rotabase_values::compare::span;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::{Datum, Interval};
+use uuid::Uuid;
+
+use super::column::Definition;
+
+/// An input row of INSERT or COPY, with one entry per table column. `None` selects the column's default.
+pub type InsertRow = [Option<Datum>];
+
+/// Generates the id of a rotation or leg that has none.
+pub(super) type NewId<'a> = &'a mut dyn FnMut() -> Uuid;
+
+/// Converts an existing row to an input row in which every column is specified.
+pub(super) fn given(row: &[Datum]) -> Vec<Option<Datum>> {
+    row.iter().cloned().map(Some).collect()
+}
+
+/// Reads domain values out of an input row, with the errors of `docs/reference/errors.md`.
+#[derive(Clone, Copy)]
+pub(super) struct GivenRow<'a> {
+    pub(super) table: &'static str,
+    /// Returns the definition of the column at a position.
+    pub(super) column: fn(usize) -> &'static Definition,
+    pub(super) row: &'a InsertRow,
+}
+
+impl GivenRow<'_> {
+    pub(super) fn datum(&self, column: usize) -> Option<&Datum> {
+        self.row.get(column).and_then(Option::as_ref)
+    }
+
+    pub(super) fn name(&self, column: usize) -> &'static str {
+        (self.column)(column).name
+    }
+
+    /// Returns the not-null violation (23502) for a column, with PostgreSQL's message.
+    pub(super) fn missing(&self, column: usize) -> SqlError {
+        let (name, table) = (self.name(column), self.table);
+        let message = format!(
+            "null value in column \"{name}\" of relation \"{table}\" violates not-null constraint"
+        );
+        let mut error = SqlError::new(SqlState::NOT_NULL_VIOLATION, message);
+        error.table = Some(table.to_owned());
+        error.column = Some(name.to_owned());
+        error
+    }
+
+    /// Returns a check violation (23514) with a domain-specific message.
+    pub(super) fn check(&self, constraint: &str, message: String) -> SqlError {
+        let mut error = SqlError::new(SqlState::CHECK_VIOLATION, message);
+        error.table = Some(self.table.to_owned());
+        error.constraint = Some(format!("{}_{constraint}_check", self.table));
+        error
+    }
+
+    pub(super) fn text(&self, column: usize) -> Result<Option<String>> {
+        match self.datum(column) {
+            None | Some(Datum::Null) => Ok(None),
+            Some(Datum::Text(text)) => Ok(Some(text.to_string())),
+            Some(other) => Err(self.unexpected(column, other)),
+        }
+    }
+
+    pub(super) fn unexpected(&self, column: usize, datum: &Datum) -> SqlError {
+        SqlError::internal(format!("column \"{}\" was bound to {datum:?}", self.name(column)))
+    }
+
+    pub(super) fn parse<T: FromStr<Err = ValueError>>(&self, column: usize) -> Result<T> {
+        self.parse_optional(column)?.ok_or_else(|| self.missing(column))
+    }
+
+    pub(super) fn parse_optional<T: FromStr<Err = ValueError>>(
+        &self,
+        column: usize,
+    ) -> Result<Option<T>> {
+        match self.datum(column) {
+            None | Some(Datum::Null) => Ok(None),
+            Some(Datum::Text(text)) => {
+                text.trim().parse().map(Some).map_err(|error| self.malformed(column, &error))
+            }
+            Some(other) => Err(self.unexpected(column, other)),
+        }
+    }
+
+    pub(super) fn malformed(&self, column: usize, error: &ValueError) -> SqlError {
+        let mut sql = SqlError::new(
+            SqlState::INVALID_TEXT_REPRESENTATION,
+            format!("invalid {}: \"{}\"", error.what, error.text),
+        )
+        .with_detail(format!(
+            "Column \"{}\" of \"{}\" accepts {}.",
+            self.name(column),
+            self.table,
+            error.rule
+        ));
+        sql.table = Some(self.table.to_owned());
+        sql.column = Some(self.name(column).to_owned());
+        sql
+    }
+
+    /// Reads a `NOT NULL` column that has a default. An omitted value yields `default`, and an explicit null is an
+    /// error.
+    pub(super) fn defaulted<T>(
+        &self,
+        column: usize,
+        default: T,
+        read: impl FnOnce(&Datum) -> Option<T>,
+    ) -> Result<T> {
+        match self.datum(column) {
+            None => Ok(default),
+            Some(Datum::Null) => Err(self.missing(column)),
+            Some(datum) => read(datum).ok_or_else(|| self.unexpected(column, datum)),
+        }
+    }
+
+    pub(super) fn int4(&self, column: usize, default: i32) -> Result<i32> {
+        self.defaulted(column, default, |datum| match datum {
+            Datum::Int4(value) => Some(*value),
+            _ => None,
+        })
+    }
+
+    pub(super) fn int8(&self, column: usize, default: i64) -> Result<i64> {
+        self.defaulted(column, default, |datum| match datum {
+            Datum::Int8(value) => Some(*value),
+            _ => None,
+        })
+    }
+
+    pub(super) fn required<T>(
+        &self,
+        column: usize,
+        read: impl FnOnce(&Datum) -> Option<T>,
+    ) -> Result<T> {
+        match self.datum(column) {
+            None | Some(Datum::Null) => Err(self.missing(column)),
+            Some(datum) => read(datum).ok_or_else(|| self.unexpected(column, datum)),
+        }
+    }
+
+    pub(super) fn uuid(&self, column: usize) -> Result<Option<Uuid>> {
+        match self.datum(column) {
+            None | Some(Datum::Null) => Ok(None),
+            Some(Datum::Uuid(uuid)) => Ok(Some(*uuid)),
+            Some(other) => Err(self.unexpected(column, other)),
+        }
+    }
+
+    pub(super) fn required_uuid(&self, column: usize) -> Result<Uuid> {
+        self.uuid(column)?.ok_or_else(|| self.missing(column))
+    }
+
+    pub(super) fn key(&self, column: usize, new_id: NewId<'_>) -> Result<Uuid> {
+        match self.datum(column) {
+            None => Ok(new_id()),
+            Some(_) => self.required_uuid(column),
+        }
+    }
+
+    pub(super) fn ground_time(&self, column: usize) -> Result<MinimumGroundTime> {
+        let interval = self.defaulted(column, Interval::default(), |datum| match datum {
+            Datum::Interval(interval) => Some(*interval),
+            _ => None,
+        })?;
+        let Interval { months, days, microseconds } = interval;
+        MinimumGroundTime::new(months, days, microseconds).ok_or_else(|| {
+            let wrong = if span(interval) < 0 { "must not be negative" } else { "is out of range" };
+            self.check("minimum_ground_time", format!("minimum ground time {wrong}"))
+        })
+    }
+}

@@ -1,0 +1,441 @@
+//! The relations `leg_history`, `rotation_history`, `airplane_history` and `airport_history`.
+//!
+//! A row describes one event of a subject (a leg, rotation, airplane or airport), with the role that caused it, its
+//! time, and the subject's state before and after it. [`super::history_walk`] merges the two events of a moved leg into
+//! one row, and omits events that only set the revision.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{Event, Leg, LegId, RotationId, event_name, payload_json};
+use rotabase_projection::count::{Count, Estimates};
+use rotabase_projection::history::read::records;
+use rotabase_projection::history::state::{
+    self, AirplaneWithRotations, HistoricalState, NamedRotation,
+};
+use rotabase_projection::history::{Record, Row, Subject};
+use rotabase_projection::key::{Key, table};
+use rotabase_projection::row::{AirplaneRow, AirportRow, Fields, corrupted};
+use rotabase_projection::rows::{self, Direction, Range, ReadRows};
+use rotabase_projection::snapshot::Snapshot;
+use rotabase_values::PgType::{Int8, Jsonb as JsonbType, Text, TimestampTz, Uuid};
+use rotabase_values::error::Result;
+use rotabase_values::{Datum, Jsonb, json};
+
+use super::history_walk::Walk;
+use super::stored::no_column;
+use super::stored::range::{KeyPart, range};
+use crate::exec::ExecContext;
+use crate::relation::{AccessPath, Column, Index, Relation, RelationSchema, RowScan};
+
+/// The number of events that a scan loads in its first read.
+const ROWS_MIN: usize = 64;
+
+/// The maximum number of events that a scan loads per read. Each read may pass over the whole log, so large reads keep
+/// a full scan fast. An event takes about 400 bytes of memory.
+const ROWS_MAX: usize = 1 << 15;
+
+/// The type of subject that a history relation covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Leg,
+    Rotation,
+    Airplane,
+    Airport,
+}
+
+/// The history relation for one type of subject.
+#[derive(Debug)]
+pub(super) struct HistoryRelation {
+    kind: Kind,
+    schema: Arc<RelationSchema>,
+    estimates: Arc<Estimates>,
+}
+
+/// Builds the schema of a history relation. `subject` holds the columns that identify the subject. The index gets the
+/// OID `oid + 1`.
+fn schema(
+    oid: u32,
+    name: &'static str,
+    subject: Vec<Column>,
+    index: &'static str,
+    comment: &'static str,
+) -> Arc<RelationSchema> {
+    Arc::new(RelationSchema {
+        indexes: vec![Index::plain(oid + 1, index, &[0])],
+        comment,
+        ..RelationSchema::view(oid, name, columns(subject))
+    })
+}
+
+/// Appends the columns common to all history relations.
+fn columns(mut columns: Vec<Column>) -> Vec<Column> {
+    columns.extend([
+        Column::required("version", Int8),
+        Column::required("changed_at", TimestampTz),
+        Column::required("changed_by", Text),
+        Column::required("application", Text),
+        Column::nullable("transaction_id", Uuid),
+        Column::nullable("correlation_id", Text),
+        Column::required("event_type", Text),
+        Column::nullable("before", JsonbType),
+        Column::nullable("after", JsonbType),
+        Column::nullable("change", JsonbType),
+    ]);
+    columns
+}
+
+impl HistoryRelation {
+    pub(super) fn of(kind: Kind, estimates: &Arc<Estimates>) -> Self {
+        let schema = match kind {
+            Kind::Leg => schema(
+                16470,
+                "leg_history",
+                vec![Column::required("leg_id", Uuid)],
+                "leg_history_leg_id_idx",
+                "Change history of a leg, with author, time, and old and new values.",
+            ),
+            Kind::Rotation => schema(
+                16480,
+                "rotation_history",
+                vec![Column::required("rotation_id", Uuid), Column::nullable("leg_id", Uuid)],
+                "rotation_history_rotation_id_idx",
+                "Change history of a rotation and its legs, with author, time, and old and new values.",
+            ),
+            Kind::Airplane => schema(
+                16490,
+                "airplane_history",
+                vec![Column::required("registration", Text)],
+                "airplane_history_registration_idx",
+                "Change history of an airplane, with author, time, and old and new values.",
+            ),
+            Kind::Airport => schema(
+                16500,
+                "airport_history",
+                vec![Column::required("code", Text)],
+                "airport_history_code_idx",
+                "Change history of an airport, with author, time, and old and new values.",
+            ),
+        };
+        Self { kind, schema, estimates: Arc::clone(estimates) }
+    }
+
+    fn table(&self) -> (u8, KeyPart) {
+        match self.kind {
+            Kind::Leg => (table::LEG_HISTORY, KeyPart::Uuid),
+            Kind::Rotation => (table::ROTATION_HISTORY, KeyPart::Uuid),
+            Kind::Airplane => {
+                let width = Subject::width(table::AIRPLANE_HISTORY);
+                (table::AIRPLANE_HISTORY, KeyPart::Code(width))
+            }
+            Kind::Airport => {
+                (table::AIRPORT_HISTORY, KeyPart::Code(Subject::width(table::AIRPORT_HISTORY)))
+            }
+        }
+    }
+}
+
+impl Relation for HistoryRelation {
+    fn schema(&self) -> &Arc<RelationSchema> {
+        &self.schema
+    }
+
+    fn scan(
+        &self,
+        context: &ExecContext,
+        access: &AccessPath,
+        columns: &[usize],
+    ) -> Result<Box<dyn RowScan>> {
+        self.open(&context.snapshot, access, columns)
+    }
+
+    fn count(&self, _context: &ExecContext) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
+    fn estimate(&self) -> u64 {
+        self.estimates.get(Count::Events)
+    }
+
+    fn has_past(&self) -> bool {
+        true
+    }
+}
+
+impl HistoryRelation {
+    /// Opens a scan of the history in `snapshot`.
+    pub(super) fn open(
+        &self,
+        snapshot: &Snapshot,
+        access: &AccessPath,
+        columns: &[usize],
+    ) -> Result<Box<dyn RowScan>> {
+        let (table, part) = self.table();
+        let (subjects, direction) = match access {
+            AccessPath::Full => (Some(Range::prefix(Key::table(table))), Direction::Forward),
+            AccessPath::Index { prefix, lower, upper, backward, .. } => {
+                let direction = if *backward { Direction::Backward } else { Direction::Forward };
+                (range(Key::table(table), &[part], prefix, lower, upper)?, direction)
+            }
+        };
+        Ok(Box::new(HistoryScan {
+            snapshot: snapshot.clone(),
+            // `rotation_history` has an extra `leg_id` after its key, so map its columns to the common numbering.
+            columns: columns
+                .iter()
+                .map(|column| match (self.kind, *column) {
+                    (Kind::Rotation, 1) => LEG,
+                    (Kind::Rotation, column @ 2..) => column - 1,
+                    (_, column) => column,
+                })
+                .collect(),
+            subjects,
+            direction,
+            left: None,
+            rows_max: ROWS_MIN,
+            events: Vec::new().into_iter(),
+            walk: None,
+            facts: VecDeque::new(),
+        }))
+    }
+}
+
+/// The internal column number of `rotation_history.leg_id`.
+const LEG: usize = usize::MAX;
+
+/// The state of a subject at one point in its history.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum SubjectState {
+    Leg(Option<RotationId>, Box<Leg>),
+    Rotation(NamedRotation),
+    Airplane(AirplaneWithRotations),
+    Airport(AirportRow),
+}
+
+/// A history row: an event, with the state of its subject before and after it.
+pub(super) struct Fact {
+    pub(super) subject: Subject,
+    pub(super) record: Record,
+    pub(super) leg: Option<LegId>,
+    pub(super) before: Option<SubjectState>,
+    pub(super) after: Option<SubjectState>,
+}
+
+/// A scan that returns the history of one subject after another.
+struct HistoryScan {
+    snapshot: Snapshot,
+    columns: Vec<usize>,
+    // The key range of the remaining subjects, or `None` after the last.
+    subjects: Option<Range>,
+    direction: Direction,
+    // The unread key range of the current subject's history.
+    left: Option<Range>,
+    // The number of events to load in the next read.
+    rows_max: usize,
+    events: std::vec::IntoIter<(Subject, Record)>,
+    walk: Option<Walk>,
+    facts: VecDeque<Fact>,
+}
+
+impl RowScan for HistoryScan {
+    fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
+        let mut left = rows_max.max(1);
+        loop {
+            while let Some(fact) = self.facts.pop_front() {
+                for column in &self.columns {
+                    out.push(fact.value(*column)?);
+                }
+                left -= 1;
+                if left == 0 {
+                    return Ok(true);
+                }
+            }
+            if !self.advance()? {
+                return Ok(false);
+            }
+        }
+    }
+}
+
+impl HistoryScan {
+    /// Processes the next event. Returns `false` at the end of the scan.
+    fn advance(&mut self) -> rows::Result<bool> {
+        if self.events.as_slice().is_empty() {
+            self.read()?;
+        }
+        let Some((subject, record)) = self.events.next() else {
+            let last = self.walk.take();
+            return Ok(last.map(|mut last| last.end(&mut self.facts)).is_some());
+        };
+        let walk = self.walk.get_or_insert_with(|| Walk::of(subject));
+        if walk.subject != subject {
+            walk.end(&mut self.facts);
+            *walk = Walk::of(subject);
+        }
+        walk.follow(record, &mut self.facts);
+        Ok(true)
+    }
+
+    /// Loads the next events. Reads start small and grow, in case the query needs only a few rows.
+    fn read(&mut self) -> rows::Result<()> {
+        let Some(feed) = self.snapshot.feed().cloned() else { return Ok(()) };
+        let mut rows: Vec<Row> = Vec::new();
+        while rows.len() < self.rows_max {
+            if self.left.is_none() {
+                self.left = self.next_subject()?;
+            }
+            let Some(left) = &mut self.left else { break };
+            let room = self.rows_max - rows.len();
+            rows.extend(self.snapshot.chunk(left, room, Row::decode)?);
+            if left.is_empty() {
+                self.left = None;
+            }
+        }
+        self.rows_max = (self.rows_max * 8).min(ROWS_MAX);
+        let records = records(&*feed, &rows)?.into_iter();
+        let events: Vec<_> = records.map(|(row, record)| (rows[row].subject, record)).collect();
+        self.events = events.into_iter();
+        Ok(())
+    }
+
+    /// Advances to the next subject and returns the key range of its history.
+    fn next_subject(&mut self) -> rows::Result<Option<Range>> {
+        let Some(mut range) = self.subjects.take() else { return Ok(None) };
+        let found = self.snapshot.first(&range, self.direction, |key, _| {
+            let width = 1 + Subject::width(key[0]);
+            Ok((Subject::read(&mut Fields(key))?, Key::from(&key[..width])))
+        })?;
+        let Some((subject, key)) = found else { return Ok(None) };
+        match self.direction {
+            Direction::Forward => match key.successor() {
+                Some(next) => range.from = next,
+                None => range.to = Some(range.from.clone()),
+            },
+            Direction::Backward => range.to = Some(key),
+        }
+        self.subjects = (!range.is_empty()).then_some(range);
+        let until = self.snapshot.as_of().unwrap_or(Timestamp(u64::MAX));
+        Ok(Some(state::until(subject, until)))
+    }
+}
+
+/// Returns the state that a history row shows for a subject, or `None` if the subject does not exist at that point.
+/// During a move, two aggregates may both hold a leg, and the one that received it last is shown.
+pub(super) fn shown(then: &HistoricalState) -> Option<SubjectState> {
+    match then {
+        HistoricalState::Leg(claims) => state::newest(claims)
+            .map(|(owner, _, leg)| SubjectState::Leg(owner.rotation(), Box::new(leg))),
+        HistoricalState::Rotation(rotation) => rotation.clone().map(SubjectState::Rotation),
+        HistoricalState::Airplane(_, row) => row.clone().map(SubjectState::Airplane),
+        HistoricalState::Airport(row) => row.map(SubjectState::Airport),
+        // Filings have no history relation.
+        HistoricalState::Filing(_) => None,
+    }
+}
+
+impl Fact {
+    fn value(&self, column: usize) -> rows::Result<Datum> {
+        let metadata = &self.record.metadata;
+        Ok(match column {
+            0 => match self.subject {
+                Subject::Leg(LegId(id)) | Subject::Rotation(RotationId(id)) => Datum::Uuid(id),
+                Subject::Airplane(registration) => Datum::text(registration.as_str()),
+                Subject::Airport(code) => Datum::text(code.as_str()),
+                Subject::Filing(_) => Datum::Null,
+            },
+            1 => Datum::Int8(self.record.version.to_i64()),
+            2 => Datum::TimestampTz(self.record.timestamp.microseconds()),
+            3 => Datum::text(&metadata.user),
+            4 => Datum::text(&metadata.application),
+            5 => metadata.transaction.map_or(Datum::Null, Datum::Uuid),
+            6 => metadata.correlation.as_ref().map_or(Datum::Null, Datum::text),
+            7 => Datum::text(event_name(self.record.event_type).unwrap_or("unknown")),
+            8 => jsonb(self.before.as_ref())?,
+            9 => jsonb(self.after.as_ref())?,
+            10 => self.change()?,
+            LEG => self.leg.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
+            _ => return Err(no_column(column)),
+        })
+    }
+
+    /// Computes the `change` column: the old and new value of each field that differs. It is null if the subject was
+    /// created or removed.
+    fn change(&self) -> rows::Result<Datum> {
+        let (Some(before), Some(after)) = (&self.before, &self.after) else {
+            return Ok(Datum::Null);
+        };
+        let (before, mut after) = (before.fields()?, after.fields()?);
+        // A field without a value may be omitted, so treat it as null.
+        let left_out = |(key, _): &&(String, Jsonb)| after.iter().all(|(it, _)| it != key);
+        let gone: Vec<_> = before.iter().filter(left_out).cloned().collect();
+        after.extend(gone.into_iter().map(|(key, _)| (key, Jsonb::Null)));
+        let mut differing = Vec::new();
+        for (key, is) in after {
+            let was = before.iter().find(|(it, _)| *it == key).map(|(_, was)| was.clone());
+            let was = was.unwrap_or(Jsonb::Null);
+            if was != is {
+                let fields = vec![("from".to_owned(), was), ("to".to_owned(), is)];
+                differing.push((key, json::object(fields)));
+            }
+        }
+        Ok(Datum::Jsonb(Arc::new(json::object(differing))))
+    }
+}
+
+/// Converts a leg to the `jsonb` form of the `before` and `after` columns.
+pub(super) fn leg_jsonb(rotation: Option<RotationId>, leg: &Leg) -> rows::Result<Datum> {
+    jsonb(Some(&SubjectState::Leg(rotation, Box::new(*leg))))
+}
+
+fn jsonb(state: Option<&SubjectState>) -> rows::Result<Datum> {
+    let Some(state) = state else { return Ok(Datum::Null) };
+    Ok(Datum::Jsonb(Arc::new(json::object(state.fields()?))))
+}
+
+impl SubjectState {
+    /// Returns the JSON fields of the state: the payload of the event that would create it, plus its rotations or time
+    /// zone.
+    pub(super) fn fields(&self) -> rows::Result<Vec<(String, Jsonb)>> {
+        let rotation_of = |rotation: &Option<RotationId>| {
+            ("rotation_id", rotation.map_or(Jsonb::Null, |id| Jsonb::String(id.to_string())))
+        };
+        let (event, beside) = match self {
+            Self::Leg(rotation, leg) => (Event::LegAdded(leg.clone()), Some(rotation_of(rotation))),
+            Self::Rotation(rotation) => {
+                (Event::RotationCreated { name: rotation.name.clone() }, None)
+            }
+            Self::Airplane(AirplaneWithRotations { row, rotations }) => {
+                let AirplaneRow { aircraft_type, minimum_ground_time, .. } = *row;
+                let event = Event::AirplaneRegistered { aircraft_type, minimum_ground_time };
+                // Show the airplane's oldest assignment as `rotation_id`, so that assigning another rotation does not
+                // change that field.
+                (event, Some(rotation_of(&rotations.first().copied())))
+            }
+            Self::Airport(AirportRow { minimum_ground_time, time_zone, .. }) => {
+                let event = Event::AirportRegistered { minimum_ground_time: *minimum_ground_time };
+                // Omitted if unset, to keep the output for airports without a time zone unchanged.
+                let time_zone = time_zone.map(|it| Jsonb::String(it.to_string()));
+                (event, time_zone.map(|it| ("time_zone", it)))
+            }
+        };
+        let mut text = String::new();
+        payload_json(&event, &mut text);
+        let value = json::read_stored(&text)
+            .map_err(|error| corrupted(&format!("event payload is not valid JSON: {error}")))?;
+        let Jsonb::Object(map) = value else {
+            return Err(corrupted("event payload is not a JSON object"));
+        };
+        let mut fields: Vec<(String, Jsonb)> = map.into_iter().collect();
+        fields.extend(beside.map(|(name, value)| (name.to_owned(), value)));
+        if let Self::Airplane(AirplaneWithRotations { rotations, .. }) = self
+            && rotations.len() > 1
+        {
+            let ids = rotations.iter().map(|id| Jsonb::String(id.to_string())).collect();
+            fields.push(("rotations".to_owned(), Jsonb::Array(ids)));
+        }
+        // The revision only counts changes, so it is not reported as one.
+        fields.retain(|(key, _)| key != "revision");
+        Ok(fields)
+    }
+}

@@ -1,0 +1,81 @@
+//! Tests of the history relations.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use proptest::prelude::*;
+use rotabase_engine::schedule::LegId;
+use rotabase_model::{actions, leg_id};
+use rotabase_projection::count::Estimates;
+use rotabase_projection::snapshot::Snapshot;
+use rotabase_values::Datum;
+
+use super::history::{HistoryRelation, Kind};
+use crate::relation::{AccessPath, Bound};
+
+const ID: usize = 0;
+const EVENT_TYPE: usize = 7;
+const BEFORE: usize = 8;
+const AFTER: usize = 9;
+
+fn rows(kind: Kind, snapshot: &Snapshot, access: &AccessPath, at_once: usize) -> Vec<[Datum; 4]> {
+    let relation = HistoryRelation::of(kind, &Arc::new(Estimates::default()));
+    let mut scan = relation.open(snapshot, access, &[ID, EVENT_TYPE, BEFORE, AFTER]).unwrap();
+    let mut values = Vec::new();
+    while scan.next(at_once, &mut values).unwrap() {}
+    values.chunks(4).map(|row| row.to_vec().try_into().unwrap()).collect()
+}
+
+fn text(value: &Datum) -> String {
+    format!("{value:?}")
+}
+
+fn one_subject(id: Datum, backward: bool) -> AccessPath {
+    let prefix = vec![id];
+    AccessPath::Index { index: 0, prefix, lower: Bound::Open, upper: Bound::Open, backward }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+
+    #[test]
+    fn before_state_equals_previous_after_state(
+        actions in actions(20..120),
+        at_once in 1usize..8,
+    ) {
+        let (_directory, _feed, snapshot) = super::tests::snapshot(&actions, 100);
+        for kind in [Kind::Leg, Kind::Airplane, Kind::Airport] {
+            let all = rows(kind, &snapshot, &AccessPath::Full, at_once);
+            let mut last: BTreeMap<String, &Datum> = BTreeMap::new();
+            for [id, _, before, after] in &all {
+                let was = last.insert(text(id), after).unwrap_or(&Datum::Null);
+                prop_assert_eq!(text(before), text(was));
+                prop_assert!(!(before.is_null() && after.is_null()), "both before and after are null");
+            }
+            let mut again = Vec::new();
+            let everything = |backward| AccessPath::Index {
+                index: 0,
+                prefix: Vec::new(),
+                lower: Bound::Open,
+                upper: Bound::Open,
+                backward,
+            };
+            for id in last.keys() {
+                let own: Vec<String> =
+                    all.iter().filter(|row| text(&row[0]) == *id).map(|row| format!("{row:?}")).collect();
+                let id = &all.iter().find(|row| text(&row[0]) == *id).unwrap()[0];
+                let found = rows(kind, &snapshot, &one_subject(id.clone(), false), at_once);
+                prop_assert_eq!(found.iter().map(|row| format!("{row:?}")).collect::<Vec<_>>(), own);
+                again.extend(found);
+            }
+            prop_assert_eq!(again.len(), all.len());
+            prop_assert_eq!(rows(kind, &snapshot, &everything(true), at_once).len(), all.len());
+        }
+        for number in 0..8 {
+            let LegId(id) = leg_id(number);
+            let history = rows(Kind::Leg, &snapshot, &one_subject(Datum::Uuid(id), true), at_once);
+            let is = history.last().is_some_and(|row| !row[3].is_null());
+            prop_assert_eq!(is, snapshot.leg(leg_id(number)).unwrap().is_some());
+        }
+    }
+}

@@ -1,0 +1,457 @@
+//! The `legs` table: its columns, its storage layout, and the commands that modify it.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{
+    AggregateId, BlockTime, Command, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg,
+    LegId, LegLabel, RotationId, ServiceType, Suffix, UtcTime,
+};
+use rotabase_projection::column::ColumnKind;
+use rotabase_projection::count::Count;
+use rotabase_projection::fold::designators::Sharing;
+use rotabase_projection::key::{DESIGNATOR_BYTES, Key, table};
+use rotabase_projection::row::{Fields, leg};
+use rotabase_projection::rows::{self, Direction, Range, ReadRows};
+use rotabase_values::Datum;
+use rotabase_values::PgType::{Date, Int4, Int8, Text, TimestampTz, Uuid};
+use rotabase_values::error::{Result, SqlError, SqlState};
+
+use super::column::{
+    Column, defaulted, kinds, nullable, optional_text, place, required, shown, value_of,
+};
+use super::command::{CommandRequest, CommandRequests, RowChange, request};
+use super::given::{GivenRow, InsertRow, NewId, given};
+use super::stored::range::KeyPart;
+use super::stored::{Layout, Table, Versions, id_at_end};
+use crate::relation::{ForeignKey, Index, RelationSchema};
+
+/// Extracts a column's value from a leg and its rotation, which is `None` for an open leg.
+pub(super) type LegValue = fn(&Leg, Option<RotationId>) -> Datum;
+
+/// The default of the two UTC offset columns. It evaluates to 0, which applies at an airport without a time zone. It is
+/// an expression, because ORMs such as Prisma send a constant default themselves, which would override the time zone.
+/// It must also be valid in a dump for PostgreSQL.
+const UTC_OFFSET_DEFAULT: &str = "COALESCE(NULL::integer, 0)";
+
+pub(super) static COLUMNS: [Column<LegValue>; 19] = [
+    Column {
+        definition: defaulted("id", Uuid, super::NEW_ID, "").once(super::IDENTITY).kept(ColumnKind::Uuid),
+        stored: |key, _, _| Ok(Datum::Uuid(Fields(&key[1..]).uuid()?)),
+        value: |leg, _| Datum::Uuid(leg.id.0),
+    },
+    Column {
+        definition: nullable("rotation_id", Uuid, "Rotation that the leg belongs to. Null for an open leg.").kept(ColumnKind::Uuid),
+        stored: |_, value, _| {
+            let rotation = Fields::at(value, leg::OWNER).owner()?.rotation();
+            Ok(rotation.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)))
+        },
+        value: |_, rotation| rotation.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)),
+    },
+    Column {
+        definition: required("carrier", Text, "IATA code of the airline.").kept(ColumnKind::Code),
+        stored: |_, value, _| code(value, leg::CARRIER, 3),
+        value: |leg, _| Datum::text(leg.carrier().as_str()),
+    },
+    Column {
+        definition: required("flight_number", Int4, "Flight number, from 1 to 9999.").kept(ColumnKind::Int4),
+        stored: |_, value, _| int4(value, leg::FLIGHT_NUMBER),
+        value: |leg, _| Datum::Int4(i32::from(leg.flight_number().get())),
+    },
+    Column {
+        definition: defaulted("suffix", Text, "''::text", "Operational suffix; empty if there is none.").kept(ColumnKind::Code),
+        stored: |_, value, _| code(value, leg::SUFFIX, 1),
+        value: |leg, _| Datum::text(leg.suffix().to_string()),
+    },
+    Column {
+        definition: required("day_of_origin", Date, "Local date on which the first leg of the flight departs.").kept(ColumnKind::Date),
+        stored: |_, value, _| Ok(Datum::Date(Fields::at(value, leg::DAY_OF_ORIGIN).int4()?)),
+        value: |leg, _| Datum::Date(leg.designator.day_of_origin.0),
+    },
+    Column {
+        definition: required("departure_airport", Text, "IATA code of the departure airport. Part of the flight designator.").kept(ColumnKind::Code),
+        stored: |_, value, _| code(value, leg::DEPARTURE_AIRPORT, 3),
+        value: |leg, _| Datum::text(leg.designator.departure_airport.as_str()),
+    },
+    Column {
+        definition: required("arrival_airport", Text, "IATA code of the arrival airport.").kept(ColumnKind::Code),
+        stored: |_, value, _| code(value, leg::ARRIVAL_AIRPORT, 3),
+        value: |leg, _| Datum::text(leg.arrival_airport.as_str()),
+    },
+    Column {
+        definition: required("departure_time", TimestampTz, "").kept(ColumnKind::TimestampTz),
+        stored: |_, value, _| Ok(Datum::TimestampTz(Fields::at(value, leg::DEPARTURE).int8()?)),
+        value: |leg, _| Datum::TimestampTz(leg.block.departure().0),
+    },
+    Column {
+        definition: required("arrival_time", TimestampTz, "").kept(ColumnKind::TimestampTz),
+        stored: |_, value, _| Ok(Datum::TimestampTz(Fields::at(value, leg::ARRIVAL).int8()?)),
+        value: |leg, _| Datum::TimestampTz(leg.block.arrival().0),
+    },
+    Column {
+        definition: defaulted("departure_utc_offset", Int4, UTC_OFFSET_DEFAULT, "Minutes that local time is ahead of UTC at departure.").kept(ColumnKind::Int4),
+        stored: |_, value, _| int4(value, leg::DEPARTURE_OFFSET),
+        value: |leg, _| Datum::Int4(leg.departure_utc_offset_minutes),
+    },
+    Column {
+        definition: defaulted("arrival_utc_offset", Int4, UTC_OFFSET_DEFAULT, "Minutes that local time is ahead of UTC at arrival.").kept(ColumnKind::Int4),
+        stored: |_, value, _| int4(value, leg::ARRIVAL_OFFSET),
+        value: |leg, _| Datum::Int4(leg.arrival_utc_offset_minutes),
+    },
+    Column {
+        definition: defaulted("leg_sequence", Int4, "1", "Position of the leg in its flight, starting at 1.").kept(ColumnKind::Int4),
+        stored: |_, value, _| int4(value, leg::SEQUENCE),
+        value: |leg, _| Datum::Int4(leg.leg_sequence),
+    },
+    Column {
+        definition: defaulted("itinerary_variation", Int4, "1", "SSIM itinerary variation, starting at 1.").kept(ColumnKind::Int4),
+        stored: |_, value, _| int4(value, leg::VARIATION),
+        value: |leg, _| Datum::Int4(leg.itinerary_variation),
+    },
+    Column {
+        definition: defaulted("service_type", Text, "'J'::text", "IATA service type.").kept(ColumnKind::Code),
+        stored: |_, value, _| code(value, leg::SERVICE_TYPE, 1),
+        value: |leg, _| Datum::text(leg.service_type.as_str()),
+    },
+    Column {
+        definition: nullable("aircraft_type", Text, super::AIRCRAFT_TYPE).kept(ColumnKind::Code),
+        stored: |_, value, _| Ok(optional_text(Fields::at(value, leg::AIRCRAFT_TYPE).code_text(4)?)),
+        value: |leg, _| leg.aircraft_type.map_or(Datum::Null, |code| Datum::text(code.as_str())),
+    },
+    Column {
+        definition: required("version", Int8, "Version of the leg's rotation or, for an open leg, of its flight.").maintained().kept(ColumnKind::Int8),
+        stored: |_, value, versions| versions.of(Fields::at(value, leg::OWNER).owner()?.aggregate()),
+        value: |_, _| Datum::Null,
+    },
+    Column {
+        definition: nullable("operating_carrier", Text, "Airline that operates the leg, if it differs from the carrier. Such a leg needs no rotation.").kept(ColumnKind::Code),
+        stored: |_, value, _| Ok(optional_text(Fields::at(value, leg::OPERATING_CARRIER).code_text(3)?)),
+        value: |leg, _| leg.operating_carrier.map_or(Datum::Null, |code| Datum::text(code.as_str())),
+    },
+    Column {
+        definition: defaulted("revision", Int8, "1", super::REVISION).kept(ColumnKind::Int8),
+        stored: |_, value, _| Ok(Datum::Int8(Fields::at(value, leg::REVISION).int8()?)),
+        value: |leg, _| Datum::Int8(leg.revision),
+    },
+];
+
+/// The position of the `id` column.
+pub const ID: usize = place(&COLUMNS, "id");
+pub(super) const ROTATION_ID: usize = place(&COLUMNS, "rotation_id");
+/// The position of the `carrier` column.
+pub const CARRIER: usize = place(&COLUMNS, "carrier");
+/// The position of `flight_number`.
+pub const FLIGHT_NUMBER: usize = place(&COLUMNS, "flight_number");
+/// The position of `suffix`.
+pub const SUFFIX: usize = place(&COLUMNS, "suffix");
+const DAY_OF_ORIGIN: usize = place(&COLUMNS, "day_of_origin");
+pub(super) const DEPARTURE_AIRPORT: usize = place(&COLUMNS, "departure_airport");
+pub(super) const ARRIVAL_AIRPORT: usize = place(&COLUMNS, "arrival_airport");
+pub(super) const DEPARTURE_TIME: usize = place(&COLUMNS, "departure_time");
+pub(super) const ARRIVAL_TIME: usize = place(&COLUMNS, "arrival_time");
+pub(super) const DEPARTURE_UTC_OFFSET: usize = place(&COLUMNS, "departure_utc_offset");
+pub(super) const ARRIVAL_UTC_OFFSET: usize = place(&COLUMNS, "arrival_utc_offset");
+const LEG_SEQUENCE: usize = place(&COLUMNS, "leg_sequence");
+const ITINERARY_VARIATION: usize = place(&COLUMNS, "itinerary_variation");
+const SERVICE_TYPE: usize = place(&COLUMNS, "service_type");
+const AIRCRAFT_TYPE: usize = place(&COLUMNS, "aircraft_type");
+/// The position of the `version` column.
+pub const VERSION: usize = place(&COLUMNS, "version");
+/// The position of the `operating_carrier` column.
+pub const OPERATING_CARRIER: usize = place(&COLUMNS, "operating_carrier");
+
+pub(super) const REVISION: usize = place(&COLUMNS, "revision");
+
+fn code(value: &[u8], place: usize, width: usize) -> rows::Result<Datum> {
+    Ok(Datum::text(Fields::at(value, place).code_text(width)?))
+}
+
+fn int4(value: &[u8], place: usize) -> rows::Result<Datum> {
+    Ok(Datum::Int4(Fields::at(value, place).int4()?))
+}
+
+#[derive(Debug)]
+pub(super) struct Legs;
+
+impl Table for Legs {
+    const COUNT: Count = Count::Legs;
+
+    const COLUMNS: &'static [ColumnKind] = &kinds(&COLUMNS);
+
+    /// The version is not cached, because it changes with the other legs of the aggregate.
+    const VERSION: Option<usize> = Some(VERSION);
+
+    /// The legs of a rotation cannot overlap, and each has a positive block time.
+    const UNIQUE: Option<&'static [usize]> = Some(&[ROTATION_ID, DEPARTURE_TIME]);
+
+    fn schema() -> Arc<RelationSchema> {
+        const FLIGHT_DESIGNATOR: [usize; 5] =
+            [CARRIER, FLIGHT_NUMBER, SUFFIX, DEPARTURE_AIRPORT, DAY_OF_ORIGIN];
+        Arc::new(RelationSchema {
+            indexes: vec![
+                Index::primary(16411, "legs_pkey", &[ID]),
+                Index::plain(
+                    16412,
+                    "legs_rotation_id_departure_time_idx",
+                    &[ROTATION_ID, DEPARTURE_TIME],
+                ),
+                Index::plain(
+                    16413,
+                    "legs_carrier_flight_number_suffix_departure_airport_day_of__idx",
+                    &FLIGHT_DESIGNATOR,
+                )
+                .sharing_first(),
+                Index::plain(
+                    16414,
+                    "legs_departure_airport_departure_time_idx",
+                    &[DEPARTURE_AIRPORT, DEPARTURE_TIME],
+                )
+                .sharing_first(),
+            ],
+            foreign_keys: vec![ForeignKey::to_rotation(
+                16415,
+                "legs_rotation_id_fkey",
+                ROTATION_ID,
+            )],
+            comment: "Legs: dated movements from one airport to another. A leg without a rotation is open.",
+            ..RelationSchema::table(16410, "legs", shown(&COLUMNS))
+        })
+    }
+
+    fn indexes() -> &'static [Layout] {
+        use KeyPart::{Code, Int4, Time, Uuid};
+        &[
+            Layout { table: table::LEGS, parts: &[Uuid], rows: None },
+            Layout {
+                table: table::ROTATION_LEGS,
+                parts: &[Uuid, Time, Uuid],
+                rows: Some(leg_at_end),
+            },
+            Layout {
+                table: table::DESIGNATORS,
+                parts: &[Code(3), Int4, Code(1), Code(3), Int4],
+                rows: Some(legs_of_designator),
+            },
+            Layout {
+                table: table::DEPARTURES,
+                parts: &[Code(3), Time, Uuid],
+                rows: Some(leg_at_end),
+            },
+        ]
+    }
+
+    fn value(
+        column: usize,
+        key: &[u8],
+        value: &[u8],
+        versions: &mut Versions,
+    ) -> rows::Result<Datum> {
+        value_of(&COLUMNS, column, key, value, versions)
+    }
+}
+
+/// Resolves an index entry whose key ends with a leg id.
+fn leg_at_end(_: &mut Versions, key: &[u8], _: &[u8], keys: &mut Vec<Key>) -> rows::Result<()> {
+    keys.push(Key::table(table::LEGS).bytes(id_at_end(key)?));
+    Ok(())
+}
+
+/// Resolves an entry of the designator index to all legs that share the designator.
+fn legs_of_designator(
+    versions: &mut Versions,
+    key: &[u8],
+    value: &[u8],
+    keys: &mut Vec<Key>,
+) -> rows::Result<()> {
+    match Sharing::decode(value)? {
+        Sharing::One(leg) => keys.push(Key::leg(leg)),
+        Sharing::Many(_) => {
+            let designator = &key[1..=DESIGNATOR_BYTES];
+            let members = Range::prefix(Key::table(table::DESIGNATOR).bytes(designator));
+            versions.snapshot.visit(&members, Direction::Forward, &mut |member, _| {
+                let leg = Fields::at(member, 1 + DESIGNATOR_BYTES).uuid()?;
+                keys.push(Key::leg(LegId(leg)));
+                Ok(ControlFlow::Continue(()))
+            })?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn insert(row: &InsertRow, is_looked_at: bool, new_id: NewId<'_>) -> Result<RowChange> {
+    let row = given_row(row);
+    let leg = leg_of(&row, LegId(row.key(ID, new_id)?))?;
+    let rotation = row.uuid(ROTATION_ID)?.map(RotationId);
+    Ok(RowChange {
+        requests: CommandRequests::from_iter([add_leg(&leg, rotation)]),
+        versioned_by: 0,
+        row: if is_looked_at { leg_row(&leg, rotation) } else { Vec::new() },
+    })
+}
+
+pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
+    let (before, rotation_before) = read_leg(old)?;
+    let (leg, rotation) = read_leg(new)?;
+    let is_changed = leg != before || rotation != rotation_before;
+    let shown = Leg { revision: before.revision.wrapping_add(i64::from(is_changed)), ..leg };
+    let requests = change_leg(&before, rotation_before, &leg, rotation);
+    Ok(RowChange { versioned_by: requests.len() - 1, requests, row: leg_row(&shown, rotation) })
+}
+
+pub(super) fn delete(old: &[Datum]) -> Result<RowChange> {
+    let (leg, rotation) = read_leg(old)?;
+    let requests = CommandRequests::from_iter([remove_leg(&leg, rotation)]);
+    Ok(RowChange { requests, versioned_by: 0, row: old.to_vec() })
+}
+
+/// Returns the commands that change the leg `before` in rotation `from` into `leg` in rotation `to`. They are refused
+/// if the leg no longer equals `before`.
+pub fn change_leg(
+    before: &Leg,
+    from: Option<RotationId>,
+    leg: &Leg,
+    to: Option<RotationId>,
+) -> CommandRequests {
+    let stays = match to {
+        Some(_) => to == from,
+        None => from.is_none() && leg.flight() == before.flight(),
+    };
+    if !stays {
+        return CommandRequests::from_iter(move_leg(before, from, leg, to));
+    }
+    let (flight, leg, expected) = (leg.flight(), Box::new(*leg), Some(Box::new(*before)));
+    CommandRequests::from_iter([match to {
+        Some(rotation) => {
+            request(AggregateId::Rotation(rotation), Command::RescheduleLeg { leg, expected })
+        }
+        None => request(flight, Command::RescheduleOpenLeg { leg, expected }),
+    }])
+}
+
+/// Returns the commands that move a leg: one removes `before` from `from`, and the other adds `leg` to `to` with the
+/// next revision.
+pub fn move_leg(
+    before: &Leg,
+    from: Option<RotationId>,
+    leg: &Leg,
+    to: Option<RotationId>,
+) -> [CommandRequest; 2] {
+    let leg = Leg { revision: before.next_revision(), ..*leg };
+    [remove_leg(before, from), add_leg(&leg, to)]
+}
+
+/// Returns the command that adds a leg to a rotation or, without one, to the open legs of its flight.
+pub fn add_leg(leg: &Leg, rotation: Option<RotationId>) -> CommandRequest {
+    match rotation {
+        Some(rotation) => request(AggregateId::Rotation(rotation), Command::AddLeg(Box::new(*leg))),
+        None => request(leg.flight(), Command::ScheduleOpenLeg(Box::new(*leg))),
+    }
+}
+
+/// Returns the command that removes a leg from its rotation or flight, provided that it still equals `leg`.
+pub fn remove_leg(leg: &Leg, rotation: Option<RotationId>) -> CommandRequest {
+    let (id, expected) = (leg.id, Some(Box::new(*leg)));
+    match rotation {
+        Some(rotation) => {
+            request(AggregateId::Rotation(rotation), Command::RemoveLeg { id, expected })
+        }
+        None => request(leg.flight(), Command::CancelOpenLeg { id, expected }),
+    }
+}
+
+/// Converts a leg to a row of `legs` with a null `version`.
+pub fn leg_row(leg: &Leg, rotation: Option<RotationId>) -> Vec<Datum> {
+    COLUMNS.iter().map(|column| (column.value)(leg, rotation)).collect()
+}
+
+/// Parses a row of `legs` into a leg and its rotation.
+pub fn read_leg(row: &[Datum]) -> Result<(Leg, Option<RotationId>)> {
+    let row = given(row);
+    let row = given_row(&row);
+    let leg = leg_of(&row, LegId(row.required_uuid(ID)?))?;
+    Ok((leg, row.uuid(ROTATION_ID)?.map(RotationId)))
+}
+
+fn given_row(row: &InsertRow) -> GivenRow<'_> {
+    GivenRow { table: "legs", column: |place| &COLUMNS[place].definition, row }
+}
+
+fn leg_of(row: &GivenRow<'_>, id: LegId) -> Result<Leg> {
+    let flight = flight(row)?;
+    let designator = FlightDesignator {
+        flight,
+        departure_airport: row.parse(DEPARTURE_AIRPORT)?,
+        day_of_origin: day_of_origin(row)?,
+    };
+    let arrival_airport = row.parse(ARRIVAL_AIRPORT)?;
+    let (departure, arrival) = (time(row, DEPARTURE_TIME)?, time(row, ARRIVAL_TIME)?);
+    let block = BlockTime::new(departure, arrival).ok_or_else(|| {
+        let leg = LegLabel::new(designator, arrival_airport);
+        row.check("block_time", format!("leg {leg} must arrive after it departs"))
+    })?;
+    let service_type = match row.datum(SERVICE_TYPE) {
+        None => "J".parse().expect("a letter"),
+        Some(_) => row.parse::<ServiceType>(SERVICE_TYPE)?,
+    };
+    Ok(Leg {
+        id,
+        designator,
+        arrival_airport,
+        block,
+        departure_utc_offset_minutes: row.int4(DEPARTURE_UTC_OFFSET, 0)?,
+        arrival_utc_offset_minutes: row.int4(ARRIVAL_UTC_OFFSET, 0)?,
+        leg_sequence: row.int4(LEG_SEQUENCE, 1)?,
+        itinerary_variation: row.int4(ITINERARY_VARIATION, 1)?,
+        service_type,
+        aircraft_type: row.parse_optional(AIRCRAFT_TYPE)?,
+        // Store no operating carrier if it equals the leg's carrier. Files that have this field often fill it for a
+        // carrier's own legs too.
+        operating_carrier: row
+            .parse_optional(OPERATING_CARRIER)?
+            .filter(|it| *it != flight.carrier),
+        revision: row.int8(REVISION, 1)?,
+    })
+}
+
+fn flight(row: &GivenRow<'_>) -> Result<FlightId> {
+    let number = row.required(FLIGHT_NUMBER, |datum| match datum {
+        Datum::Int4(number) => Some(*number),
+        _ => None,
+    })?;
+    let number = FlightNumber::new(i64::from(number)).ok_or_else(|| {
+        row.check("flight_number", format!("flight number {number} is out of range"))
+            .with_detail("Flight numbers must be between 1 and 9999.")
+    })?;
+    let suffix = match row.datum(SUFFIX) {
+        None => Suffix::NONE,
+        Some(_) => row.parse(SUFFIX)?,
+    };
+    Ok(FlightId { carrier: row.parse(CARRIER)?, number, suffix })
+}
+
+fn time(row: &GivenRow<'_>, column: usize) -> Result<UtcTime> {
+    let time = row.required(column, |datum| match datum {
+        Datum::TimestampTz(time) => Some(*time),
+        _ => None,
+    })?;
+    if time == i64::MIN || time == i64::MAX {
+        return Err(infinite(row, column));
+    }
+    Ok(UtcTime(time))
+}
+
+fn day_of_origin(row: &GivenRow<'_>) -> Result<DayOfOrigin> {
+    let day = row.required(DAY_OF_ORIGIN, |datum| match datum {
+        Datum::Date(day) => Some(*day),
+        _ => None,
+    })?;
+    if day == i32::MIN || day == i32::MAX {
+        return Err(infinite(row, DAY_OF_ORIGIN));
+    }
+    Ok(DayOfOrigin(day))
+}
+
+fn infinite(row: &GivenRow<'_>, column: usize) -> SqlError {
+    let message = format!("column \"{}\" cannot be infinite", row.name(column));
+    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
+}

@@ -1,0 +1,87 @@
+//! The schedule tables of SQL. Each is a [`Relation`] over the projections or the event log. For writable tables, this
+//! module also translates inserted, updated and deleted rows into commands ([`command`]).
+//!
+//! An index omits rows that have a null in an indexed column. For example, open legs are not in the index by rotation,
+//! and unnamed rotations are not in the index by name.
+
+pub mod airplane_rotations;
+mod airplanes;
+mod airports;
+mod change_sample;
+mod changes;
+mod column;
+pub mod command;
+mod events;
+mod filed_legs;
+mod flight_cursor;
+mod functions;
+mod given;
+mod history;
+#[cfg(test)]
+mod history_tests;
+mod history_walk;
+pub mod legs;
+mod local_time;
+pub mod order;
+pub mod overruled_edits;
+pub mod references;
+pub mod rotations;
+mod schedule_violations;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod unregistered_airports;
+mod violations;
+
+use std::sync::Arc;
+
+pub use change_sample::{ChangedRow, sample_change};
+pub use column::interval;
+pub use command::{CommandRequest, RowChange, Target, delete, insert, update};
+pub(crate) use events::{event_row, heartbeat_row};
+pub use flight_cursor::FlightCursor;
+pub use functions::{FUNCTIONS, function_relation};
+pub use given::InsertRow;
+use history::{HistoryRelation, Kind};
+pub use local_time::{fill_in_offsets, follow_clocks, follow_clocks_of_leg, leaves_out_offsets};
+use rotabase_projection::Projections;
+use stored::TableRelation;
+
+use crate::relation::Relation;
+
+// Text shared by the column definitions of several tables.
+const IDENTITY: &str = "the row's primary key";
+const NEW_ID: &str = "gen_random_uuid()";
+const NO_TIME: &str = "'00:00:00'::interval";
+const AIRCRAFT_TYPE: &str = "IATA code of the aircraft type.";
+const REVISION: &str =
+    "Number of changes to the row's writable columns, for optimistic locking in ORMs.";
+const VERSION: &str =
+    "Number of events of the row's aggregate. Test it in WHERE for optimistic concurrency control.";
+
+/// Returns all schedule relations that SQL can query, backed by `projections`.
+pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
+    let (estimates, samples) = (projections.estimates(), projections.samples());
+    vec![
+        Arc::new(TableRelation::<airports::Airports>::of(estimates).sampled(samples)),
+        Arc::new(TableRelation::<airplanes::Airplanes>::of(estimates).sampled(samples)),
+        Arc::new(
+            TableRelation::<airplane_rotations::AirplaneRotations>::of(estimates).sampled(samples),
+        ),
+        Arc::new(TableRelation::<rotations::Rotations>::of(estimates).sampled(samples)),
+        Arc::new(TableRelation::<legs::Legs>::of(estimates).sampled(samples)),
+        Arc::new(events::EventsRelation::of(estimates)),
+        Arc::new(TableRelation::<violations::ContinuityViolations>::of(estimates)),
+        Arc::new(TableRelation::<violations::GroundTimeViolations>::of(estimates)),
+        Arc::new(TableRelation::<violations::DesignatorViolations>::of(estimates)),
+        Arc::new(schedule_violations::ScheduleViolationsRelation::of(estimates)),
+        Arc::new(filed_legs::FiledLegsRelation::of(estimates)),
+        Arc::new(HistoryRelation::of(Kind::Leg, estimates)),
+        Arc::new(HistoryRelation::of(Kind::Rotation, estimates)),
+        Arc::new(HistoryRelation::of(Kind::Airplane, estimates)),
+        Arc::new(HistoryRelation::of(Kind::Airport, estimates)),
+        Arc::new(unregistered_airports::UnregisteredAirportsRelation::of(estimates)),
+        Arc::new(changes::ChangesRelation::of("public", estimates)),
+        Arc::new(changes::ChangesRelation::of("rotabase", estimates)),
+    ]
+}

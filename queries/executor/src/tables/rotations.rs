@@ -1,0 +1,193 @@
+//! The `rotations` table: its columns, its storage layout, and the commands that modify it.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{AggregateId, Command, Leg, Registration, RotationId, UtcTime};
+use rotabase_projection::count::Count;
+use rotabase_projection::key::{Key, table};
+use rotabase_projection::row::{Fields, corrupted, rotation, rotation_name};
+use rotabase_projection::{RotationRow, rows};
+use rotabase_values::Datum;
+use rotabase_values::PgType::{Int8, Text, TimestampTz, Uuid};
+use rotabase_values::error::Result;
+
+use super::column::{Column, defaulted, nullable, place, required, shown, value_of};
+use super::command::{RowChange, one, request};
+use super::given::{GivenRow, InsertRow, NewId, given};
+use super::legs::move_leg;
+use super::stored::range::KeyPart;
+use super::stored::{Layout, Table, Versions, id_at_end};
+use crate::relation::{Index, RelationSchema};
+
+/// Extracts a column's value from a rotation.
+type Read = fn(&RotationRow) -> Datum;
+
+pub(super) static COLUMNS: [Column<Read>; 7] = [
+    Column {
+        definition: defaulted("id", Uuid, super::NEW_ID, "").once(super::IDENTITY),
+        stored: |key, _, _| Ok(Datum::Uuid(Fields(&key[1..]).uuid()?)),
+        value: |rotation| Datum::Uuid(rotation.id.0),
+    },
+    Column {
+        definition: nullable("name", Text, "Name of the rotation. It need not be unique."),
+        stored: |_, value, _| {
+            let name = rotation_name(Fields::at(value, rotation::NAME))?;
+            Ok(name.map_or(Datum::Null, Datum::text))
+        },
+        value: |rotation| rotation.name.as_deref().map_or(Datum::Null, Datum::text),
+    },
+    Column {
+        definition: defaulted(
+            "legs",
+            Int8,
+            "0",
+            "Number of legs in the rotation. Maintained automatically.",
+        )
+        .maintained(),
+        stored: |_, value, _| legs(Fields::at(value, rotation::LEGS).uint8()?),
+        value: |rotation| legs(rotation.legs).unwrap_or(Datum::Null),
+    },
+    Column {
+        definition: nullable(
+            "first_departure",
+            TimestampTz,
+            "Departure time of the first leg. Maintained automatically.",
+        )
+        .maintained(),
+        stored: |_, value, _| stored_time(value, rotation::FIRST_DEPARTURE),
+        value: |rotation| time(rotation.first_departure),
+    },
+    Column {
+        definition: nullable(
+            "last_arrival",
+            TimestampTz,
+            "Arrival time of the last leg. Maintained automatically.",
+        )
+        .maintained(),
+        stored: |_, value, _| stored_time(value, rotation::LAST_ARRIVAL),
+        value: |rotation| time(rotation.last_arrival),
+    },
+    Column {
+        definition: required("version", Int8, super::VERSION).maintained(),
+        stored: |key, _, versions| {
+            versions.of(AggregateId::Rotation(RotationId(Fields(&key[1..]).uuid()?)))
+        },
+        value: |_| Datum::Null,
+    },
+    Column {
+        definition: defaulted("revision", Int8, "1", super::REVISION),
+        stored: |_, value, _| Ok(Datum::Int8(Fields::at(value, rotation::REVISION).int8()?)),
+        value: |rotation| Datum::Int8(rotation.revision),
+    },
+];
+
+/// The position of the `id` column.
+pub const ID: usize = place(&COLUMNS, "id");
+const NAME: usize = place(&COLUMNS, "name");
+const REVISION: usize = place(&COLUMNS, "revision");
+pub(super) const VERSION: usize = place(&COLUMNS, "version");
+
+fn legs(count: u64) -> rows::Result<Datum> {
+    Ok(Datum::Int8(i64::try_from(count).map_err(|_| corrupted("too many legs"))?))
+}
+
+pub(super) fn time(time: Option<UtcTime>) -> Datum {
+    time.map_or(Datum::Null, |time| Datum::TimestampTz(time.0))
+}
+
+fn stored_time(value: &[u8], place: usize) -> rows::Result<Datum> {
+    Ok(time(Fields::at(value, place).optional(8, Fields::int8)?.map(UtcTime)))
+}
+
+#[derive(Debug)]
+pub(super) struct Rotations;
+
+impl Table for Rotations {
+    const COUNT: Count = Count::Rotations;
+
+    fn schema() -> Arc<RelationSchema> {
+        Arc::new(RelationSchema {
+            indexes: vec![
+                Index::primary(16401, "rotations_pkey", &[ID]),
+                Index::plain(16402, "rotations_name_idx", &[NAME]),
+            ],
+            comment: "Rotations: sequences of legs for one airplane to fly.",
+            ..RelationSchema::table(16400, "rotations", shown(&COLUMNS))
+        })
+    }
+
+    fn indexes() -> &'static [Layout] {
+        &[
+            Layout { table: table::ROTATIONS, parts: &[KeyPart::Uuid], rows: None },
+            Layout {
+                table: table::ROTATION_NAMES,
+                parts: &[KeyPart::Text, KeyPart::Uuid],
+                rows: Some(|_, key, _, keys| {
+                    keys.push(Key::table(table::ROTATIONS).bytes(id_at_end(key)?));
+                    Ok(())
+                }),
+            },
+        ]
+    }
+
+    fn value(
+        column: usize,
+        key: &[u8],
+        value: &[u8],
+        versions: &mut Versions,
+    ) -> rows::Result<Datum> {
+        value_of(&COLUMNS, column, key, value, versions)
+    }
+}
+
+fn given_row(row: &InsertRow) -> GivenRow<'_> {
+    GivenRow { table: "rotations", column: |place| &COLUMNS[place].definition, row }
+}
+
+pub(super) fn insert(row: &InsertRow, new_id: NewId<'_>) -> Result<RowChange> {
+    let row = given_row(row);
+    let rotation = RotationRow {
+        id: RotationId(row.key(ID, new_id)?),
+        name: row.text(NAME)?,
+        revision: row.int8(REVISION, 1)?,
+        legs: 0,
+        first_departure: None,
+        last_arrival: None,
+    };
+    let shown = COLUMNS.iter().map(|column| (column.value)(&rotation)).collect();
+    let command = Command::CreateRotation(rotation.name);
+    let requests = one(AggregateId::Rotation(rotation.id), command);
+    let mut change = RowChange { requests, versioned_by: 0, row: shown };
+    change.begin_with(rotation.revision);
+    Ok(change)
+}
+
+pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
+    let (old, given) = (given(old), given(new));
+    let (before, row) = (given_row(&old), given_row(&given));
+    let (name, revision) = (row.text(NAME)?, before.int8(REVISION, 1)?);
+    let is_renamed = name != before.text(NAME)?;
+    let is_changed = is_renamed || row.int8(REVISION, 1)? != revision;
+    let revision = revision.wrapping_add(i64::from(is_changed));
+    let is_only_revised = is_changed && !is_renamed;
+    let command =
+        if is_only_revised { Command::Revise(revision) } else { Command::RenameRotation(name) };
+    let requests = one(AggregateId::Rotation(RotationId(row.required_uuid(ID)?)), command);
+    let mut shown = new.to_vec();
+    shown[REVISION] = Datum::Int8(revision);
+    Ok(RowChange { requests, versioned_by: 0, row: shown })
+}
+
+/// Returns the commands that delete a rotation, after making its legs open and unassigning it from its airplanes.
+pub(super) fn delete(old: &[Datum], legs: &[Leg], airplanes: &[Registration]) -> Result<RowChange> {
+    let rotation = RotationId(given_row(&given(old)).required_uuid(ID)?);
+    let moved = legs.iter().flat_map(|leg| move_leg(leg, Some(rotation), leg, None));
+    let unassigned = airplanes.iter().map(|registration| {
+        let command = Command::UnassignRotation(Some(rotation));
+        request(AggregateId::Airplane(*registration), command)
+    });
+    let removed = request(AggregateId::Rotation(rotation), Command::RemoveRotation);
+    let requests: super::command::CommandRequests =
+        moved.chain(unassigned).chain([removed]).collect();
+    Ok(RowChange { versioned_by: requests.len() - 1, requests, row: old.to_vec() })
+}

@@ -1,0 +1,180 @@
+//! Delays a leg and propagates the delay to the legs that follow it.
+//!
+//! An airplane needs its minimum ground time before the next leg. Each following leg therefore departs when that time
+//! has passed, or as planned if that is later. Propagation stops at the first leg that keeps its planned time.
+
+use std::collections::BTreeMap;
+use std::collections::hash_map::Entry;
+
+use rotabase_engine::schedule::{
+    AggregateId, BlockTime, Command, Leg, LegId, Registration, RotationId, UtcTime,
+};
+use rotabase_executor::tables::{CommandRequest, follow_clocks_of_leg};
+use rotabase_projection::{LegRow, RotationLeg, Snapshot, TimeZones};
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rustc_hash::FxHashMap;
+
+/// The number of a rotation's legs that are read at a time. Most delays end within them.
+const LEGS_AT_ONCE: usize = 32;
+
+/// A request to shift a leg's departure.
+#[derive(Clone, Copy, Debug)]
+pub struct Delay {
+    /// The leg to delay.
+    pub leg: LegId,
+    /// The delay in microseconds. A negative delay moves the leg earlier and affects no other leg.
+    pub by: i64,
+}
+
+/// The legs that a delay moves: the delayed leg, then the following legs in departure order.
+#[derive(Clone, Debug)]
+pub struct Delayed {
+    legs: Vec<(LegRow, Leg)>,
+}
+
+impl Delayed {
+    /// Returns each moved leg before and after the delay.
+    pub fn legs(&self) -> impl Iterator<Item = (&Leg, &Leg)> {
+        self.legs.iter().map(|(before, after)| (&before.leg, after))
+    }
+
+    /// Returns the reschedule commands, last leg first, so that a delayed leg never overlaps a following leg that has
+    /// yet to move.
+    pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
+        self.legs.iter().rev().map(|(before, after)| {
+            let (leg, expected) = (Box::new(*after), Some(Box::new(before.leg)));
+            let (id, command) = match before.rotation() {
+                Some(rotation) => {
+                    (AggregateId::Rotation(rotation), Command::RescheduleLeg { leg, expected })
+                }
+                None => (before.leg.flight(), Command::RescheduleOpenLeg { leg, expected }),
+            };
+            CommandRequest { id, expected_version: None, command }
+        })
+    }
+}
+
+/// Computes the legs that a delay moves. Returns `None` if the leg does not exist.
+pub fn delay(snapshot: &Snapshot, delay: Delay) -> Result<Option<Delayed>> {
+    let Some(row) = snapshot.leg(delay.leg)? else { return Ok(None) };
+    let departure = row.leg.block.departure().0.checked_add(delay.by).ok_or_else(out_of_range)?;
+    let time_zones = snapshot.time_zones()?;
+    let (rotations, first_legs) = Default::default();
+    let mut push = Propagation { snapshot, time_zones, rotations, first_legs };
+    if delay.by <= 0 {
+        let leg = push.departing(&row.leg, departure)?;
+        return Ok(Some(Delayed { legs: vec![(row, leg)] }));
+    }
+    push.run(row.leg.id, departure).map(|legs| Some(Delayed { legs }))
+}
+
+fn out_of_range() -> SqlError {
+    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "timestamp out of range")
+}
+
+/// A leg's planned departure and id, which determine the processing order.
+type Planned = (UtcTime, LegId);
+
+/// The state of a delay's propagation.
+struct Propagation<'s> {
+    snapshot: &'s Snapshot,
+    time_zones: TimeZones,
+    /// A cache of the rotations that the delay has reached.
+    rotations: FxHashMap<RotationId, CachedRotation>,
+    /// A cache of the first legs of each airplane's rotations, in departure order.
+    first_legs: FxHashMap<Registration, Vec<RotationLeg>>,
+}
+
+/// Consecutive legs of a rotation in departure order, and its airplanes with their minimum ground times in microseconds.
+struct CachedRotation {
+    legs: Vec<RotationLeg>,
+    airplanes: Vec<(Registration, i64)>,
+}
+
+impl Propagation<'_> {
+    fn run(&mut self, first: LegId, departure: i64) -> Result<Vec<(LegRow, Leg)>> {
+        let mut moved = Vec::new();
+        // The legs to examine, each with its earliest allowed departure.
+        let mut waiting: BTreeMap<Planned, i64> = BTreeMap::new();
+        waiting.insert((UtcTime(i64::MIN), first), departure);
+        while let Some(((_, id), earliest)) = waiting.pop_first() {
+            let Some(row) = self.snapshot.leg(id)? else { continue };
+            if row.leg.block.departure().0 >= earliest {
+                continue;
+            }
+            let leg = self.departing(&row.leg, earliest)?;
+            if let Some(rotation) = row.rotation() {
+                for (next, minimum) in self.successors(rotation, &row.leg)? {
+                    let earliest = leg.block.arrival().0.saturating_add(minimum);
+                    let known = waiting.entry((next.departure, next.id)).or_insert(earliest);
+                    *known = earliest.max(*known);
+                }
+            }
+            moved.push((row, leg));
+        }
+        Ok(moved)
+    }
+
+    /// Returns the leg moved to a new departure time, with the same block time.
+    fn departing(&self, leg: &Leg, departure: i64) -> Result<Leg> {
+        let length = leg.block.arrival().0.saturating_sub(leg.block.departure().0);
+        let arrival = departure.checked_add(length).ok_or_else(out_of_range)?;
+        let block = BlockTime::new(UtcTime(departure), UtcTime(arrival));
+        let mut moved = Leg { block: block.ok_or_else(out_of_range)?, ..*leg };
+        follow_clocks_of_leg(leg, &mut moved, &self.time_zones)?;
+        Ok(moved)
+    }
+
+    /// Returns the legs that directly follow `leg`, each with the required ground time in microseconds. That is the
+    /// rotation's next leg or, after its last leg, the first leg of each airplane's next rotation.
+    fn successors(&mut self, rotation: RotationId, leg: &Leg) -> Result<Vec<(RotationLeg, i64)>> {
+        let airport = self.snapshot.airport(leg.arrival_airport)?;
+        let airport = airport.map_or(0, |row| row.minimum_ground_time.microseconds());
+        let snapshot = self.snapshot;
+        let CachedRotation { legs, airplanes } = self.rotation(rotation)?;
+        let departure = leg.block.departure();
+        // The legs of a rotation are examined in departure order, so those already read are never needed again.
+        if legs.last().is_none_or(|last| last.departure <= departure) {
+            *legs = snapshot.legs_after(rotation, leg, LEGS_AT_ONCE)?;
+        }
+        if let Some(next) = legs.get(legs.partition_point(|it| it.departure <= departure)) {
+            let minimums = airplanes.iter().map(|(_, minimum)| *minimum);
+            return Ok(vec![(*next, minimums.fold(airport, i64::max))]);
+        }
+        let arrival = leg.block.arrival();
+        let mut following = Vec::with_capacity(airplanes.len());
+        for (registration, minimum) in airplanes.clone() {
+            if let Some(first) = self.next_rotation(registration, arrival)? {
+                following.push((first, airport.max(minimum)));
+            }
+        }
+        Ok(following)
+    }
+
+    fn rotation(&mut self, rotation: RotationId) -> Result<&mut CachedRotation> {
+        Ok(match self.rotations.entry(rotation) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => {
+                let rows = self.snapshot.airplanes_of_rotation(rotation)?.into_iter();
+                let airplanes =
+                    rows.map(|it| (it.registration, it.minimum_ground_time.microseconds()));
+                unknown.insert(CachedRotation { legs: Vec::new(), airplanes: airplanes.collect() })
+            }
+        })
+    }
+
+    /// Returns the first leg of the airplane's earliest rotation that departs at or after `after`.
+    fn next_rotation(
+        &mut self,
+        airplane: Registration,
+        after: UtcTime,
+    ) -> Result<Option<RotationLeg>> {
+        if let Entry::Vacant(unknown) = self.first_legs.entry(airplane) {
+            let assigned = self.snapshot.rotations_of_airplane(airplane)?.into_iter();
+            let legs = unknown.insert(assigned.filter_map(|it| Some(it.ends?.first)).collect());
+            legs.sort_unstable_by_key(|leg| (leg.departure, leg.rotation));
+        }
+        let legs = &self.first_legs[&airplane];
+        Ok(legs.get(legs.partition_point(|leg| leg.departure < after)).copied())
+    }
+}

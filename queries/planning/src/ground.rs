@@ -1,0 +1,59 @@
+//! The minimum ground times that the planning procedures respect.
+
+use std::ops::ControlFlow;
+
+use rotabase_engine::schedule::{AircraftType, AirportCode, Leg};
+use rotabase_projection::Snapshot;
+use rotabase_projection::key::{Key, table};
+use rotabase_projection::row::{AirplaneRow, AirportRow};
+use rotabase_projection::rows::{self, Direction, Range, ReadRows};
+use rotabase_values::error::Result;
+use rustc_hash::FxHashMap;
+
+/// The minimum ground time of each airport, and the smallest one among the airplanes of each type, in microseconds.
+#[derive(Clone, Debug, Default)]
+pub struct GroundMinimums {
+    airports: FxHashMap<AirportCode, i64>,
+    types: FxHashMap<AircraftType, i64>,
+}
+
+impl GroundMinimums {
+    /// Reads the minimums of all airports and airplanes.
+    pub fn read(snapshot: &Snapshot) -> Result<Self> {
+        let mut minimums = Self::default();
+        for row in all_rows(snapshot, table::AIRPORTS, AirportRow::decode)? {
+            minimums.airports.insert(row.code, row.minimum_ground_time.microseconds());
+        }
+        for row in all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)? {
+            let Some(ty) = row.aircraft_type else { continue };
+            let smallest = minimums.types.entry(ty).or_insert(i64::MAX);
+            *smallest = row.minimum_ground_time.microseconds().min(*smallest);
+        }
+        Ok(minimums)
+    }
+
+    /// Returns the shortest ground time after a leg that its arrival airport and any airplane of its type allow.
+    pub fn after(&self, leg: &Leg) -> i64 {
+        let fleet = leg.aircraft_type.and_then(|ty| self.types.get(&ty).copied());
+        self.at(leg.arrival_airport).max(fleet.unwrap_or_default())
+    }
+
+    /// Returns an airport's minimum, which is zero if the airport is not registered.
+    pub(super) fn at(&self, airport: AirportCode) -> i64 {
+        self.airports.get(&airport).copied().unwrap_or_default()
+    }
+}
+
+/// Reads all rows of a table in key order.
+pub(super) fn all_rows<T>(
+    snapshot: &Snapshot,
+    table: u8,
+    decode: impl Fn(&[u8], &[u8]) -> rows::Result<T>,
+) -> Result<Vec<T>> {
+    let mut rows = Vec::new();
+    snapshot.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |key, value| {
+        rows.push(decode(key, value)?);
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok(rows)
+}

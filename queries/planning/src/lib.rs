@@ -1,0 +1,23 @@
+//! The algorithms behind the planning procedures: propagating a delay, chaining open legs into rotations, and assigning
+//! airplanes to rotations. [`undo`] reverses earlier changes.
+//!
+//! Each one reads a snapshot and returns the proposed changes. The caller stores them.
+
+mod assign;
+mod chain;
+mod delay;
+mod ground;
+mod open_legs;
+mod open_rotations;
+mod proposals;
+pub mod undo;
+
+pub use assign::{Assigned, LeftBecause, assign};
+#[expect(deprecated, reason = "the function stays public")]
+pub use chain::chain;
+pub use chain::{BrokenLink, ChainedLegs, LinkObstacle, chain_legs};
+pub use delay::{Delay, Delayed, delay};
+pub use ground::GroundMinimums;
+pub use open_legs::{LegSelection, OpenLegs, needs_airplane};
+pub use proposals::{ChainInput, FiledLinks};
+pub use rotabase_engine::schedule::OnwardFlight;

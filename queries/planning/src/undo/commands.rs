@@ -1,0 +1,369 @@
+//! Turns the target states of an undo into commands, after checking that restored legs do not overlap others and that
+//! rotation references stay valid.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{
+    AggregateId, BlockTime, Command, Filing, FlightId, Leg, LegId, RotationId,
+};
+use rotabase_executor::tables::CommandRequest;
+use rotabase_executor::tables::command::{CommandRequests, request};
+use rotabase_executor::tables::legs::{add_leg, change_leg, remove_leg};
+use rotabase_executor::tables::order::arrange;
+use rotabase_projection::Snapshot;
+use rotabase_projection::history::{Record, Subject};
+use rotabase_values::error::Result;
+
+use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
+use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
+use super::state::{State, aggregate};
+use super::subject_change::check;
+use super::{Stopped, SubjectUndo, SubjectUndos, UndoPlan};
+
+/// Builds the commands that take each subject in `works` to its target state, or returns the first obstacle to
+/// executing them.
+pub(super) fn commands(
+    snapshot: &Snapshot,
+    works: &SubjectUndos,
+    stopped: Stopped<'_>,
+) -> Result<std::result::Result<UndoPlan, Obstacle>> {
+    let mut plan = Plan::default();
+    for (subject, work) in works.iter().filter(|(_, work)| work.now != work.back) {
+        if let Err(what) = plan.take(*subject, work) {
+            let by = culprit(snapshot, *subject, &is_moved)?;
+            return Ok(Err(Obstacle::Changed(Changed { what, by })));
+        }
+    }
+    check(stopped)?;
+    if let Some(changed) = plan.obstacle(snapshot, works, stopped)? {
+        return Ok(Err(Obstacle::Changed(changed)));
+    }
+    plan.finish(snapshot).map(Ok)
+}
+
+/// The commands of an undo, grouped into phases in execution order.
+#[derive(Default)]
+struct Plan {
+    /// Commands for airports, and commands that create or rename rotations.
+    first: Vec<CommandRequest>,
+    legs: Vec<CommandRequests>,
+    /// Commands for filings and airplanes.
+    then: Vec<CommandRequest>,
+    /// Commands that remove rotations.
+    last: Vec<CommandRequest>,
+    /// The aggregates whose version must still equal the snapshot's at execution.
+    pinned: BTreeSet<AggregateId>,
+    /// For each rotation, the legs that are restored into it or retimed within it.
+    filled: BTreeMap<RotationId, Vec<Leg>>,
+}
+
+impl Plan {
+    fn take(&mut self, subject: Subject, work: &SubjectUndo) -> std::result::Result<(), String> {
+        if !matches!(subject, Subject::Leg(_) | Subject::Filing(_)) {
+            self.pinned.extend(aggregate(subject));
+        }
+        match (subject, &work.now, &work.back) {
+            (Subject::Airport(code), State::Airport(now), State::Airport(back)) => {
+                self.airport(AggregateId::Airport(code), now.as_ref(), back.as_ref());
+            }
+            (Subject::Airplane(it), State::Airplane(now), State::Airplane(back)) => {
+                self.airplane(AggregateId::Airplane(it), now.as_ref(), back.as_ref());
+            }
+            (Subject::Rotation(id), State::Rotation(now), State::Rotation(back)) => {
+                self.rotation(AggregateId::Rotation(id), now.as_ref(), back.as_ref());
+            }
+            (_, State::Leg(now), State::Leg(back)) => self.leg(now.as_deref(), back.as_deref())?,
+            (Subject::Filing(flight), State::Filing(now), State::Filing(back)) => {
+                self.filing(flight, now, back);
+            }
+            _ => unreachable!("all states of a subject have the same kind"),
+        }
+        Ok(())
+    }
+
+    fn airport(&mut self, id: AggregateId, now: Option<&Airport>, back: Option<&Airport>) {
+        let Some(Airport { minimum_ground_time, time_zone, .. }) = back.cloned() else {
+            return self.first.push(request(id, Command::RemoveAirport));
+        };
+        self.first.push(match now {
+            None => request(id, Command::RegisterAirport(minimum_ground_time)),
+            Some(_) => request(id, Command::ChangeAirportMinimumGroundTime(minimum_ground_time)),
+        });
+        if now.is_none_or(|now| now.time_zone != time_zone) {
+            self.first.push(request(id, Command::SetAirportTimeZone(time_zone)));
+        }
+        self.first.push(revise(id, now.or(back).map(|it| it.revision)));
+    }
+
+    fn rotation(&mut self, id: AggregateId, now: Option<&Rotation>, back: Option<&Rotation>) {
+        let Some(Rotation { name, .. }) = back.cloned() else {
+            return self.last.push(request(id, Command::RemoveRotation));
+        };
+        self.first.push(match now {
+            None => request(id, Command::CreateRotation(name)),
+            Some(_) => request(id, Command::RenameRotation(name)),
+        });
+        self.first.push(revise(id, now.or(back).map(|it| it.revision)));
+    }
+
+    fn airplane(&mut self, id: AggregateId, now: Option<&Airplane>, back: Option<&Airplane>) {
+        let Some(back) = back else {
+            return self.then.push(request(id, Command::RemoveAirplane));
+        };
+        let Airplane { aircraft_type, minimum_ground_time, rotations, .. } = back;
+        let (aircraft_type, minimum_ground_time) = (*aircraft_type, *minimum_ground_time);
+        let command = match now {
+            None => Some(Command::RegisterAirplane { aircraft_type, minimum_ground_time }),
+            // An undo of assignments alone needs no privilege on `airplanes`.
+            Some(now) if now.has_columns_of(back) => None,
+            Some(_) => Some(Command::ChangeAirplane {
+                aircraft_type: Some(aircraft_type),
+                minimum_ground_time: Some(minimum_ground_time),
+                rotation: None,
+            }),
+        };
+        self.then.extend(command.map(|command| request(id, command)));
+        let none = BTreeSet::new();
+        let assigned = now.map_or(&none, |now| &now.rotations);
+        for rotation in assigned.difference(rotations) {
+            self.then.push(request(id, Command::UnassignRotation(Some(*rotation))));
+        }
+        for rotation in rotations.difference(assigned) {
+            self.then.push(request(AggregateId::Rotation(*rotation), Command::RequireRotation));
+            self.then.push(request(id, Command::AddRotation(*rotation)));
+        }
+        self.then.push(revise(id, now.or(Some(back)).map(|it| it.revision)));
+    }
+
+    fn leg(
+        &mut self,
+        now: Option<&PlacedLeg>,
+        back: Option<&PlacedLeg>,
+    ) -> std::result::Result<(), String> {
+        let Some(back) = back else {
+            let gone = now.map(|now| remove_leg(&now.leg, now.rotation));
+            self.legs.push(gone.into_iter().collect());
+            return Ok(());
+        };
+        let leg = leg_of(back)?;
+        if let Some(rotation) = back.rotation {
+            let is_moved = now.is_none_or(|now| {
+                (now.rotation, now.departure, now.arrival)
+                    != (back.rotation, back.departure, back.arrival)
+            });
+            if is_moved {
+                self.filled.entry(rotation).or_default().push(leg);
+            }
+        }
+        self.legs.push(match now {
+            Some(now) => change_leg(&now.leg, now.rotation, &leg, back.rotation),
+            None => {
+                let leg = Leg { revision: leg.next_revision(), ..leg };
+                CommandRequests::from_iter([add_leg(&leg, back.rotation)])
+            }
+        });
+        Ok(())
+    }
+
+    fn filing(&mut self, flight: FlightId, now: &Filing, back: &Filing) {
+        let command = Command::FileFlight { filing: back.clone(), replaced: Some(now.checksum()) };
+        self.then.push(request(AggregateId::Flight(flight), command));
+    }
+
+    /// Returns the first conflict: an overlapping leg, a missing rotation, or a rotation to remove that is still in
+    /// use.
+    fn obstacle(
+        &self,
+        snapshot: &Snapshot,
+        works: &SubjectUndos,
+        stopped: Stopped<'_>,
+    ) -> Result<Option<Changed>> {
+        let mut staying: BTreeMap<RotationId, Vec<(BlockTime, LegId)>> = BTreeMap::new();
+        for work in works.values() {
+            let State::Leg(Some(back)) = &work.back else { continue };
+            if let Some(rotation) = back.rotation.filter(|it| self.filled.contains_key(it)) {
+                let block = BlockTime::new(back.departure, back.arrival);
+                staying.entry(rotation).or_default().extend(block.map(|it| (it, back.leg.id)));
+            }
+        }
+        for (rotation, legs) in &self.filled {
+            check(stopped)?;
+            let found = match missing(snapshot, works, *rotation, &obstacle::leg(&legs[0]))? {
+                Some(missing) => Some(missing),
+                None => {
+                    let staying = staying.remove(rotation).unwrap_or_default();
+                    overlap_conflict(snapshot, works, (*rotation, legs), staying)?
+                }
+            };
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        for (subject, work) in works {
+            let found = match (subject, &work.back) {
+                (Subject::Airplane(registration), State::Airplane(Some(back)))
+                    if work.now != work.back =>
+                {
+                    let name = format!("airplane {registration}");
+                    let missing = |rotation: &RotationId| {
+                        missing(snapshot, works, *rotation, &name).transpose()
+                    };
+                    back.rotations.iter().find_map(missing).transpose()?
+                }
+                (Subject::Rotation(id), State::Rotation(None)) if work.now != work.back => {
+                    check(stopped)?;
+                    still_used(snapshot, works, *id, &work.now)?
+                }
+                _ => None,
+            };
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    fn finish(mut self, snapshot: &Snapshot) -> Result<UndoPlan> {
+        let order = arrange(&mut self.legs.iter_mut().collect::<Vec<_>>());
+        let mut commands = self.first;
+        match order {
+            Some(order) => {
+                commands.extend(order.into_iter().map(|(row, at)| self.legs[row][at].clone()));
+            }
+            None => commands.extend(self.legs.into_iter().flatten()),
+        }
+        commands.extend(self.then);
+        commands.extend(self.last);
+        // The first command for each pinned aggregate carries the expected version.
+        for command in &mut commands {
+            if self.pinned.remove(&command.id) {
+                command.expected_version = Some(snapshot.version(&command.id)?);
+            }
+            if self.pinned.is_empty() {
+                break;
+            }
+        }
+        Ok(UndoPlan { commands })
+    }
+}
+
+/// Returns a command that sets the revision to `revision + 1`, so that the undo counts as one change of the row.
+fn revise(id: AggregateId, revision: Option<i64>) -> CommandRequest {
+    request(id, Command::Revise(revision.unwrap_or_default().wrapping_add(1)))
+}
+
+/// Builds the restored leg. Fails if a later change to one of its times would make it arrive no later than it departs.
+fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
+    let leg = back.leg;
+    let block = BlockTime::new(back.departure, back.arrival).ok_or_else(|| {
+        let leg = obstacle::leg(&leg);
+        format!(
+            "Restoring {leg} would make it arrive no later than it departs, because its times were changed later"
+        )
+    })?;
+    Ok(Leg {
+        block,
+        operating_carrier: leg.operating_carrier.filter(|it| *it != leg.carrier()),
+        ..leg
+    })
+}
+
+/// Returns a conflict if rotation `id` will not exist after the undo. `what` names the leg or airplane that needs it.
+fn missing(
+    snapshot: &Snapshot,
+    works: &SubjectUndos,
+    id: RotationId,
+    what: &str,
+) -> Result<Option<Changed>> {
+    let subject = Subject::Rotation(id);
+    let is_there = match works.get(&subject) {
+        Some(work) => !matches!(work.back, State::Rotation(None)),
+        None => snapshot.rotation(id)?.is_some(),
+    };
+    if is_there {
+        return Ok(None);
+    }
+    let by = culprit(snapshot, subject, &|_, is, _| matches!(is, State::Rotation(None)))?;
+    let rotation = obstacle::rotation(id, None);
+    Ok(Some(Changed { what: format!("The {rotation} of {what} was deleted"), by }))
+}
+
+/// Returns a conflict if any two legs of the rotation would overlap after the undo. `legs` are the legs that are
+/// restored into the rotation or retimed within it. `staying` holds the target times of the rotation's legs that the
+/// undone changes touched.
+fn overlap_conflict(
+    snapshot: &Snapshot,
+    works: &SubjectUndos,
+    (rotation, legs): (RotationId, &[Leg]),
+    staying: Vec<(BlockTime, LegId)>,
+) -> Result<Option<Changed>> {
+    let mut all: Vec<(BlockTime, LegId)> = Vec::new();
+    for leg in snapshot.rotation_legs(rotation)? {
+        if !works.contains_key(&Subject::Leg(leg.id)) {
+            all.extend(BlockTime::new(leg.departure, leg.arrival).map(|block| (block, leg.id)));
+        }
+    }
+    let others: BTreeSet<LegId> = all.iter().map(|(_, id)| *id).collect();
+    all.extend(staying);
+    all.sort_unstable_by_key(|(block, id)| (block.departure(), *id));
+    let Some(pair) = all.windows(2).find(|pair| pair[0].0.overlaps(pair[1].0)) else {
+        return Ok(None);
+    };
+    let (blocking, blocked) =
+        if others.contains(&pair[0].1) { (pair[0].1, pair[1].1) } else { (pair[1].1, pair[0].1) };
+    let blocked = legs.iter().find(|leg| leg.id == blocked).unwrap_or(&legs[0]);
+    let name = match snapshot.leg(blocking)? {
+        Some(row) => obstacle::leg(&row.leg),
+        None => format!("leg {blocking}"),
+    };
+    let what = format!(
+        "Restoring {} would overlap {name}, which was placed there later",
+        obstacle::leg(blocked)
+    );
+    let by = culprit(snapshot, Subject::Leg(blocking), &is_moved)?;
+    Ok(Some(Changed { what, by }))
+}
+
+/// Returns a conflict if a rotation that the undo removes would still have legs or an airplane.
+fn still_used(
+    snapshot: &Snapshot,
+    works: &SubjectUndos,
+    id: RotationId,
+    now: &State,
+) -> Result<Option<Changed>> {
+    let name = match now {
+        State::Rotation(Some(it)) => obstacle::rotation(id, it.name.as_deref()),
+        _ => obstacle::rotation(id, None),
+    };
+    let legs = snapshot.rotation_legs(id)?;
+    let mut left = legs.iter().filter(|leg| !works.contains_key(&Subject::Leg(leg.id)));
+    if let Some(first) = left.next() {
+        let row = snapshot.leg(first.id)?;
+        let leg = row.map_or_else(|| format!("leg {}", first.id), |row| obstacle::leg(&row.leg));
+        let what = match left.count() {
+            0 => format!("The {name} was later given {leg}"),
+            more => format!("The {name} was later given {leg} and {more} more"),
+        };
+        let comes = |was: &State, is: &State, _: &Record| is_in(is, id) && !is_in(was, id);
+        let by = culprit(snapshot, Subject::Leg(first.id), &comes)?;
+        return Ok(Some(Changed { what, by }));
+    }
+    for airplane in snapshot.airplanes_of_rotation(id)? {
+        let subject = Subject::Airplane(airplane.registration);
+        if works.get(&subject).is_some_and(|work| !flies(&work.back, id)) {
+            continue;
+        }
+        let what = format!("The {name} was later assigned to airplane {}", airplane.registration);
+        let by = culprit(snapshot, subject, &|was, is, _| flies(is, id) && !flies(was, id))?;
+        return Ok(Some(Changed { what, by }));
+    }
+    Ok(None)
+}
+
+fn is_in(leg: &State, id: RotationId) -> bool {
+    matches!(leg, State::Leg(Some(placed)) if placed.rotation == Some(id))
+}
+
+fn flies(airplane: &State, id: RotationId) -> bool {
+    matches!(airplane, State::Airplane(Some(it)) if it.rotations.contains(&id))
+}

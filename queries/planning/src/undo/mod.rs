@@ -1,0 +1,167 @@
+//! Computes the commands that undo committed transactions (*changes*). The caller checks privileges and executes the
+//! commands.
+//!
+//! ```text
+//! ids ──▶ state of each row before and after each change, newest change first
+//!              │ compared with the current state, field by field
+//!              ▼
+//! target state ──checked for overlaps and references──▶ commands, or an obstacle
+//! ```
+//!
+//! A *subject* is one airport, airplane, rotation or leg, or a flight's filing.
+//!
+//! Conflicts are detected per field, not per version. Each field that a change set must still have that value, and all
+//! other fields keep their current values. Several changes are undone on a working copy, so that each sees the result
+//! of undoing the newer ones.
+
+mod commands;
+mod fields;
+mod filing;
+mod obstacle;
+mod state;
+mod statements;
+mod subject_change;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use fields::{Conflict, revert};
+use obstacle::differs;
+pub use obstacle::{Changed, Culprit, Obstacle};
+use rotabase_executor::tables::CommandRequest;
+use rotabase_projection::Snapshot;
+use rotabase_projection::history::{HistoryChange, Record, Subject};
+use rotabase_values::error::Result;
+use state::State;
+pub use statements::reversing_statements;
+use subject_change::{SubjectChange, subject_changes};
+use uuid::Uuid;
+
+/// The maximum number of events in a change that can be undone.
+pub const SUBJECTS_MAX: usize = 4_000_000;
+
+/// A callback that returns true once the statement is cancelled.
+pub type Stopped<'a> = &'a dyn Fn() -> bool;
+
+/// The plan for undoing a set of changes.
+#[derive(Clone, Debug, Default)]
+pub struct UndoPlan {
+    /// The commands, in execution order.
+    pub commands: Vec<CommandRequest>,
+}
+
+/// A kind of SQL write statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Statement {
+    /// INSERT.
+    Insert,
+    /// UPDATE.
+    Update,
+    /// DELETE.
+    Delete,
+}
+
+/// A subject's current state and its target state after the undo.
+struct SubjectUndo {
+    now: State,
+    back: State,
+}
+
+type SubjectUndos = BTreeMap<Subject, SubjectUndo>;
+
+/// Plans one atomic undo of the changes `ids` against `snapshot`, or returns the obstacle that prevents it.
+pub fn undo(
+    snapshot: &Snapshot,
+    ids: &[Uuid],
+    stopped: Stopped<'_>,
+) -> Result<Result<UndoPlan, Obstacle>> {
+    let mut changes = Vec::with_capacity(ids.len());
+    for id in ids.iter().copied().collect::<BTreeSet<_>>() {
+        match snapshot.change(id)? {
+            Some(change) => changes.push(change),
+            None => return Ok(Err(Obstacle::Unknown(id))),
+        }
+    }
+    changes.sort_by_key(|change| Reverse((change.timestamp, change.id)));
+    let mut works = SubjectUndos::new();
+    for (place, change) in changes.iter().enumerate() {
+        let id = change.id;
+        if let Some(by) = snapshot.undone_by(id)?
+            && changes[..place].iter().all(|newer| newer.id != by)
+        {
+            return Ok(Err(Obstacle::Undone { change: id, by }));
+        }
+        let done = subject_changes(snapshot, change, stopped)?;
+        let unknown: Vec<Subject> =
+            done.keys().filter(|subject| !works.contains_key(subject)).copied().collect();
+        for (subject, now) in state::now(snapshot, &unknown)? {
+            works.insert(subject, SubjectUndo { back: now.clone(), now });
+        }
+        for (subject, done) in done {
+            let Some(work) = works.get_mut(&subject) else { continue };
+            match back(&done, &work.back) {
+                Ok(back) => work.back = back,
+                Err(conflict) => {
+                    let since = |record: &Record| {
+                        let is_own =
+                            |it: &HistoryChange| Some(it.id) == record.metadata.transaction;
+                        record.timestamp >= change.timestamp && !changes.iter().any(is_own)
+                    };
+                    let changed = changed(snapshot, subject, &done, conflict, &since)?;
+                    return Ok(Err(Obstacle::Changed(changed)));
+                }
+            }
+        }
+    }
+    commands::commands(snapshot, &works, stopped)
+}
+
+/// Returns the state that results from undoing `done` on the state `now`.
+fn back(done: &SubjectChange, now: &State) -> Result<State, Conflict> {
+    Ok(match (&done.found, &done.left, now) {
+        (State::Airport(found), State::Airport(left), State::Airport(now)) => {
+            State::Airport(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
+        }
+        (State::Airplane(found), State::Airplane(left), State::Airplane(now)) => {
+            State::Airplane(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
+        }
+        (State::Rotation(found), State::Rotation(left), State::Rotation(now)) => {
+            State::Rotation(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
+        }
+        (State::Leg(found), State::Leg(left), State::Leg(now)) => {
+            let back = revert(found.as_deref(), left.as_deref(), now.as_deref())?;
+            State::Leg(back.map(Box::new))
+        }
+        (State::Filing(found), State::Filing(left), State::Filing(now)) => {
+            State::Filing(filing::revert(found, left, now)?)
+        }
+        _ => unreachable!("all states of a subject have the same kind"),
+    })
+}
+
+/// Describes a conflict on a subject, and finds the later change that caused it.
+fn changed(
+    snapshot: &Snapshot,
+    subject: Subject,
+    done: &SubjectChange,
+    conflict: Conflict,
+    since: &dyn Fn(&Record) -> bool,
+) -> Result<Changed> {
+    let name = obstacle::name(subject, &[&done.left, &done.found]);
+    let (what, field) = match conflict {
+        Conflict::Field(field) => (format!("The {field} of {name} was changed later"), field),
+        Conflict::Deleted => (format!("The {name} was deleted later"), ""),
+        Conflict::Recreated => (format!("The {name} was created again later"), ""),
+    };
+    let is_other = |was: &State, is: &State| match (was, is) {
+        (State::Airport(was), State::Airport(is)) => differs(was.as_ref(), is.as_ref(), field),
+        (State::Airplane(was), State::Airplane(is)) => differs(was.as_ref(), is.as_ref(), field),
+        (State::Rotation(was), State::Rotation(is)) => differs(was.as_ref(), is.as_ref(), field),
+        (State::Leg(was), State::Leg(is)) => differs(was.as_deref(), is.as_deref(), field),
+        (was, is) => was != is,
+    };
+    let counts = |was: &State, is: &State, by: &Record| since(by) && is_other(was, is);
+    Ok(Changed { what, by: obstacle::culprit(snapshot, subject, &counts)? })
+}

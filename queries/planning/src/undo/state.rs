@@ -1,0 +1,132 @@
+//! The state of a subject in the form that undo compares, built from its history or from the current projections.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{AggregateId, Filing, LegId, RotationId};
+use rotabase_projection::history::Subject;
+use rotabase_projection::history::state::{
+    AirplaneWithRotations, HistoricalState, NamedRotation, newest,
+};
+use rotabase_projection::rows::Result;
+use rotabase_projection::{AirplaneRow, AirportRow, LegOwner, Snapshot};
+
+use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
+
+/// The state of a subject. `None` means that it does not exist.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Airport(Option<Airport>),
+    Airplane(Option<Airplane>),
+    Rotation(Option<Rotation>),
+    Leg(Option<Box<PlacedLeg>>),
+    Filing(Filing),
+}
+
+impl State {
+    /// Converts a state replayed from a history.
+    pub(super) fn of(then: HistoricalState) -> Self {
+        match then {
+            HistoricalState::Airport(row) => Self::Airport(row.map(airport)),
+            HistoricalState::Airplane(_, it) => {
+                Self::Airplane(it.map(|it| airplane(it.row, it.rotations)))
+            }
+            HistoricalState::Rotation(row) => Self::Rotation(
+                row.map(|NamedRotation { name, revision }| Rotation { name, revision }),
+            ),
+            HistoricalState::Leg(claims) => Self::Leg(
+                newest(&claims)
+                    .map(|(owner, _, leg)| Box::new(PlacedLeg::of(&leg, owner.rotation()))),
+            ),
+            HistoricalState::Filing(filing) => Self::Filing(filing),
+        }
+    }
+
+    /// Converts back to a history state, to which further events can be applied.
+    pub(super) fn then(&self, subject: Subject) -> HistoricalState {
+        match (self, subject) {
+            (Self::Airport(Some(it)), Subject::Airport(code)) => {
+                HistoricalState::Airport(Some(AirportRow {
+                    code,
+                    minimum_ground_time: it.minimum_ground_time,
+                    time_zone: it.time_zone,
+                    revision: it.revision,
+                }))
+            }
+            (Self::Airplane(Some(it)), Subject::Airplane(registration)) => {
+                let row = AirplaneRow {
+                    registration,
+                    aircraft_type: it.aircraft_type,
+                    minimum_ground_time: it.minimum_ground_time,
+                    revision: it.revision,
+                };
+                let rotations = it.rotations.iter().copied().collect();
+                HistoricalState::Airplane(
+                    registration,
+                    Some(AirplaneWithRotations { row, rotations }),
+                )
+            }
+            (Self::Rotation(Some(it)), _) => HistoricalState::Rotation(Some(NamedRotation {
+                name: it.name.clone(),
+                revision: it.revision,
+            })),
+            (Self::Leg(Some(placed)), _) => {
+                let flight = LegOwner::Flight(placed.leg.designator.flight);
+                let owner = placed.rotation.map_or(flight, LegOwner::Rotation);
+                HistoricalState::Leg(BTreeMap::from([(owner, (Timestamp::default(), placed.leg))]))
+            }
+            (Self::Filing(filing), _) => HistoricalState::Filing(filing.clone()),
+            _ => HistoricalState::unknown(subject),
+        }
+    }
+}
+
+fn airport(row: AirportRow) -> Airport {
+    let AirportRow { minimum_ground_time, time_zone, revision, .. } = row;
+    Airport { minimum_ground_time, time_zone, revision }
+}
+
+fn airplane(row: AirplaneRow, rotations: impl IntoIterator<Item = RotationId>) -> Airplane {
+    let AirplaneRow { aircraft_type, minimum_ground_time, revision, .. } = row;
+    let rotations = rotations.into_iter().collect();
+    Airplane { aircraft_type, minimum_ground_time, rotations, revision }
+}
+
+/// Returns the current state of each subject. Legs are read in one batch.
+pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subject, State)>> {
+    let leg = |subject: &Subject| if let Subject::Leg(id) = subject { Some(*id) } else { None };
+    let ids: Vec<LegId> = subjects.iter().filter_map(leg).collect();
+    let mut legs = snapshot.legs(&ids)?.into_iter();
+    let mut state = |subject: &Subject| -> Result<State> {
+        Ok(match *subject {
+            Subject::Airport(code) => State::Airport(snapshot.airport(code)?.map(airport)),
+            Subject::Airplane(it) => {
+                let row = snapshot.airplane(it)?;
+                let assigned = snapshot.rotations_of_airplane(it)?;
+                let rotations = assigned.iter().map(|it| it.rotation);
+                State::Airplane(row.map(|row| airplane(row, rotations)))
+            }
+            Subject::Rotation(id) => {
+                let row = snapshot.rotation(id)?;
+                State::Rotation(row.map(|it| Rotation { name: it.name, revision: it.revision }))
+            }
+            Subject::Leg(_) => {
+                let row = legs.next().flatten();
+                State::Leg(row.map(|it| Box::new(PlacedLeg::of(&it.leg, it.owner.rotation()))))
+            }
+            Subject::Filing(flight) => State::Filing(snapshot.filing(flight)?),
+        })
+    };
+    subjects.iter().map(|subject| Ok((*subject, state(subject)?))).collect()
+}
+
+/// Returns the aggregate that corresponds to a subject, or `None` for a leg, which is only part of one.
+pub(super) fn aggregate(subject: Subject) -> Option<AggregateId> {
+    match subject {
+        Subject::Airport(code) => Some(AggregateId::Airport(code)),
+        Subject::Airplane(registration) => Some(AggregateId::Airplane(registration)),
+        Subject::Rotation(id) => Some(AggregateId::Rotation(id)),
+        Subject::Filing(flight) => Some(AggregateId::Flight(flight)),
+        Subject::Leg(_) => None,
+    }
+}

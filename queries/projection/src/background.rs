@@ -1,0 +1,38 @@
+//! A thread on which a store maintains its caches, one job at a time.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use parking_lot::Mutex;
+use rotabase_values::context::Cancel;
+
+/// Runs optional jobs. A job must not affect the result of any statement.
+#[derive(Debug, Default)]
+pub(crate) struct Background {
+    stop: Cancel,
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+/// Cancels the running job and waits for it when dropped. A job holds a snapshot, which would keep the store open.
+#[derive(Debug)]
+pub(super) struct StopOnDrop(pub(super) Arc<Background>);
+
+impl Background {
+    /// Starts a job, unless one is running or the store is closing.
+    pub(crate) fn start(&self, job: impl FnOnce(&Cancel) + Send + 'static) {
+        let mut thread = self.thread.lock();
+        if self.stop.check().is_ok() && thread.as_ref().is_none_or(JoinHandle::is_finished) {
+            let (stop, builder) = (self.stop.clone(), std::thread::Builder::new());
+            *thread = builder.name("leg-cache".to_owned()).spawn(move || job(&stop)).ok();
+        }
+    }
+}
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.stop.cancel();
+        let thread = self.0.thread.lock().take();
+        // The panic hook has already reported a panic of the job.
+        let _ = thread.map(JoinHandle::join);
+    }
+}

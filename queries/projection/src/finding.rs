@@ -1,0 +1,264 @@
+//! A common type for all kinds of violations, and its rendering as a row of `schedule_violations`.
+
+use std::fmt::Write as _;
+
+use rotabase_engine::schedule::{
+    FlightDesignator, LegId, LegLabel, MinimumGroundTime, Registration, RotationId,
+};
+use rotabase_values::Datum;
+use serde_json::Value;
+
+use super::fold::designators::Sharing;
+use super::key::{Key, table};
+use super::row::{Fields, corrupted};
+use super::rows::{self, Range, ReadRows};
+use super::snapshot::Snapshot;
+use super::violation::{
+    AirplaneViolation, ContinuityViolation, DesignatorViolation, GroundTimeViolation, RequiredBy,
+    days_and_rest,
+};
+
+/// The identity of a violation. Two violations with equal subjects are the same violation, even if their storage keys
+/// differ. This is unrelated to the subject of a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    /// The registration is set if the second leg is in that airplane's next rotation.
+    Continuity(RotationId, Option<Registration>, LegId, LegId),
+    GroundTime(RotationId, Option<Registration>, LegId, LegId),
+    Designator(FlightDesignator, LegId),
+    Airplane(AirplaneViolation),
+}
+
+/// A violation of any kind.
+#[derive(Clone, Copy, Debug)]
+pub enum Finding {
+    Continuity(ContinuityViolation),
+    GroundTime(GroundTimeViolation),
+    Designator(DesignatorViolation),
+    Airplane(AirplaneViolation),
+}
+
+/// The legs that share a designator.
+#[derive(Clone, Copy, Debug)]
+pub struct SharedDesignator {
+    /// The number of legs, at least two.
+    pub(crate) legs: u64,
+    /// The two lowest leg ids.
+    pub(crate) first_two: [LegId; 2],
+}
+
+/// The schedule lookups needed to render a violation as a row.
+pub trait FindingContext {
+    /// Returns the label and the rotation of a leg that the violation refers to.
+    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)>;
+
+    /// Returns the lowest registration among the airplanes assigned to a rotation.
+    fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>>;
+
+    /// Returns the legs that share a designator, or `None` if fewer than two do.
+    fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>>;
+}
+
+impl FindingContext for Snapshot {
+    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)> {
+        let row = self.leg(leg)?.ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
+        Ok((row.leg.label(), row.rotation()))
+    }
+
+    fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
+        self.first_airplane_of(rotation)
+    }
+
+    fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>> {
+        let Some(Sharing::Many(legs)) = self.get(&Key::designator(designator), Sharing::decode)?
+        else {
+            return Ok(None);
+        };
+        let mut range = Range::prefix(Key::designator_violations(designator));
+        let first = self.chunk(&mut range, 2, |key, _| Ok(LegId(Fields(&key[16..]).uuid()?)))?;
+        Ok(first.try_into().ok().map(|first_two| SharedDesignator { legs, first_two }))
+    }
+}
+
+impl Finding {
+    /// The column names of `schedule_violations`.
+    pub const COLUMNS: [&str; 6] =
+        ["kind", "rotation_id", "leg_id", "other_leg_id", "detail", "registration"];
+
+    pub(crate) fn subject(&self) -> Subject {
+        match self {
+            Self::Continuity(it) => {
+                Subject::Continuity(it.rotation, it.registration, it.leg, it.next_leg)
+            }
+            Self::GroundTime(it) => {
+                Subject::GroundTime(it.rotation, it.registration, it.leg, it.next_leg)
+            }
+            Self::Designator(it) => Subject::Designator(it.designator, it.leg),
+            Self::Airplane(it) => Subject::Airplane(*it),
+        }
+    }
+
+    /// Returns the violation's row as a JSON object keyed by column name.
+    pub(crate) fn json(&self, context: &impl FindingContext) -> rows::Result<String> {
+        let mut json = String::from("{");
+        for (at, column) in Self::COLUMNS.iter().enumerate() {
+            let value = match self.value(at, context)? {
+                Datum::Uuid(uuid) => Value::String(uuid.to_string()),
+                Datum::Text(text) => Value::String(text.to_string()),
+                _ => Value::Null,
+            };
+            let separator = if at == 0 { "" } else { ", " };
+            write!(json, "{separator}\"{column}\": {value}")
+                .expect("writing to a string cannot fail");
+        }
+        json.push('}');
+        Ok(json)
+    }
+
+    pub fn decode(key: &[u8], value: &[u8]) -> rows::Result<Self> {
+        match key.first() {
+            Some(&table::CONTINUITY) => {
+                ContinuityViolation::decode(key, value).map(Self::Continuity)
+            }
+            Some(&table::GROUND_TIME) => {
+                GroundTimeViolation::decode(key, value).map(Self::GroundTime)
+            }
+            Some(&table::DESIGNATOR) => DesignatorViolation::decode(key).map(Self::Designator),
+            Some(&table::AIRPLANE) => AirplaneViolation::decode(key, value).map(Self::Airplane),
+            Some(_) | None => Err(corrupted("invalid violation key")),
+        }
+    }
+
+    /// Returns the value of the column with this index in [`Self::COLUMNS`].
+    pub fn value(&self, column: usize, context: &impl FindingContext) -> rows::Result<Datum> {
+        Ok(match column {
+            0 => Datum::text(match self {
+                Self::Continuity(_) => "continuity",
+                Self::GroundTime(_) => "ground_time",
+                Self::Designator(_) => "designator",
+                Self::Airplane(_) => "airplane",
+            }),
+            1 => self.rotation(context)?.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)),
+            2 => Datum::Uuid(self.leg().0),
+            3 => self.other_leg(context)?.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
+            4 => Datum::text(self.detail(context)?),
+            5 => self.registration(context)?.map_or(Datum::Null, |it| Datum::text(it.as_str())),
+            _ => return Err(corrupted("invalid column index for a violation")),
+        })
+    }
+
+    pub fn rotation(&self, context: &impl FindingContext) -> rows::Result<Option<RotationId>> {
+        match self {
+            Self::Continuity(violation) => Ok(Some(violation.rotation)),
+            Self::GroundTime(violation) => Ok(Some(violation.rotation)),
+            Self::Designator(violation) => Ok(context.placement(violation.leg)?.1),
+            Self::Airplane(violation) => Ok(Some(violation.rotation)),
+        }
+    }
+
+    /// Returns the airplane that the violation concerns. If none is stored with the violation, returns the lowest
+    /// registration assigned to its rotation. A ground time violation always returns the stored value.
+    fn registration(&self, context: &impl FindingContext) -> rows::Result<Option<Registration>> {
+        let stored = match self {
+            Self::Continuity(violation) => violation.registration,
+            Self::GroundTime(violation) => return Ok(violation.registration),
+            Self::Designator(_) => None,
+            Self::Airplane(violation) => Some(violation.registration),
+        };
+        match (stored, self.rotation(context)?) {
+            (None, Some(rotation)) => context.first_airplane(rotation),
+            _ => Ok(stored),
+        }
+    }
+
+    fn leg(&self) -> LegId {
+        match self {
+            Self::Continuity(violation) => violation.leg,
+            Self::GroundTime(violation) => violation.leg,
+            Self::Designator(violation) => violation.leg,
+            Self::Airplane(violation) => violation.leg,
+        }
+    }
+
+    /// Returns `other_leg_id`: the next leg, another leg with the same designator, or the first leg of the overlapping
+    /// rotation. It is `None` for a rotation that is assigned to several airplanes.
+    fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
+        match self {
+            Self::Continuity(violation) => Ok(Some(violation.next_leg)),
+            Self::GroundTime(violation) => Ok(Some(violation.next_leg)),
+            Self::Airplane(violation) => Ok(violation.other_leg),
+            Self::Designator(violation) => {
+                let first_two = shared(context, &violation.designator)?.first_two;
+                Ok(first_two.into_iter().find(|leg| *leg != violation.leg))
+            }
+        }
+    }
+
+    pub(crate) fn detail(&self, context: &impl FindingContext) -> rows::Result<String> {
+        Ok(match self {
+            Self::Continuity(violation) => {
+                let (leg, next) =
+                    (label(context, violation.leg)?, label(context, violation.next_leg)?);
+                let ContinuityViolation { arrival_airport, next_departure_airport, .. } = violation;
+                format!(
+                    "leg {leg} arrives at {arrival_airport}, but the next leg, {next}, departs from {next_departure_airport}"
+                )
+            }
+            Self::GroundTime(violation) => {
+                let (leg, next) =
+                    (label(context, violation.leg)?, label(context, violation.next_leg)?);
+                let GroundTimeViolation { airport, registration, required, required_by, .. } =
+                    violation;
+                let (days, rest) = days_and_rest(violation.ground_time_microseconds);
+                let ground_time = MinimumGroundTime::new(0, days, rest).unwrap_or_default();
+                let by = match (required_by, registration) {
+                    (RequiredBy::Airplane, Some(registration)) => {
+                        format!("airplane {registration}")
+                    }
+                    (RequiredBy::Airport | RequiredBy::Airplane, _) => format!("airport {airport}"),
+                };
+                format!(
+                    "ground time at {airport} between {leg} and {next} is {ground_time}, but {by} requires {required}"
+                )
+            }
+            Self::Designator(violation) => {
+                let legs = shared(context, &violation.designator)?.legs;
+                format!("{legs} legs share the flight designator {}", violation.designator.label())
+            }
+            Self::Airplane(violation) => {
+                let AirplaneViolation { rotation, registration, leg, other_leg } = violation;
+                let leg = label(context, *leg)?;
+                match other_leg {
+                    Some(other) => {
+                        let other = label(context, *other)?;
+                        format!(
+                            "airplane {registration} has overlapping rotations, starting with {leg} and {other}"
+                        )
+                    }
+                    None => {
+                        let first = context.first_airplane(*rotation)?;
+                        let first =
+                            first.ok_or_else(|| corrupted("a shared rotation has no airplane"))?;
+                        format!(
+                            "the rotation starting with {leg} is assigned to both airplane {registration} and airplane {first}"
+                        )
+                    }
+                }
+            }
+        })
+    }
+}
+
+fn shared(
+    context: &impl FindingContext,
+    designator: &FlightDesignator,
+) -> rows::Result<SharedDesignator> {
+    context
+        .shared(designator)?
+        .ok_or_else(|| corrupted("a designator violation has fewer than two legs"))
+}
+
+/// Returns the label of a leg for the `detail` column.
+fn label(context: &impl FindingContext, id: LegId) -> rows::Result<LegLabel> {
+    Ok(context.placement(id)?.0)
+}

@@ -1,0 +1,38 @@
+//! The history indexes: the log positions of the events of each *subject*, which is a leg, rotation, airplane, airport
+//! or flight filing.
+//!
+//! They serve `leg_history` and the other history relations, and time travel: a subject's events up to a timestamp
+//! determine its row at that time. Values that depend on other aggregates, such as violations and leg counts, are not
+//! recorded, because their history would depend on the order in which shards were applied.
+//!
+//! # Rows
+//!
+//! - Each event has a [`Row`] without a value, keyed by subject, timestamp, shard and position. Within one aggregate,
+//!   key order is event order.
+//! - Leg events of a rotation are also indexed under the rotation, with one row per run of consecutive events in an
+//!   entry.
+//! - The *changes* table indexes every log entry by timestamp. It finds the events of a transaction ([`HistoryChange`]), and
+//!   the entries that time travel must revert within the [`Retention`] period.
+//!
+//! [`HistoryWriter`] writes these rows in the same batch as the projection rows. The events themselves are stored only in
+//! the log: [`read`](mod@read) fetches them in batches, and [`state`] replays them.
+
+mod change;
+mod idempotency;
+pub mod read;
+mod row;
+pub mod state;
+mod subject;
+mod transactions;
+mod verify;
+mod write;
+
+pub use change::{HistoryChange, between};
+pub use idempotency::{IdempotencyKey, KeyUse};
+pub use read::Record;
+pub use row::{EventPlace, Row, of_legs};
+pub use subject::Subject;
+pub use transactions::Touched;
+pub(crate) use verify::verify;
+pub use write::Retention;
+pub(crate) use write::{HistoryWriter, changes_after, read_kept_after};

@@ -1,0 +1,130 @@
+//! The memory that all statements, cursors and transactions of a node share.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use rotabase_values::error::{Result, SqlError, SqlState};
+
+/// The limit and the current use of a node's memory for statements, in bytes.
+#[derive(Debug)]
+pub struct MemoryPool {
+    used: AtomicUsize,
+    max: usize,
+    /// The use beyond which operators spill.
+    spilling_from: AtomicUsize,
+}
+
+impl MemoryPool {
+    /// Creates a pool of `max` bytes.
+    pub fn new(max: usize) -> Arc<Self> {
+        Arc::new(Self { used: AtomicUsize::new(0), max, spilling_from: (max - max / 4).into() })
+    }
+
+    /// Creates a pool that is never exhausted.
+    pub fn unlimited() -> Arc<Self> {
+        Self::new(usize::MAX)
+    }
+
+    /// Returns the number of bytes in use.
+    pub fn used_bytes(&self) -> usize {
+        self.used.load(Ordering::Relaxed)
+    }
+
+    /// Returns the size of the pool in bytes.
+    pub(crate) fn max_bytes(&self) -> usize {
+        self.max
+    }
+
+    /// Returns the use beyond which operators spill.
+    pub(crate) fn spilling_from(&self) -> usize {
+        self.spilling_from.load(Ordering::Relaxed)
+    }
+
+    /// Lets the operators that can spill take at most `bytes` more. They always leave a quarter of the pool to others.
+    pub fn spill_after(&self, bytes: usize) {
+        let from = self.used_bytes().saturating_add(bytes).min(self.max - self.max / 4);
+        self.spilling_from.store(from, Ordering::Relaxed);
+    }
+
+    /// Returns error 53200 for a request that the pool cannot satisfy.
+    #[cold]
+    pub(crate) fn exhausted(&self) -> SqlError {
+        SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
+            .with_detail(format!(
+                "The statements, cursors and transactions of this node can hold {} MB together.",
+                self.max >> 20
+            ))
+            .with_hint("Close idle cursors and transactions, or raise memory_limit_bytes.")
+    }
+}
+
+/// One holder's part of a [`MemoryPool`], which is returned on drop.
+#[derive(Debug)]
+pub struct PoolShare {
+    pool: Arc<MemoryPool>,
+    bytes: usize,
+}
+
+impl PoolShare {
+    /// Creates an empty share.
+    pub fn new(pool: &Arc<MemoryPool>) -> Self {
+        Self { pool: Arc::clone(pool), bytes: 0 }
+    }
+
+    /// Returns the pool that the share belongs to.
+    pub fn pool(&self) -> &Arc<MemoryPool> {
+        &self.pool
+    }
+
+    /// Returns the size of the share in bytes.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Changes the size to `bytes`, or fails with 53200. Shrinking always succeeds.
+    pub fn resize(&mut self, bytes: usize) -> Result<()> {
+        if self.try_resize(bytes, self.pool.max) { Ok(()) } else { Err(self.pool.exhausted()) }
+    }
+
+    /// Adds `bytes`, or fails with 53200.
+    pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        self.resize(self.bytes.saturating_add(bytes))
+    }
+
+    /// Changes the size to `bytes`, unless that raises the use of the whole pool above `used_max`.
+    pub(crate) fn try_resize(&mut self, bytes: usize, used_max: usize) -> bool {
+        let own = self.bytes;
+        let resized = |used: usize| {
+            (used - own).checked_add(bytes).filter(|used| bytes < own || *used <= used_max)
+        };
+        let is_resized = bytes == own
+            || self.pool.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, resized).is_ok();
+        if is_resized {
+            self.bytes = bytes;
+        }
+        is_resized
+    }
+}
+
+impl Drop for PoolShare {
+    fn drop(&mut self) {
+        self.try_resize(0, 0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shares_are_limited_together_and_returned_on_drop() {
+        let pool = MemoryPool::new(100);
+        let (mut first, mut second) = (PoolShare::new(&pool), PoolShare::new(&pool));
+        first.grow(70).unwrap();
+        assert_eq!(second.grow(31).unwrap_err().state, SqlState::OUT_OF_MEMORY);
+        assert!(!second.try_resize(10, 75) && second.try_resize(5, 75));
+        assert!(first.try_resize(60, 0), "a share can always shrink");
+        drop(first);
+        assert_eq!(pool.used_bytes(), 5);
+    }
+}

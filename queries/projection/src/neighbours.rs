@@ -1,0 +1,262 @@
+//! Reads a few legs of a rotation or a few rotations of an airplane, at a cost that does not depend on their total number.
+
+use std::cmp::Ordering;
+use std::ops::ControlFlow;
+
+use rotabase_engine::schedule::{BlockTime, Leg, Registration, RotationId};
+
+use super::assignment::AssignedRotation;
+use super::key::Key;
+use super::row::RotationLeg;
+use super::rows::{Direction, Range, ReadRows, Result};
+use super::snapshot::Snapshot;
+
+/// The number of legs that a scan steps over before it seeks to the next position. A seek costs about as much.
+const STEPS_MAX: usize = 32;
+
+/// The time before a leg's departure in which its predecessor usually departs: 24 hours, in microseconds.
+const NEARBY_MICROSECONDS: i64 = 24 * 3600 * 1_000_000;
+
+/// The previous and the next leg.
+pub(super) type Neighbours = (Option<RotationLeg>, Option<RotationLeg>);
+
+impl Snapshot {
+    /// Returns the legs of a rotation that overlap `block`, latest first.
+    pub fn legs_overlapping(
+        &self,
+        rotation: RotationId,
+        block: BlockTime,
+    ) -> Result<Vec<RotationLeg>> {
+        let from = Key::legs_of(rotation);
+        let earlier = Range { to: Some(from.clone().int8(block.arrival().0)), from };
+        let mut legs = Vec::new();
+        self.visit(&earlier, Direction::Backward, &mut |key, value| {
+            let leg = RotationLeg::decode(key, value)?;
+            legs.extend((leg.arrival > block.departure()).then_some(leg));
+            // The legs do not overlap each other, so all earlier ones arrive before this one departs.
+            let is_last = leg.departure <= block.departure();
+            Ok(if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })?;
+        Ok(legs)
+    }
+
+    /// Returns up to `rows_max` of the legs that follow `leg` in its rotation.
+    pub fn legs_after(
+        &self,
+        rotation: RotationId,
+        leg: &Leg,
+        rows_max: usize,
+    ) -> Result<Vec<RotationLeg>> {
+        let mut range = Range::prefix(Key::legs_of(rotation));
+        range.shrink(&RotationLeg::of(rotation, leg).key(), Direction::Forward);
+        self.chunk(&mut range, rows_max, RotationLeg::decode)
+    }
+
+    /// Returns up to `rows_max` of an airplane's rotations whose ids follow `after`, ordered by id.
+    pub fn assignments_after(
+        &self,
+        registration: Registration,
+        after: Option<RotationId>,
+        rows_max: usize,
+    ) -> Result<Vec<AssignedRotation>> {
+        let mut range = Range::prefix(Key::assignments_of(registration));
+        if let Some(rotation) = after {
+            range.shrink(&Key::assignment(registration, rotation), Direction::Forward);
+        }
+        self.chunk(&mut range, rows_max, AssignedRotation::decode)
+    }
+}
+
+/// Returns the legs before and after `leg`, which need not be in its rotation. One short scan usually finds both.
+pub(super) fn neighbours_of(rows: &impl ReadRows, leg: &RotationLeg) -> Result<Neighbours> {
+    let (all, position) = (Range::prefix(Key::legs_of(leg.rotation)), leg.key());
+    let from = all.from.clone().int8(leg.departure.0.saturating_sub(NEARBY_MICROSECONDS));
+    let (mut previous, mut next, mut steps) = (None, None, 0_usize);
+    rows.visit(&Range { from, to: all.to.clone() }, Direction::Forward, &mut |key, value| {
+        match key.cmp(&*position) {
+            Ordering::Less => previous = Some(RotationLeg::decode(key, value)?),
+            Ordering::Equal => {}
+            Ordering::Greater => next = Some(RotationLeg::decode(key, value)?),
+        }
+        steps += 1;
+        let is_done = next.is_some() || steps == STEPS_MAX;
+        Ok(if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+    })?;
+    if next.is_none() && steps == STEPS_MAX {
+        let later = Range { from: position.clone().just_after(), to: all.to };
+        (previous, next) = (None, rows.first(&later, Direction::Forward, RotationLeg::decode)?);
+    }
+    if previous.is_none() {
+        let earlier = Range { from: all.from, to: Some(position) };
+        previous = rows.first(&earlier, Direction::Backward, RotationLeg::decode)?;
+    }
+    Ok((previous, next))
+}
+
+/// Returns the stored legs at, directly before and directly after each of `positions`, in order. The result may include
+/// further legs. If a position has no leg before it or none after it, the result includes the first and the last leg.
+///
+/// `positions` are keys in the index of legs by rotation. They must be sorted and belong to `rotation`.
+pub(super) fn legs_around(
+    rows: &impl ReadRows,
+    rotation: RotationId,
+    positions: &[Key],
+) -> Result<Vec<RotationLeg>> {
+    let all = Range::prefix(Key::legs_of(rotation));
+    let after = |legs: &[RotationLeg]| {
+        legs.last().map_or_else(|| all.from.clone(), |leg| leg.key().just_after())
+    };
+    let (mut legs, mut remainder) = (Vec::new(), positions);
+    let (mut is_at_start, mut is_at_end) = (false, false);
+    while let Some(position) = remainder.first().filter(|_| !is_at_end) {
+        let before = Range { from: after(&legs), to: Some(position.clone()) };
+        legs.extend(rows.first(&before, Direction::Backward, RotationLeg::decode)?);
+        is_at_start |= legs.is_empty();
+        is_at_end = true;
+        let mut steps = 0;
+        let onward = Range { from: position.clone(), to: all.to.clone() };
+        rows.visit(&onward, Direction::Forward, &mut |key, value| {
+            legs.push(RotationLeg::decode(key, value)?);
+            let passed = remainder.iter().take_while(|position| ***position < *key).count();
+            remainder = &remainder[passed..];
+            steps = if passed == 0 { steps + 1 } else { 0 };
+            if remainder.first().is_some_and(|next| steps < STEPS_MAX || **next == *key) {
+                return Ok(ControlFlow::Continue(()));
+            }
+            is_at_end = false;
+            Ok(ControlFlow::Break(()))
+        })?;
+    }
+    if is_at_start && !is_at_end {
+        let later = Range { from: after(&legs), to: all.to.clone() };
+        legs.extend(rows.first(&later, Direction::Backward, RotationLeg::decode)?);
+    } else if is_at_end && !is_at_start {
+        let earlier = Range { from: all.from.clone(), to: legs.first().map(RotationLeg::key) };
+        legs.splice(..0, rows.first(&earlier, Direction::Forward, RotationLeg::decode)?);
+    }
+    Ok(legs)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use rotabase_engine::db::DbOptions;
+    use rotabase_engine::env::Timestamp;
+    use rotabase_engine::schedule::{AggregateId, Command, UtcTime};
+    use rotabase_model::{Action, MemoryFeed, Model, block, leg_of, rotation};
+
+    use super::super::follower::Follower;
+    use super::super::history::Retention;
+    use super::super::rows::{MemoryRows, WriteRows};
+    use super::super::store::Store;
+    use super::super::tests::contents;
+    use super::*;
+
+    fn entry(departure: u8) -> RotationLeg {
+        RotationLeg::of(rotation(0), &leg_of(departure, 0, 0, 0, 1, departure, 4))
+    }
+
+    /// Returns a model with an assigned rotation of 200 legs, which leaves its first and last slots free.
+    fn long_rotation() -> Model {
+        let mut model = Model::of(&[
+            Action::RegisterAirport(0, 1),
+            Action::RegisterAirplane(0, 1),
+            Action::CreateRotation(0, 0),
+            Action::CreateRotation(1, 0),
+            Action::Add(0, 0),
+            Action::Add(0, 1),
+        ]);
+        let add = |to: u8, leg: u8, departure: u8| {
+            let leg = leg_of(leg, 0, leg, leg % 2, leg % 3, departure, 3);
+            (AggregateId::Rotation(rotation(to)), Command::AddLeg(Box::new(leg)))
+        };
+        let legs = (0..200).map(|leg| add(0, leg, leg + 10)).chain([add(1, 200, 215)]);
+        assert!(model.execute(&legs.collect::<Vec<_>>()));
+        model
+    }
+
+    fn edit() -> impl Strategy<Value = Action> {
+        let leg = prop_oneof![0u8..3, 0u8..200, 197u8..200];
+        let departure = prop_oneof![0u8..12, 0u8..220, 205u8..220];
+        prop_oneof![
+            leg.clone().prop_map(Action::Delete),
+            (leg, 0u8..3, departure, 1u8..5).prop_map(|(leg, to, departure, minutes)| {
+                Action::Reschedule { leg, to, departure, minutes }
+            }),
+        ]
+    }
+
+    #[test]
+    fn neighbours_are_found_at_any_distance() {
+        // Legs that depart every ten minutes, every five hours, and every twenty days.
+        for stretch in [1, 30, 2880] {
+            let entry = |number: u8| {
+                let leg = entry(number);
+                RotationLeg { departure: UtcTime(leg.departure.0 * stretch), ..leg }
+            };
+            let mut rows = MemoryRows::new();
+            for leg in (2..200).step_by(2).map(entry) {
+                rows.put(leg.key(), &leg.encode());
+            }
+            for number in 0..=200_u8 {
+                let previous = (2..number).rfind(|it| it % 2 == 0).map(entry);
+                let next = (number + 1..200).find(|it| it % 2 == 0).map(entry);
+                assert_eq!(neighbours_of(&rows, &entry(number)).unwrap(), (previous, next));
+            }
+        }
+    }
+
+    #[test]
+    fn few_legs_are_read_around_distant_positions() {
+        let mut rows = MemoryRows::new();
+        (0..=u8::MAX).map(entry).for_each(|leg| rows.put(leg.key(), &leg.encode()));
+        let around = |positions: &[u8]| {
+            let positions: Vec<Key> = positions.iter().map(|it| entry(*it).key()).collect();
+            legs_around(&rows, rotation(0), &positions).unwrap()
+        };
+        assert_eq!(around(&[100]), [99, 100, 101].map(entry));
+        assert_eq!(around(&[0]), [0, 1, 255].map(entry));
+        assert_eq!(around(&[255]), [0, 254, 255].map(entry));
+        assert_eq!(around(&[10, 200]).len(), 6 + STEPS_MAX);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
+
+        #[test]
+        fn overlapping_legs_match_a_full_scan(departure in 0u8..220, minutes in 1u8..30) {
+            let events = long_rotation().happened.into_iter();
+            let events: Vec<_> = events.map(|it| (it.aggregate, it.version, it.event)).collect();
+            let snapshot = Snapshot::empty().with(Timestamp::default(), &events).unwrap();
+            let block = block(departure, minutes);
+            let mut expected = snapshot.rotation_legs(rotation(0)).unwrap();
+            expected.retain(|leg| leg.departure < block.arrival() && leg.arrival > block.departure());
+            expected.reverse();
+            prop_assert_eq!(snapshot.legs_overlapping(rotation(0), block).unwrap(), expected);
+        }
+
+        #[test]
+        fn bulk_fold_of_few_changes_to_a_long_rotation_matches_a_rebuild(
+            edits in prop::collection::vec(edit(), 1..16),
+        ) {
+            let (directory, feed) = (tempfile::tempdir().unwrap(), MemoryFeed::new(1, 1000));
+            let folded = |name: &str, bulk_events_min: usize| {
+                let store = Store::open(&directory.path().join(name), 1, &DbOptions::default()).unwrap();
+                let follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
+                let mut follower = follower.with_bulk_threshold(bulk_events_min);
+                while follower.step().unwrap() {}
+                follower.store().flush().unwrap();
+                contents(follower.store())
+            };
+            let mut model = long_rotation();
+            feed.append(&std::mem::take(&mut model.happened));
+            folded("bulk", 0);
+            for edit in edits {
+                model.act(edit);
+            }
+            feed.append(&model.happened);
+            // A new follower has no cached rotations.
+            prop_assert_eq!(folded("bulk", 0), folded("singly", usize::MAX));
+        }
+    }
+}

@@ -1,0 +1,291 @@
+//! Time travel: builds snapshots of the projections as of a past timestamp.
+//!
+//! A past snapshot reflects all events up to its timestamp, regardless of their log positions. Timestamps ascend within
+//! an aggregate but not always within a shard, because a cross-shard transaction takes effect in each shard later than
+//! its timestamp.
+//!
+//! - If no applied event is newer than the timestamp, the current snapshot is used.
+//! - If the timestamp is within the retention period and little has changed since, [`restore`](mod@restore) uses the
+//!   histories to revert those changes on top of the current snapshot. The cost depends on the changes, not on the
+//!   size of the schedule.
+//! - Otherwise the feed is replayed into a [`ReplayStore`], a projection store in its own directory. Clients often
+//!   query one timestamp repeatedly, so the most recently used stores are kept ([`PAST_STORES_MAX`]). A kept store
+//!   catches up before each use, because an event with an older timestamp may have arrived since.
+//!
+//! A replay takes time proportional to the log, so it must run on a thread that may block. It stops when the statement
+//! is cancelled, and the next request for the same timestamp resumes it, unless its store was evicted.
+
+mod replay_store;
+mod restore;
+mod restored;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+use replay_store::ReplayStore;
+pub(crate) use restore::restore;
+use restored::Restored;
+use rotabase_engine::db::{DbOptions, DiskReserve, StoreError};
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::feed::Feed;
+
+use super::rows::Result;
+use super::snapshot::Snapshot;
+
+/// The maximum number of replayed time-travel stores kept at a time.
+pub const PAST_STORES_MAX: usize = 4;
+
+/// The default limit on the total disk space of replayed time-travel stores, in bytes.
+pub const PAST_BYTES_DEFAULT: u64 = 16 << 30;
+
+/// The interval between cancellation checks while a statement waits for the feed or for another statement's replay.
+const WAIT: Duration = Duration::from_millis(50);
+
+/// The RocksDB options of one replayed store.
+const DB_OPTIONS: DbOptions = DbOptions {
+    cache_bytes: 16 << 20,
+    write_buffer_bytes: 32 << 20,
+    background_jobs: 1,
+    open_files_max: 64,
+    drop_unknown_families: false,
+    memory: None,
+    reserve: None,
+    logs_warnings: false,
+};
+
+/// An error from building a past snapshot.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum PastError {
+    /// The caller cancelled the request.
+    #[error("stopped")]
+    Stopped,
+    /// The replayed store exceeds the disk space allowed for time travel.
+    #[error("the schedule as of that point in time exceeds {bytes_max} bytes")]
+    TooLarge {
+        /// The limit, in bytes.
+        bytes_max: u64,
+    },
+    /// Free disk space has fallen to the database's reserve.
+    #[error("the schedule as of that point in time exceeds the free disk space")]
+    DiskFull,
+    /// A storage operation failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// Builds and caches the past snapshots of one node.
+#[derive(Debug)]
+pub(crate) struct Past {
+    directory: PathBuf,
+    bytes_max: u64,
+    reserve: Option<Arc<DiskReserve>>,
+    feed: Arc<dyn Feed>,
+    slots: Mutex<Slots>,
+    freed: Condvar,
+    restored: Restored,
+}
+
+#[derive(Debug, Default)]
+struct Slots {
+    slots: Vec<Slot>,
+    // A counter of uses, which orders evictions and names new directories.
+    uses: u64,
+}
+
+#[derive(Debug)]
+struct Slot {
+    at: Timestamp,
+    used: u64,
+    bytes: u64,
+    // `None` while a statement has leased the store.
+    store: Option<ReplayStore>,
+}
+
+impl Past {
+    /// Creates the cache in `directory`, and deletes any stores left by an earlier run.
+    pub(crate) fn open(directory: PathBuf, bytes_max: u64, feed: Arc<dyn Feed>) -> Result<Self> {
+        delete(&directory)?;
+        let (slots, freed) = (Mutex::default(), Condvar::new());
+        let restored = Restored::default();
+        Ok(Self { directory, bytes_max, reserve: None, feed, slots, freed, restored })
+    }
+
+    /// Sets the disk reserve that replays must leave free.
+    #[must_use]
+    pub(crate) fn with_reserve(self, reserve: Option<Arc<DiskReserve>>) -> Self {
+        Self { reserve, ..self }
+    }
+
+    /// Returns the state as of `at`. It includes every event with a timestamp up to `at` that was applied before the
+    /// call.
+    pub(crate) fn as_of(
+        &self,
+        at: Timestamp,
+        now: impl FnOnce() -> Snapshot,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<Snapshot, PastError> {
+        match self.recent(at, now, stopped)? {
+            Some(recent) => Ok(recent),
+            None => self.replayed(at, stopped),
+        }
+    }
+
+    /// Like [`Self::as_of`], but returns `None` if a replay would be needed.
+    pub(crate) fn recent(
+        &self,
+        at: Timestamp,
+        now: impl FnOnce() -> Snapshot,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<Option<Snapshot>, PastError> {
+        if let Some(restored) = self.restored.find(at) {
+            return Ok(Some(restored));
+        }
+        let batches = self.restored.batches();
+        let now = now();
+        if now.newest() <= at {
+            return Ok(Some(now.labelled_as_of(at)));
+        }
+        let restored = now.restored(at, stopped)?;
+        if let Some(restored) = &restored {
+            self.restored.keep(at, restored.clone(), batches);
+        }
+        Ok(restored)
+    }
+
+    /// Reports an applied batch whose oldest timestamp is `oldest`, to invalidate the cached snapshots that it affects.
+    pub(crate) fn folded(&self, oldest: Timestamp) {
+        self.restored.folded(oldest);
+    }
+
+    /// Returns the state as of `at` from a replayed store. It includes every event with a timestamp up to `at` that was
+    /// committed before the call.
+    pub(crate) fn replayed(
+        &self,
+        at: Timestamp,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<Snapshot, PastError> {
+        let mut lease = self.lease(at, stopped)?;
+        let committed = self.feed.committed_positions();
+        let result = lease.store()?.advance(&committed, stopped, &mut |bytes| self.grow(at, bytes));
+        if !matches!(result, Ok(_) | Err(PastError::Stopped)) {
+            lease.discard();
+        }
+        result
+    }
+
+    /// Acquires exclusive use of the store for `at`. Waits while another statement uses it, or while no slot can be
+    /// freed.
+    fn lease(&self, at: Timestamp, stopped: &dyn Fn() -> bool) -> Result<Lease<'_>, PastError> {
+        let mut slots = self.slots.lock();
+        loop {
+            if stopped() {
+                return Err(PastError::Stopped);
+            }
+            slots.uses += 1;
+            let used = slots.uses;
+            if let Some(slot) = slots.slots.iter_mut().find(|slot| slot.at == at) {
+                if let Some(store) = slot.store.take() {
+                    slot.used = used;
+                    return Ok(Lease { past: self, at, store: Some(store), name: used });
+                }
+            } else if slots.slots.len() < PAST_STORES_MAX || slots.evict(at) {
+                slots.slots.push(Slot { at, used, bytes: 0, store: None });
+                return Ok(Lease { past: self, at, store: None, name: used });
+            }
+            // The timeout only serves to check for cancellation.
+            let _ = self.freed.wait_for(&mut slots, WAIT);
+        }
+    }
+
+    /// Records the size of the store for `at`, and evicts idle stores to stay within `bytes_max`. Fails if that is not
+    /// enough, or if free disk space has fallen to the reserve.
+    fn grow(&self, at: Timestamp, bytes: u64) -> Result<(), PastError> {
+        let mut slots = self.slots.lock();
+        if let Some(slot) = slots.slots.iter_mut().find(|slot| slot.at == at) {
+            slot.bytes = bytes;
+        }
+        if self.reserve.as_ref().is_some_and(|reserve| reserve.is_full()) {
+            // Evict all idle stores. Their space is freed once their readers finish.
+            while slots.evict(at) {}
+            return Err(PastError::DiskFull);
+        }
+        while slots.slots.iter().map(|slot| slot.bytes).sum::<u64>() > self.bytes_max {
+            if !slots.evict(at) {
+                return Err(PastError::TooLarge { bytes_max: self.bytes_max });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Slots {
+    /// Discards the least recently used idle store, other than the one for `except`. Returns whether there was one.
+    fn evict(&mut self, except: Timestamp) -> bool {
+        let idle = self.slots.iter().enumerate().filter(|(_, slot)| slot.store.is_some());
+        let oldest = idle.filter(|(_, slot)| slot.at != except).min_by_key(|(_, slot)| slot.used);
+        let Some((oldest, _)) = oldest else { return false };
+        if let Some(store) = self.slots.swap_remove(oldest).store {
+            store.discard();
+        }
+        true
+    }
+}
+
+/// Exclusive use of the store for one timestamp. Dropping the lease returns the store to the cache.
+struct Lease<'a> {
+    past: &'a Past,
+    at: Timestamp,
+    // `None` before the store is opened, and after it is discarded.
+    store: Option<ReplayStore>,
+    name: u64,
+}
+
+impl Lease<'_> {
+    fn store(&mut self) -> Result<&mut ReplayStore, PastError> {
+        let store = match self.store.take() {
+            Some(store) => store,
+            None => ReplayStore::open(
+                &self.past.directory.join(self.name.to_string()),
+                Arc::clone(&self.past.feed),
+                self.at,
+                &DB_OPTIONS,
+            )?,
+        };
+        Ok(self.store.insert(store))
+    }
+
+    /// Discards the store instead of returning it to the cache.
+    fn discard(&mut self) {
+        if let Some(store) = self.store.take() {
+            store.discard();
+        }
+    }
+}
+
+impl Drop for Lease<'_> {
+    fn drop(&mut self) {
+        let mut slots = self.past.slots.lock();
+        if let Some(place) = slots.slots.iter().position(|slot| slot.at == self.at) {
+            match self.store.take() {
+                Some(store) => slots.slots[place].store = Some(store),
+                None => drop(slots.slots.swap_remove(place)),
+            }
+        }
+        drop(slots);
+        self.past.freed.notify_all();
+    }
+}
+
+/// Removes the directory of time-travel stores, if it exists.
+pub(crate) fn delete(directory: &Path) -> Result<()> {
+    match std::fs::remove_dir_all(directory) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(StoreError::Io(format!("\"{}\": {error}", directory.display())))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
+}

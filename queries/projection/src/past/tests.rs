@@ -1,0 +1,282 @@
+//! Tests that compare past snapshots with a fold of only the events up to their timestamp.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use proptest::prelude::*;
+use rotabase_engine::db::DbOptions;
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::AggregateId;
+use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
+
+use super::super::count::Count;
+use super::super::follower::Follower;
+use super::super::history::Retention;
+use super::super::key::{Key, table};
+use super::super::rows::{Direction, Range, ReadRows};
+use super::super::snapshot::Snapshot;
+use super::super::store::Store;
+use super::super::verify::verify;
+use super::{PAST_STORES_MAX, Past, PastError};
+
+const UNBOUNDED: u64 = u64::MAX;
+
+fn never() -> bool {
+    false
+}
+
+/// Returns the schedule rows, without positions and histories.
+fn contents(rows: &impl ReadRows) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let mut contents = Vec::new();
+    let all = Range { from: Key::table(table::COUNTS), to: Some(Key::table(table::LEG_HISTORY)) };
+    rows.visit(&all, Direction::Forward, &mut |key, value| {
+        contents.push((key.to_vec(), value.to_vec()));
+        Ok(ControlFlow::Continue(()))
+    })
+    .unwrap();
+    contents
+}
+
+fn follower(path: &Path, feed: &Arc<MemoryFeed>) -> Follower {
+    let store = Store::open(path, 3, &DbOptions::default()).unwrap();
+    let mut follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
+    catch_up(&mut follower);
+    follower
+}
+
+fn catch_up(follower: &mut Follower) {
+    while follower.step().unwrap() {}
+}
+
+/// Returns the rows that exactly these events produce.
+fn folded(directory: &Path, happened: &[Happened]) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(happened);
+    contents(&follower(directory, &feed).snapshot())
+}
+
+fn until(happened: &[Happened], at: Timestamp) -> Vec<Happened> {
+    happened.iter().filter(|it| it.timestamp <= at).cloned().collect()
+}
+
+/// Moves the events of some aggregates later in the log without changing their timestamps, as a cross-shard transaction
+/// does. Each aggregate's events stay in order.
+fn delayed(happened: &[Happened], by: &[usize]) -> Vec<Happened> {
+    let place = |aggregate: &AggregateId| match aggregate {
+        AggregateId::Airport(_) => by[0],
+        AggregateId::Airplane(_) => by[1],
+        AggregateId::Rotation(id) => by[2] + usize::from(id.0.as_bytes()[15] % 2),
+        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => by[3],
+    };
+    let mut placed: Vec<(usize, usize, &Happened)> =
+        happened.iter().enumerate().map(|(at, it)| (at + place(&it.aggregate), at, it)).collect();
+    placed.sort_by_key(|(place, at, _)| (*place, *at));
+    placed.into_iter().map(|(.., it)| it.clone()).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+
+    #[test]
+    fn past_snapshot_reflects_exactly_the_events_up_to_its_timestamp(
+        actions in actions(20..90),
+        by in prop::collection::vec(0usize..20, 4),
+        at in prop::collection::vec(any::<prop::sample::Index>(), 1..4),
+    ) {
+        let directory = tempfile::tempdir().unwrap();
+        let happened = Model::of(&actions).happened;
+        prop_assume!(!happened.is_empty());
+        let feed = MemoryFeed::new(3, 2);
+        feed.append(&delayed(&happened, &by));
+        let now = follower(&directory.path().join("now"), &feed).snapshot();
+        let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+        for (number, at) in at.iter().enumerate() {
+            let at = happened[at.index(happened.len())].timestamp;
+            let expected = folded(&directory.path().join(format!("folded{number}")), &until(&happened, at));
+            let shown = past.replayed(at, &never).unwrap();
+            prop_assert_eq!(contents(&shown), expected.clone());
+            prop_assert_eq!(shown.as_of(), Some(at));
+            let restored = now.restored(at, &never).unwrap().expect("all changes are kept");
+            prop_assert_eq!(contents(&restored), expected);
+            prop_assert_eq!(restored.as_of(), Some(at));
+            for shown in [shown, restored] {
+                let report = verify(&shown).unwrap();
+                prop_assert!(report.is_clean(), "{:?}", report.findings);
+            }
+        }
+    }
+}
+
+/// Returns `count` consecutive events of one airport.
+fn airports(count: u8) -> Vec<Happened> {
+    let mut actions = vec![Action::RegisterAirport(0, 0)];
+    actions.extend((1..count).map(|change| Action::ChangeAirport(0, change % 200)));
+    Model::of(&actions).happened
+}
+
+fn events(snapshot: &Snapshot) -> u64 {
+    snapshot.count(Count::Events).unwrap()
+}
+
+#[test]
+fn late_events_are_included_by_timestamp() {
+    let directory = tempfile::tempdir().unwrap();
+    let happened = airports(8);
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened[..5]);
+    let late =
+        Model::of(&[Action::RegisterAirplane(0, 1), Action::RegisterAirplane(1, 1)]).happened;
+    let mut now = follower(&directory.path().join("now"), &feed);
+    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let at = happened[1].timestamp;
+    let before = past.replayed(at, &never).unwrap();
+    assert_eq!(events(&before), 2);
+    // The late events have the same timestamps as the first two events.
+    feed.append(&late);
+    feed.append(&happened[5..]);
+    catch_up(&mut now);
+    assert_eq!(events(&past.replayed(at, &never).unwrap()), 4);
+    assert_eq!(events(&before), 2, "a snapshot stays as it is");
+}
+
+#[test]
+fn future_timestamp_returns_the_current_state() {
+    let directory = tempfile::tempdir().unwrap();
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&airports(3));
+    let now = follower(&directory.path().join("now"), &feed).snapshot();
+    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let shown = past.as_of(Timestamp(u64::MAX), || now.clone(), &never).unwrap();
+    assert_eq!(contents(&shown), contents(&now));
+    assert_eq!(past.slots.lock().slots.len(), 0, "nothing was replayed");
+    assert_eq!(events(&past.as_of(Timestamp(0), || now.clone(), &never).unwrap()), 0);
+}
+
+#[test]
+fn least_recently_used_stores_are_evicted() {
+    let directory = tempfile::tempdir().unwrap();
+    let happened = airports(10);
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened);
+    let root = directory.path().join("past");
+    let past = Past::open(root.clone(), UNBOUNDED, feed.as_feed()).unwrap();
+    for (before, at) in happened[..8].iter().enumerate() {
+        let shown = past.replayed(at.timestamp, &never).unwrap();
+        assert_eq!(events(&shown), u64::try_from(before).unwrap() + 1);
+    }
+    let kept = || std::fs::read_dir(&root).unwrap().count();
+    assert_eq!(kept(), PAST_STORES_MAX);
+    drop(past);
+    // The stores stay on disk, as after a crash, until the next startup removes them.
+    assert_eq!(kept(), PAST_STORES_MAX);
+    let _past = Past::open(root.clone(), UNBOUNDED, feed.as_feed()).unwrap();
+    assert!(!root.exists());
+}
+
+#[test]
+fn cancelled_replay_resumes_on_the_next_request() {
+    let directory = tempfile::tempdir().unwrap();
+    let happened = airports(10);
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened);
+    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let at = happened[4].timestamp;
+    assert!(matches!(past.replayed(at, &|| true), Err(PastError::Stopped)));
+    assert_eq!(events(&past.replayed(at, &never).unwrap()), 5);
+}
+
+#[test]
+fn oversized_replay_fails_and_removes_its_store() {
+    let directory = tempfile::tempdir().unwrap();
+    let happened = airports(10);
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened);
+    let root = directory.path().join("past");
+    let past = Past::open(root.clone(), 0, feed.as_feed()).unwrap();
+    let at = happened[4].timestamp;
+    let refused = past.replayed(at, &never);
+    assert!(matches!(refused, Err(PastError::TooLarge { bytes_max: 0 })), "{refused:?}");
+    assert_eq!(std::fs::read_dir(&root).unwrap().count(), 0);
+}
+
+/// Sets the timestamps of the events one microsecond apart.
+fn apart(mut happened: Vec<Happened>) -> Vec<Happened> {
+    for (microseconds, it) in (1..).zip(&mut happened) {
+        it.timestamp = Timestamp::from_microseconds(microseconds);
+    }
+    happened
+}
+
+fn rows_of(rows: &impl ReadRows, table: u8) -> usize {
+    let mut count = 0;
+    rows.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |_, _| {
+        count += 1;
+        Ok(ControlFlow::Continue(()))
+    })
+    .unwrap();
+    count
+}
+
+#[test]
+fn changes_are_reverted_only_within_the_retention_period() {
+    const KEPT: u64 = 5;
+    let directory = tempfile::tempdir().unwrap();
+    let happened = apart(airports(40));
+    let feed = MemoryFeed::new(3, 100);
+    let store = Store::open(&directory.path().join("now"), 3, &DbOptions::default()).unwrap();
+    let retention = Retention { microseconds: Some(KEPT), ..Retention::default() };
+    let mut follower = Follower::open(store, feed.as_feed(), retention).unwrap();
+    for it in &happened {
+        feed.append(std::slice::from_ref(it));
+        catch_up(&mut follower);
+    }
+    let now = follower.snapshot();
+    // Retention does not delete rows of the changes table.
+    assert_eq!(rows_of(&now, table::CHANGES), happened.len());
+    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let mut restored = 0;
+    for it in &happened {
+        let replayed = past.replayed(it.timestamp, &never).unwrap();
+        if let Some(shown) = now.restored(it.timestamp, &never).unwrap() {
+            assert_eq!(contents(&shown), contents(&replayed));
+            restored += 1;
+        }
+        let shown = past.as_of(it.timestamp, || now.clone(), &never).unwrap();
+        assert_eq!(contents(&shown), contents(&replayed));
+    }
+    assert_eq!(restored, KEPT + 1);
+}
+
+#[test]
+fn new_store_does_not_revert_beyond_its_initial_retention_boundary() {
+    let directory = tempfile::tempdir().unwrap();
+    let happened = apart(airports(10));
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened);
+    let retention = Retention { after: happened[6].timestamp, ..Retention::default() };
+    let open = || {
+        let store = Store::open(&directory.path().join("now"), 3, &DbOptions::default()).unwrap();
+        let mut follower = Follower::open(store, feed.as_feed(), retention).unwrap();
+        catch_up(&mut follower);
+        follower.snapshot()
+    };
+    for _ in 0..2 {
+        let now = open();
+        assert_eq!(rows_of(&now, table::CHANGES), 10);
+        assert!(now.restored(happened[5].timestamp, &never).unwrap().is_none());
+        let shown = now.restored(happened[6].timestamp, &never).unwrap().expect("kept");
+        assert_eq!(events(&shown), 7);
+    }
+}
+
+#[test]
+fn reverting_changes_can_be_cancelled() {
+    let directory = tempfile::tempdir().unwrap();
+    let happened = airports(10);
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened);
+    let now = follower(&directory.path().join("now"), &feed).snapshot();
+    let stopped = now.restored(happened[4].timestamp, &|| true);
+    assert!(matches!(stopped, Err(PastError::Stopped)));
+}

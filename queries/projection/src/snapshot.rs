@@ -1,0 +1,293 @@
+//! Snapshots: the consistent views of the projections that statements read.
+
+use std::fmt;
+use std::sync::Arc;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::feed::Feed;
+use rotabase_engine::position::{Positions, Version};
+use rotabase_engine::schedule::{AggregateId, Event};
+
+use super::absent::Absent;
+use super::fold::Fold;
+use super::fold::caches::FoldCaches;
+use super::key::Key;
+use super::overlay::{Overlay, Pending};
+use super::past::{PastError, restore};
+use super::rows::{Direction, Range, ReadRows, Result, Visitor, Walker};
+use super::store::StoreSnapshot;
+use super::uncommitted::fold_uncommitted;
+
+/// A consistent state of all projections: every relation reflects the same feed positions. Cloning is cheap. A snapshot
+/// pins old row versions, so it should not outlive its statement.
+#[derive(Clone)]
+pub struct Snapshot(Arc<SnapshotInner>);
+
+#[derive(Clone)]
+struct SnapshotInner {
+    base: Base,
+    // Changes on top of `base`: an open transaction's writes, or the reversals for a past state.
+    pending: Pending,
+    positions: Positions,
+    // The newest timestamp applied.
+    newest: Timestamp,
+    // The point in time of a past snapshot.
+    as_of: Option<Timestamp>,
+    feed: Option<Arc<dyn Feed>>,
+}
+
+/// The stored rows beneath a snapshot's pending changes. `Nothing` means that all rows are in memory.
+#[derive(Clone)]
+pub(crate) enum Base {
+    Nothing,
+    Store(StoreSnapshot),
+    /// The node has no projections, so every read fails.
+    Absent(Arc<Absent>),
+}
+
+impl fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Snapshot").field(&self.0.positions).finish()
+    }
+}
+
+impl Snapshot {
+    /// Returns a snapshot of an empty database, without a feed.
+    pub fn empty() -> Self {
+        let positions = Positions::default();
+        Self(Arc::new(SnapshotInner {
+            base: Base::Nothing,
+            pending: Pending::default(),
+            positions,
+            newest: Timestamp::default(),
+            as_of: None,
+            feed: None,
+        }))
+    }
+
+    /// Returns the snapshot of a node without projections. Reads of its rows fail, and those of `feed` must fail too.
+    pub(super) fn absent(feed: Arc<dyn Feed>) -> Self {
+        let (base, feed) = (Base::Absent(Arc::default()), Some(feed));
+        Self(Arc::new(SnapshotInner { base, feed, ..SnapshotInner::clone(&Self::empty().0) }))
+    }
+
+    /// Returns the state of a node without projections, if this is its snapshot.
+    pub(super) fn as_absent(&self) -> Option<&Absent> {
+        match &self.0.base {
+            Base::Absent(absent) => Some(absent),
+            Base::Nothing | Base::Store(_) => None,
+        }
+    }
+
+    /// Creates a snapshot of a store that is applied up to `positions`. `newest` is the newest applied timestamp.
+    pub(crate) fn new(
+        rows: StoreSnapshot,
+        positions: Positions,
+        newest: Timestamp,
+        feed: Arc<dyn Feed>,
+    ) -> Self {
+        Self(Arc::new(SnapshotInner {
+            base: Base::Store(rows),
+            pending: Pending::default(),
+            positions,
+            newest,
+            as_of: None,
+            feed: Some(feed),
+        }))
+    }
+
+    /// Returns this snapshot without the uncommitted events of an open transaction.
+    #[must_use]
+    pub fn committed(&self) -> Self {
+        // In a past snapshot, `pending` holds reverted rows instead of uncommitted events, so keep it.
+        if self.0.pending.is_empty() || self.0.as_of.is_some() {
+            return self.clone();
+        }
+        let SnapshotInner { base, positions, newest, feed, .. } = &*self.0;
+        Self(Arc::new(SnapshotInner {
+            base: base.clone(),
+            pending: Pending::default(),
+            positions: positions.clone(),
+            newest: *newest,
+            as_of: None,
+            feed: feed.clone(),
+        }))
+    }
+
+    /// Returns this snapshot with uncommitted events applied on top, so that a transaction sees its own writes. The
+    /// `events` relation does not include them.
+    pub fn with(
+        &self,
+        timestamp: Timestamp,
+        events: &[(AggregateId, Version, Event)],
+    ) -> Result<Self> {
+        self.clone().with_more(timestamp, events)
+    }
+
+    /// Like [`Self::with`], but avoids copying the earlier uncommitted changes if this is the only handle to the
+    /// snapshot.
+    pub fn with_more(
+        self,
+        timestamp: Timestamp,
+        events: &[(AggregateId, Version, Event)],
+    ) -> Result<Self> {
+        self.with_more_cached(timestamp, events, &mut FoldCaches::default())
+    }
+
+    /// Like [`Self::with_more`], but does not reread the rows in `caches`. They must be empty, or come from the call
+    /// that returned this snapshot.
+    pub fn with_more_cached(
+        mut self,
+        timestamp: Timestamp,
+        events: &[(AggregateId, Version, Event)],
+        caches: &mut FoldCaches,
+    ) -> Result<Self> {
+        let SnapshotInner { base, pending, .. } = Arc::make_mut(&mut self.0);
+        let rows = Overlay { base: base.clone(), pending: std::mem::take(pending) };
+        *pending = fold_uncommitted(rows, timestamp, events, caches)?.pending;
+        Ok(self)
+    }
+
+    /// Returns the in-memory changes.
+    pub fn pending(&self) -> &Pending {
+        &self.0.pending
+    }
+
+    /// Returns the in-memory changes for modification. Copies them unless this is the only handle to the snapshot.
+    pub(super) fn pending_mut(&mut self) -> &mut Pending {
+        &mut Arc::make_mut(&mut self.0).pending
+    }
+
+    /// Returns the underlying store snapshot, if there is one.
+    pub fn stored(&self) -> Option<&StoreSnapshot> {
+        match &self.0.base {
+            Base::Nothing | Base::Absent(_) => None,
+            Base::Store(rows) => Some(rows),
+        }
+    }
+
+    /// Returns the in-memory changes within a range, in key order. A `None` value is a deletion.
+    pub fn own(&self, range: &Range) -> impl Iterator<Item = (&Key, Option<&[u8]>)> {
+        self.0.pending.range(range)
+    }
+
+    /// Returns this snapshot with rows overwritten, or deleted where the value is `None`.
+    #[cfg(test)]
+    pub(crate) fn with_rows(&self, rows: impl Iterator<Item = (Key, Option<Key>)>) -> Self {
+        let mut state = SnapshotInner::clone(&self.0);
+        for (key, value) in rows {
+            match value {
+                Some(value) => state.pending.put(key, &value),
+                None => state.pending.delete(key),
+            }
+        }
+        Self(Arc::new(state))
+    }
+
+    /// Returns the approximate size of the in-memory changes, in bytes.
+    pub fn own_bytes(&self) -> usize {
+        self.0.pending.bytes()
+    }
+
+    /// Returns this snapshot with all changes after `at` reverted, or `None` if they have expired or are too many.
+    pub(crate) fn restored(
+        &self,
+        at: Timestamp,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<Option<Self>, PastError> {
+        let Some(feed) = self.feed() else { return Ok(None) };
+        let mut fold = Fold::new(Overlay::new(self.0.base.clone()));
+        if !restore(&mut fold, self, &**feed, at, stopped)? {
+            return Ok(None);
+        }
+        let state =
+            SnapshotInner { pending: fold.rows.pending, as_of: Some(at), ..(*self.0).clone() };
+        Ok(Some(Self(Arc::new(state))))
+    }
+
+    /// Labels this snapshot as the state at `as_of`. The caller must ensure that its rows are that state.
+    pub(crate) fn labelled_as_of(&self, as_of: Timestamp) -> Self {
+        Self(Arc::new(SnapshotInner { as_of: Some(as_of), ..(*self.0).clone() }))
+    }
+
+    /// Returns the point in time of a past snapshot, or `None` for a current one.
+    pub fn as_of(&self) -> Option<Timestamp> {
+        self.0.as_of
+    }
+
+    /// Returns the newest timestamp applied to the underlying store. In a past snapshot, it may be later than
+    /// [`Self::as_of`].
+    pub fn newest(&self) -> Timestamp {
+        self.0.newest
+    }
+
+    /// Returns whether both handles refer to the same snapshot. This compares identity, not contents.
+    pub fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    /// Returns the positions up to which the snapshot contains every entry. It may also contain some later entries. A
+    /// past snapshot omits the entries with a timestamp after [`Self::as_of`].
+    pub fn positions(&self) -> &Positions {
+        &self.0.positions
+    }
+
+    /// Returns the feed that the snapshot was built from.
+    pub fn feed(&self) -> Option<&Arc<dyn Feed>> {
+        self.0.feed.as_ref()
+    }
+}
+
+impl ReadRows for Base {
+    fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
+        match self {
+            Self::Nothing => Ok(None),
+            Self::Absent(_) => Err(StoreError::NoProjections),
+            Self::Store(rows) => rows.get(key, read),
+        }
+    }
+
+    fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
+        match self {
+            Self::Nothing => Ok(()),
+            Self::Absent(_) => Err(StoreError::NoProjections),
+            Self::Store(rows) => rows.walk(keys, read),
+        }
+    }
+
+    fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
+        match self {
+            Self::Nothing => Ok(()),
+            Self::Absent(_) => Err(StoreError::NoProjections),
+            Self::Store(rows) => rows.visit(range, direction, visitor),
+        }
+    }
+}
+
+impl ReadRows for Snapshot {
+    fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
+        let SnapshotInner { base, pending, .. } = &*self.0;
+        if pending.is_empty() { base.get(key, read) } else { pending.get_above(base, key, read) }
+    }
+
+    fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
+        let SnapshotInner { base, pending, .. } = &*self.0;
+        if pending.is_empty() {
+            return base.walk(keys, read);
+        }
+        for (at, key) in keys.iter().enumerate() {
+            pending.get_above(base, key.as_ref(), |value| read(at, value))?;
+        }
+        Ok(())
+    }
+
+    fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
+        let SnapshotInner { base, pending, .. } = &*self.0;
+        if pending.is_empty() {
+            base.visit(range, direction, visitor)
+        } else {
+            pending.visit_above(base, range, direction, visitor)
+        }
+    }
+}

@@ -1,0 +1,298 @@
+//! Keeps a snapshot with a transaction's uncommitted events up to date, without applying all of those events again.
+//!
+//! A rollback to a savepoint restores the rows that the later events replaced. A move to a newer snapshot applies the
+//! concurrent events on top of the transaction's own. That gives the same rows as the opposite order, because the fold
+//! does not depend on how the events of different legs are interleaved.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::CommittedEntry;
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::position::{ShardId, Version};
+use rotabase_engine::schedule::{AggregateId, Event, Schedule};
+
+use super::count::Count;
+use super::fold::Fold;
+use super::fold::caches::FoldCaches;
+use super::key::Key;
+use super::overlay::{Overlay, Pending, Replaced};
+use super::row::undecoded;
+use super::rows::{Result, WriteRows};
+use super::snapshot::Snapshot;
+
+/// An uncommitted event with its aggregate and version.
+type Uncommitted = (AggregateId, Version, Event);
+
+/// The rows that [`Snapshot::with_more_reversibly`] replaced.
+#[derive(Debug)]
+pub struct Reversal(Replaced);
+
+impl Reversal {
+    /// Returns the approximate memory use in bytes.
+    pub fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+}
+
+/// All events between two snapshots, each of which concerns a leg.
+#[derive(Debug, Default)]
+pub struct LegCommits {
+    events: Vec<(AggregateId, Timestamp, Event)>,
+    /// The number of events of each aggregate.
+    counts: BTreeMap<AggregateId, u64>,
+}
+
+impl LegCommits {
+    /// Returns the aggregates that emitted the events.
+    pub fn aggregates(&self) -> impl Iterator<Item = &AggregateId> {
+        self.counts.keys()
+    }
+
+    /// Adds the events of an entry. Returns false if one does not concern a leg, or if `before` already contains it.
+    fn add(&mut self, committed: &CommittedEntry, before: &Snapshot) -> Result<bool> {
+        for stored in committed.entry.events.iter() {
+            let decoded = Schedule::decode_id(stored.aggregate)
+                .and_then(|id| Ok((id, Schedule::decode_event(stored.kind, stored.payload)?)));
+            let (id, event) = decoded.map_err(|error| undecoded(committed, &error))?;
+            if event.leg_id().is_none() || stored.version <= before.version(&id)? {
+                return Ok(false);
+            }
+            self.events.push((id, committed.entry.timestamp, event));
+            *self.counts.entry(id).or_default() += 1;
+        }
+        Ok(true)
+    }
+
+    /// Returns the row changes that the events cause in `snapshot`.
+    fn changes_to(&self, snapshot: &Snapshot) -> Result<Pending> {
+        let mut fold = Fold::new(Overlay::new(snapshot.clone()));
+        for (id, timestamp, event) in &self.events {
+            fold.apply(id, *timestamp, event)?;
+        }
+        for (id, count) in &self.counts {
+            set_version(&mut fold, id, Version(snapshot.version(id)?.0 + count));
+        }
+        fold.settle()?;
+        Ok(fold.rows.pending)
+    }
+}
+
+fn set_version<R: WriteRows>(fold: &mut Fold<R>, id: &AggregateId, version: Version) {
+    let mut aggregate = Vec::new();
+    Schedule::encode_id(id, &mut aggregate);
+    fold.set_version(&aggregate, version.0);
+}
+
+/// Applies uncommitted events to `rows`, and returns the rows.
+pub(super) fn fold_uncommitted<R: WriteRows>(
+    rows: R,
+    timestamp: Timestamp,
+    events: &[Uncommitted],
+    caches: &mut FoldCaches,
+) -> Result<R> {
+    let mut fold = Fold::resume(rows, std::mem::take(caches));
+    for of_aggregate in events.chunk_by(|a, b| a.0 == b.0) {
+        for (id, _, event) in of_aggregate {
+            fold.apply(id, timestamp, event)?;
+        }
+        if let Some((id, version, _)) = of_aggregate.last() {
+            set_version(&mut fold, id, *version);
+        }
+    }
+    let (rows, updated) = fold.suspend()?;
+    *caches = updated;
+    Ok(rows)
+}
+
+impl Snapshot {
+    /// Like [`Self::with_more_cached`], but also returns the argument for [`Self::reverted`].
+    pub fn with_more_reversibly(
+        mut self,
+        timestamp: Timestamp,
+        events: &[Uncommitted],
+        caches: &mut FoldCaches,
+    ) -> Result<(Self, Reversal)> {
+        let Overlay { base, pending } =
+            fold_uncommitted(Overlay::new(self), timestamp, events, caches)?;
+        self = base;
+        let replaced = self.pending_mut().merge(&pending);
+        Ok((self, Reversal(replaced)))
+    }
+
+    /// Undoes the latest [`Self::with_more_reversibly`] that is still in effect. The snapshot must not have been
+    /// changed in any other way since.
+    #[must_use]
+    pub fn reverted(mut self, reversal: Reversal) -> Self {
+        self.pending_mut().restore(reversal.0);
+        self
+    }
+
+    /// Returns the events that `newest` contains and this committed snapshot does not. Returns `None` if there are more
+    /// than `events_max`, if one does not concern a leg, or if the log positions do not determine them.
+    pub fn leg_commits_until(
+        &self,
+        newest: &Self,
+        events_max: usize,
+    ) -> Result<Option<LegCommits>> {
+        let wanted = newest.count(Count::Events)?.checked_sub(self.count(Count::Events)?);
+        let wanted = wanted.and_then(|events| usize::try_from(events).ok());
+        let (Some(wanted), Some(feed)) = (wanted.filter(|it| *it <= events_max), newest.feed())
+        else {
+            return Ok(None);
+        };
+        let (mut commits, mut entries) = (LegCommits::default(), Vec::new());
+        for shard in (0..feed.shards()).map(ShardId) {
+            let mut after = self.positions().get(shard).index();
+            let last = newest.positions().get(shard).index();
+            while after < last && commits.events.len() < wanted {
+                // The caller does not need the log, so an unavailable archive must not fail it.
+                let Ok(read_to) = feed.read(shard, after, &mut entries) else { return Ok(None) };
+                after = read_to;
+                for committed in entries.drain(..).filter(|it| it.index <= last) {
+                    if !commits.add(&committed, self)? {
+                        return Ok(None);
+                    }
+                }
+            }
+        }
+        // Either snapshot may contain entries beyond its positions. Equal counts prove that no event was missed.
+        Ok((commits.events.len() == wanted).then_some(commits))
+    }
+
+    /// Moves this snapshot's uncommitted changes onto `newest`, which differs from its base by `commits`. The
+    /// uncommitted events must be valid there. Returns `None` if they change a leg that `commits` change too.
+    pub fn rebased(mut self, newest: &Self, commits: &LegCommits) -> Result<Option<Self>> {
+        let mut legs = commits.events.iter().filter_map(|(_, _, event)| event.leg_id());
+        if legs.any(|leg| self.pending().contains(&Key::leg(leg))) {
+            return Ok(None);
+        }
+        // The rows in which `newest` can differ from the old base.
+        let stored = commits.changes_to(&self.committed())?;
+        let mut seen = commits.changes_to(&self)?;
+        let mut agreeing = Vec::new();
+        for (key, value) in stored.iter() {
+            let own = seen.get_above(&self, key, |value| Ok(Key::from(value)))?;
+            if own.as_deref() == value {
+                agreeing.push(key);
+            } else {
+                seen.set(key.clone(), own.as_deref());
+            }
+        }
+        let mut pending = std::mem::take(self.pending_mut());
+        for key in agreeing {
+            seen.forget(key);
+            pending.forget(key);
+        }
+        for (key, value) in seen.iter() {
+            pending.set(key.clone(), value);
+        }
+        let mut rebased = newest.clone();
+        *rebased.pending_mut() = pending;
+        Ok(Some(rebased))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+    use rotabase_engine::db::DbOptions;
+    use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
+
+    use super::super::follower::Follower;
+    use super::super::history::Retention;
+    use super::super::store::Store;
+    use super::super::tests::contents;
+    use super::*;
+
+    const NOW: Timestamp = Timestamp(1 << 40);
+
+    fn uncommitted(happened: &[Happened]) -> Vec<Uncommitted> {
+        happened.iter().map(|it| (it.aggregate, it.version, it.event.clone())).collect()
+    }
+
+    /// Runs the actions after `history`, and returns only their events.
+    fn events_after(history: &[&[Action]], actions: &[Action]) -> Vec<Happened> {
+        let mut model = Model::of(&history.concat());
+        model.happened.clear();
+        for action in actions {
+            model.act(*action);
+        }
+        model.happened
+    }
+
+    /// Returns the leg that an action changes.
+    fn leg_of(action: &Action) -> Option<u8> {
+        match *action {
+            Action::Schedule { leg, .. }
+            | Action::Reschedule { leg, .. }
+            | Action::Move(leg, _)
+            | Action::Delete(leg) => Some(leg),
+            _ => None,
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
+
+        #[test]
+        fn reverting_restores_the_rows_and_frees_their_memory(
+            actions in actions(0..80),
+            step in 1usize..12,
+        ) {
+            let events = uncommitted(&Model::of(&actions).happened);
+            let (mut snapshot, mut earlier) = (Snapshot::empty(), Vec::new());
+            let mut caches = FoldCaches::default();
+            for events in events.chunks(step) {
+                let before = (contents(&snapshot), snapshot.own_bytes());
+                let reversal;
+                (snapshot, reversal) = snapshot.with_more_reversibly(NOW, events, &mut caches).unwrap();
+                earlier.push((reversal, before));
+            }
+            prop_assert_eq!(contents(&snapshot), contents(&Snapshot::empty().with(NOW, &events).unwrap()));
+            for (reversal, before) in earlier.into_iter().rev() {
+                snapshot = snapshot.reverted(reversal);
+                prop_assert_eq!((contents(&snapshot), snapshot.own_bytes()), before);
+            }
+        }
+
+        #[test]
+        fn rebasing_equals_applying_the_events_to_the_newer_snapshot(
+            history in actions(60..120),
+            mut own in actions(1..12),
+            mut others in actions(1..16),
+        ) {
+            own.retain(|action| leg_of(action).is_none_or(|leg| leg < 4));
+            others.retain(|action| leg_of(action).is_some_and(|leg| leg >= 4));
+            let mine = events_after(&[&history], &own);
+            let later = events_after(&[&history, &others], &own);
+            let plain = |it: &Happened| (it.aggregate, it.event.clone());
+            if !mine.iter().map(plain).eq(later.iter().map(plain)) {
+                // The transaction's events are not valid after the concurrent ones.
+                return Ok(());
+            }
+            let (directory, feed) = (tempfile::tempdir().unwrap(), MemoryFeed::new(3, 2));
+            let store = Store::open(directory.path(), 3, &DbOptions::default()).unwrap();
+            let mut follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
+            let mut commit = |happened: &[Happened]| {
+                feed.append(happened);
+                while follower.step().unwrap() {}
+                follower.snapshot()
+            };
+            let concurrent = events_after(&[&history], &others);
+            let (base, newest) = (commit(&events_after(&[], &history)), commit(&concurrent));
+
+            let commits = base.leg_commits_until(&newest, concurrent.len()).unwrap().unwrap();
+            let changed: BTreeSet<_> = concurrent.iter().map(|it| &it.aggregate).collect();
+            prop_assert!(commits.aggregates().eq(changed));
+            if let Some(fewer) = concurrent.len().checked_sub(1) {
+                prop_assert!(base.leg_commits_until(&newest, fewer).unwrap().is_none());
+            }
+            let view = base.with(NOW, &uncommitted(&mine)).unwrap();
+            let rebased = view.rebased(&newest, &commits).unwrap().unwrap();
+            prop_assert_eq!(contents(&rebased), contents(&newest.with(NOW, &uncommitted(&later)).unwrap()));
+        }
+    }
+}

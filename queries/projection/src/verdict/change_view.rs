@@ -1,0 +1,303 @@
+//! Reads legs and rotations as they were immediately before and immediately after one change (a committed transaction).
+//!
+//! A leg or rotation without events since the change is read from its current rows. The others are read from their
+//! histories.
+
+use std::collections::BTreeSet;
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::CommittedEntry;
+use rotabase_engine::schedule::{
+    AggregateId, AirportCode, LegId, Registration, RotationId, Schedule, leg_of_event,
+};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_values::error::{Result, SqlError, SqlState};
+
+use super::super::assignment::Ends;
+use super::super::history::{HistoryChange, Subject};
+use super::super::key::Key;
+use super::super::row::{RotationLeg, undecoded};
+use super::super::rows::{Direction, Range, ReadRows};
+use super::super::snapshot::Snapshot;
+use super::histories::{Histories, LegState};
+use super::limits::{Limits, PeakReservation, map_entry_bytes};
+use super::sides::{Side, Sides};
+use super::timeline::{Moment, Probe};
+use crate::memory::Reservation;
+
+/// The maximum number of events in a change whose effects can be computed.
+const EVENTS_MAX: usize = 1_000_000;
+
+/// A leg's state before and after the change. `None` means that it does not exist at that point.
+pub(super) type LegSides = Sides<Option<LegState>>;
+
+/// The memory of one leg in a batch of legs.
+pub(super) const LEG_BYTES: usize = size_of::<(RotationId, LegId, LegId, usize, LegSides)>();
+
+/// A batch of legs may use the memory limit divided by this number.
+const BATCH_SHARE: usize = 16;
+
+/// A callback that receives a rotation's legs before and after the change, ordered by departure.
+pub(super) type RotationVisitor<'a> =
+    dyn FnMut(RotationId, &Sides<Vec<RotationLeg>>) -> Result<()> + 'a;
+
+/// The subjects that the events of a change refer to.
+#[derive(Debug, Default)]
+pub(super) struct TouchedSubjects {
+    /// Sorted, without duplicates.
+    pub(super) legs: Vec<LegId>,
+    pub(super) airplanes: BTreeSet<Registration>,
+    pub(super) airports: BTreeSet<AirportCode>,
+    events: usize,
+    moment: Moment,
+}
+
+impl TouchedSubjects {
+    /// Adds the events of an entry that belong to the change.
+    fn add(
+        &mut self,
+        committed: &CommittedEntry,
+        change: &HistoryChange,
+        memory: &mut Reservation,
+    ) -> Result<()> {
+        let entry = &committed.entry;
+        for event in entry.events.iter() {
+            let metadata = entry.metadata.get(usize::from(event.metadata));
+            if metadata.is_none_or(|it| it.transaction != Some(change.id)) {
+                continue;
+            }
+            self.events += 1;
+            if self.events > EVENTS_MAX {
+                return Err(too_large());
+            }
+            self.moment = Moment::of(committed, event.metadata);
+            memory.grow(map_entry_bytes::<LegId, ()>())?;
+            if let Some(leg) = leg_of_event(event.kind, event.payload) {
+                self.legs.push(leg);
+                continue;
+            }
+            match Schedule::decode_id(event.aggregate).map_err(|it| undecoded(committed, &it))? {
+                AggregateId::Airplane(registration) => drop(self.airplanes.insert(registration)),
+                AggregateId::Airport(code) => drop(self.airports.insert(code)),
+                AggregateId::Rotation(_)
+                | AggregateId::Flight(_)
+                | AggregateId::IdempotencyKey(_) => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+fn too_large() -> SqlError {
+    let message = "the change is too large to compute its effect on violations";
+    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+        .with_detail(format!("The change has more than {EVENTS_MAX} events."))
+        .with_hint("Compare schedule_violations with schedule_violations FOR SYSTEM_TIME AS OF a time just before the change.")
+}
+
+/// Reads the schedule as it was immediately before and after a change.
+#[derive(Debug)]
+pub(super) struct ChangeView {
+    pub(super) histories: Histories,
+    pub(super) touched: TouchedSubjects,
+    /// The states of `touched.legs`, in the same order.
+    pub(super) touched_states: Vec<LegSides>,
+    memory: Reservation,
+}
+
+impl ChangeView {
+    /// Reads the events of a change and the legs that they refer to.
+    pub(super) fn of(snapshot: &Snapshot, change: &HistoryChange, limits: &Limits) -> Result<Self> {
+        let histories = Histories::around(snapshot, limits, change.timestamp);
+        let (mut touched, mut memory) = (TouchedSubjects::default(), limits.reservation());
+        histories.snapshot.try_visit_change(change, &mut |committed| {
+            limits.check()?;
+            touched.add(committed, change, &mut memory)
+        })?;
+        touched.legs.sort_shared();
+        touched.legs.dedup();
+        let mut change_view = Self { histories, touched, touched_states: Vec::new(), memory };
+        let count = change_view.touched.legs.len();
+        change_view.memory.grow(count * size_of::<LegSides>())?;
+        let mut states = vec![LegSides::default(); count];
+        change_view.replay_legs(&change_view.touched.legs, 0..count, &mut states)?;
+        change_view.touched_states = states;
+        Ok(change_view)
+    }
+
+    /// Returns a probe that reads timelines immediately before or after the change.
+    pub(super) fn probe(&self, side: Side) -> Probe {
+        match side {
+            Side::Before => Probe::before(self.touched.moment),
+            Side::After => Probe::after(self.touched.moment),
+        }
+    }
+
+    /// Returns the number of legs to read at a time.
+    pub(super) fn batch_size(&self) -> usize {
+        self.histories.limits.batch_size(LEG_BYTES * BATCH_SHARE)
+    }
+
+    /// Returns the state of each leg before and after the change, in the order of `ids`. `ids` must be sorted and
+    /// distinct. The caller must reserve [`LEG_BYTES`] of memory per leg.
+    pub(super) fn legs(&self, ids: &[LegId]) -> Result<Vec<LegSides>> {
+        let mut states = vec![LegSides::default(); ids.len()];
+        let mut changed = Vec::new();
+        for (slot, id) in ids.iter().enumerate() {
+            if let Ok(touched) = self.touched.legs.binary_search(id) {
+                states[slot] = self.touched_states[touched];
+            } else if self.histories.is_current(Subject::Leg(*id))? {
+                let row = self.histories.snapshot.leg(*id)?;
+                let state = row.map(|row| LegState::of(row.rotation(), &row.leg));
+                states[slot] = Sides::from_fn(|_| state);
+            } else {
+                changed.push(slot);
+            }
+        }
+        self.replay_legs(ids, changed.into_iter(), &mut states)?;
+        Ok(states)
+    }
+
+    /// Fills the given slots of `states` from the histories of the legs in the same slots of `ids`.
+    fn replay_legs(
+        &self,
+        ids: &[LegId],
+        slots: impl Iterator<Item = usize>,
+        states: &mut [LegSides],
+    ) -> Result<()> {
+        self.histories.legs(slots.map(|slot| ids[slot]), &mut |id, moment, state| {
+            let Ok(slot) = ids.binary_search(&id) else { return Ok(()) };
+            for side in Side::BOTH {
+                if self.probe(side).includes(moment) {
+                    states[slot][side] = state;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Visits the legs that each rotation had before and after the change. A rotation that had no legs both before and
+    /// after may be skipped.
+    pub(super) fn rotations(
+        &self,
+        rotations: impl Iterator<Item = RotationId>,
+        visit: &mut RotationVisitor<'_>,
+    ) -> Result<()> {
+        let limits = &self.histories.limits;
+        let (mut changed, mut memory) = (Vec::new(), limits.reservation());
+        for rotation in rotations {
+            let subject = Subject::Rotation(rotation);
+            if self.histories.is_current(subject)? {
+                self.visit_rotation(rotation, &[], &|_| LegSides::default(), visit)?;
+            } else if !self.histories.starts_later(subject)? {
+                memory.grow(2 * size_of::<RotationId>())?;
+                changed.push(rotation);
+            }
+        }
+        // `batch` collects the changed legs with their rotations. The legs of one rotation are never split across
+        // batches.
+        let mut batch: Vec<(RotationId, LegId)> = Vec::new();
+        let mut batch_memory = PeakReservation::new(limits, LEG_BYTES);
+        let mut with_leg_events = BTreeSet::new();
+        let ranges = changed.iter().map(|it| self.histories.since(Subject::Rotation(*it)));
+        self.histories.events_within(ranges, &mut |subject, it| {
+            let (Subject::Rotation(rotation), Some(leg)) = (subject, it.event.leg_id()) else {
+                return Ok(());
+            };
+            if with_leg_events.insert(rotation) && batch.len() >= self.batch_size() {
+                self.visit_changed_rotations(&mut batch, visit)?;
+            }
+            batch.push((rotation, leg));
+            batch_memory.cover(batch.len())
+        })?;
+        self.visit_changed_rotations(&mut batch, visit)?;
+        for rotation in changed.into_iter().filter(|it| !with_leg_events.contains(it)) {
+            self.visit_rotation(rotation, &[], &|_| LegSides::default(), visit)?;
+        }
+        Ok(())
+    }
+
+    /// Visits the rotations of a batch, and empties the batch.
+    fn visit_changed_rotations(
+        &self,
+        batch: &mut Vec<(RotationId, LegId)>,
+        visit: &mut RotationVisitor<'_>,
+    ) -> Result<()> {
+        batch.sort_shared();
+        batch.dedup();
+        let mut ids: Vec<LegId> = batch.iter().map(|(_, leg)| *leg).collect();
+        ids.sort_shared();
+        ids.dedup();
+        let states = self.legs(&ids)?;
+        let state = |id: LegId| ids.binary_search(&id).map(|at| states[at]).unwrap_or_default();
+        for changed in batch.chunk_by(|a, b| a.0 == b.0) {
+            self.visit_rotation(changed[0].0, changed, &state, visit)?;
+        }
+        batch.clear();
+        Ok(())
+    }
+
+    /// Visits the current legs of a rotation, with those in `changed` replaced by their `state`.
+    fn visit_rotation(
+        &self,
+        rotation: RotationId,
+        changed: &[(RotationId, LegId)],
+        state: &dyn Fn(LegId) -> LegSides,
+        visit: &mut RotationVisitor<'_>,
+    ) -> Result<()> {
+        let mut memory = self.histories.limits.reservation();
+        let mut legs: Sides<Vec<RotationLeg>> = Sides::default();
+        let mut push = |side: Side, leg: RotationLeg| {
+            legs[side].push(leg);
+            memory.grow(2 * size_of::<RotationLeg>())
+        };
+        self.histories.scan(Range::prefix(Key::legs_of(rotation)), RotationLeg::decode, |leg| {
+            if changed.binary_search(&(rotation, leg.id)).is_ok() {
+                return Ok(());
+            }
+            Side::BOTH.into_iter().try_for_each(|side| push(side, leg))
+        })?;
+        for (_, id) in changed {
+            let states = state(*id);
+            for side in Side::BOTH {
+                let leg = states[side].and_then(|it| it.in_rotation(*id));
+                if let Some(leg) = leg.filter(|leg| leg.rotation == rotation) {
+                    push(side, leg)?;
+                }
+            }
+        }
+        for side in Side::BOTH {
+            legs[side].sort_shared_by_key(|leg| (leg.departure, leg.id));
+        }
+        visit(rotation, &legs)
+    }
+
+    /// Visits the first and last leg that each rotation had before and after the change. A rotation that had no legs
+    /// both before and after may be skipped.
+    pub(super) fn ends(
+        &self,
+        rotations: impl Iterator<Item = RotationId>,
+        visit: &mut dyn FnMut(RotationId, Sides<Option<Ends>>),
+    ) -> Result<()> {
+        let mut changed = Vec::new();
+        for rotation in rotations {
+            if !self.histories.is_current(Subject::Rotation(rotation))? {
+                changed.push(rotation);
+                continue;
+            }
+            let legs = Range::prefix(Key::legs_of(rotation));
+            let end = |from| self.histories.snapshot.first(&legs, from, RotationLeg::decode);
+            let ends = end(Direction::Forward)?.zip(end(Direction::Backward)?);
+            visit(rotation, Sides::from_fn(|_| ends.map(|(first, last)| Ends { first, last })));
+        }
+        self.rotations(changed.into_iter(), &mut |rotation, legs| {
+            visit(rotation, ends_of(legs));
+            Ok(())
+        })
+    }
+}
+
+/// Returns a rotation's first and last leg, before and after the change.
+pub(super) fn ends_of(legs: &Sides<Vec<RotationLeg>>) -> Sides<Option<Ends>> {
+    Sides::from_fn(|side| Some(Ends { first: *legs[side].first()?, last: *legs[side].last()? }))
+}

@@ -1,0 +1,261 @@
+//! Streams the events of legs, rotations, airplanes and airports from their histories, within the statement's limits.
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::CommittedEntry;
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{
+    AggregateId, AirportCode, Event, FlightDesignator, Leg, LegId, RotationId, Schedule, UtcTime,
+};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_values::error::Result;
+
+use super::super::fold::designators::Sharing;
+use super::super::history::state::{Claims, claim, newest, until};
+use super::super::history::{EventPlace, Row, Subject};
+use super::super::key::{DESIGNATOR_BYTES, Key};
+use super::super::row::{Fields, RotationLeg, corrupted, undecoded};
+use super::super::rows::{self, Direction, Range, ReadRows};
+use super::super::snapshot::Snapshot;
+use super::limits::Limits;
+use super::timeline::Moment;
+
+/// The index rows that are read between two checks for cancellation.
+const CHUNK_ROWS: usize = 1024;
+
+/// The memory of one decoded event in a batch.
+const EVENT_BYTES: usize = size_of::<(Subject, EventPlace, usize, HistoryEvent, Leg)>();
+
+/// A batch of events may use the memory limit divided by this number.
+const BATCH_SHARE: usize = 16;
+
+/// The fields of a leg that violations depend on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct LegState {
+    pub(super) rotation: Option<RotationId>,
+    pub(super) designator: FlightDesignator,
+    pub(super) departure: UtcTime,
+    pub(super) arrival: UtcTime,
+    pub(super) arrival_airport: AirportCode,
+}
+
+impl LegState {
+    pub(super) fn of(rotation: Option<RotationId>, leg: &Leg) -> Self {
+        let Leg { designator, arrival_airport, block, .. } = *leg;
+        let (departure, arrival) = (block.departure(), block.arrival());
+        Self { rotation, designator, departure, arrival, arrival_airport }
+    }
+
+    /// The leg as a member of its rotation; `None` for an open leg.
+    pub(super) fn in_rotation(self, id: LegId) -> Option<RotationLeg> {
+        let Self { rotation, designator, departure, arrival, arrival_airport } = self;
+        let (rotation, departure_airport) = (rotation?, designator.departure_airport);
+        Some(RotationLeg { rotation, id, departure, arrival, departure_airport, arrival_airport })
+    }
+}
+
+/// An event without its metadata.
+#[derive(Debug)]
+pub(super) struct HistoryEvent {
+    pub(super) moment: Moment,
+    pub(super) aggregate: AggregateId,
+    pub(super) event: Event,
+}
+
+impl HistoryEvent {
+    fn read(committed: &CommittedEntry, ordinal: usize) -> rows::Result<Self> {
+        let stored = committed.entry.events.get(ordinal).ok_or_else(missing_event)?;
+        let undecoded = |error| undecoded(committed, &error);
+        Ok(Self {
+            moment: Moment::of(committed, stored.metadata),
+            aggregate: Schedule::decode_id(stored.aggregate).map_err(undecoded)?,
+            event: Schedule::decode_event(stored.kind, stored.payload).map_err(undecoded)?,
+        })
+    }
+}
+
+fn missing_event() -> rotabase_engine::db::StoreError {
+    corrupted("a history refers to an event that is not in the log")
+}
+
+/// A callback that receives events grouped by subject, each subject's in chronological order.
+pub(super) type EventVisitor<'a> = dyn FnMut(Subject, HistoryEvent) -> Result<()> + 'a;
+
+/// A callback that receives the successive states of legs, grouped by leg. `None` means that the leg does not exist.
+pub(super) type LegVisitor<'a> = dyn FnMut(LegId, Moment, Option<LegState>) -> Result<()> + 'a;
+
+/// The committed rows and histories of a snapshot.
+#[derive(Debug)]
+pub(super) struct Histories {
+    pub(super) snapshot: Snapshot,
+    pub(super) limits: Limits,
+    /// The earliest timestamp at which the caller reads values; `None` if it needs every version.
+    from: Option<Timestamp>,
+    /// The latest timestamp at which the caller reads values.
+    to: Timestamp,
+}
+
+impl Histories {
+    /// Creates a reader for every version up to the snapshot's point in time.
+    pub(super) fn complete(snapshot: &Snapshot, limits: &Limits) -> Self {
+        let to = snapshot.as_of().unwrap_or(Timestamp(u64::MAX));
+        Self { snapshot: snapshot.committed(), limits: limits.clone(), from: None, to }
+    }
+
+    /// Creates a reader for the state before and after a change with this timestamp.
+    pub(super) fn around(snapshot: &Snapshot, limits: &Limits, timestamp: Timestamp) -> Self {
+        Self { from: Some(timestamp), to: timestamp, ..Self::complete(snapshot, limits) }
+    }
+
+    /// Whether a subject has no events at or after `self.from`, so that its current rows can replace its history.
+    /// Always false if `self.from` is `None`.
+    pub(super) fn is_current(&self, subject: Subject) -> Result<bool> {
+        self.limits.check()?;
+        Ok(self.from.is_some() && self.is_empty(&self.since(subject))?)
+    }
+
+    /// Whether a subject has no event at or before `self.to`.
+    pub(super) fn starts_later(&self, subject: Subject) -> Result<bool> {
+        self.is_empty(&until(subject, self.to))
+    }
+
+    /// Returns the key range of a subject's history from `self.from` onward.
+    pub(super) fn since(&self, subject: Subject) -> Range {
+        let from = subject.key().uint8(self.from.unwrap_or_default().0);
+        Range { from, to: subject.key().successor() }
+    }
+
+    fn is_empty(&self, range: &Range) -> Result<bool> {
+        Ok(self.snapshot.first(range, Direction::Forward, |_, _| Ok(()))?.is_none())
+    }
+
+    /// Visits the decoded rows of a range, and checks for cancellation meanwhile.
+    pub(super) fn scan<T>(
+        &self,
+        mut range: Range,
+        decode: impl Fn(&[u8], &[u8]) -> rows::Result<T>,
+        mut visit: impl FnMut(T) -> Result<()>,
+    ) -> Result<()> {
+        while !range.is_empty() {
+            self.limits.check()?;
+            let rows = self.snapshot.chunk(&mut range, CHUNK_ROWS, &decode)?;
+            rows.into_iter().try_for_each(&mut visit)?;
+        }
+        Ok(())
+    }
+
+    /// Visits every subject that has a history in a table.
+    pub(super) fn subjects(
+        &self,
+        table: u8,
+        mut visit: impl FnMut(Subject) -> Result<()>,
+    ) -> Result<()> {
+        let mut left = Range::prefix(Key::table(table));
+        let decode = |key: &[u8], _: &[u8]| Subject::read(&mut Fields(key));
+        while let Some(subject) = self.snapshot.first(&left, Direction::Forward, decode)? {
+            self.limits.check()?;
+            visit(subject)?;
+            let Some(next) = subject.key().successor() else { break };
+            left.from = next;
+        }
+        Ok(())
+    }
+
+    /// Visits every leg that has, or ever had, this designator. A leg may be visited twice.
+    pub(super) fn holders(
+        &self,
+        designator: &FlightDesignator,
+        mut visit: impl FnMut(LegId) -> Result<()>,
+    ) -> Result<()> {
+        let leg = |key: &[u8], _: &[u8]| Ok(LegId(Fields(&key[1 + DESIGNATOR_BYTES..]).uuid()?));
+        match self.snapshot.get(&Key::designator(designator), Sharing::decode)? {
+            None => {}
+            Some(Sharing::One(id)) => visit(id)?,
+            Some(Sharing::Many(_)) => {
+                self.scan(Range::prefix(Key::designator_violations(designator)), leg, &mut visit)?;
+            }
+        }
+        self.scan(Range::prefix(Key::former_holders(designator)), leg, visit)
+    }
+
+    /// Visits the successive states of the given legs up to `self.to`.
+    pub(super) fn legs(
+        &self,
+        ids: impl Iterator<Item = LegId>,
+        visit: &mut LegVisitor<'_>,
+    ) -> Result<()> {
+        let (mut current, mut claims) = (None, Claims::new());
+        self.events(ids.map(Subject::Leg), &mut |subject, it| {
+            let Subject::Leg(id) = subject else { return Ok(()) };
+            if current.replace(id) != Some(id) {
+                claims.clear();
+            }
+            claim(&mut claims, &it.aggregate, it.moment.timestamp, &it.event);
+            let state = newest(&claims).map(|(owner, _, leg)| LegState::of(owner.rotation(), &leg));
+            visit(id, it.moment, state)
+        })
+    }
+
+    /// Visits the events of the given subjects up to `self.to`. For a rotation, visits only its leg events.
+    pub(super) fn events(
+        &self,
+        subjects: impl Iterator<Item = Subject>,
+        visit: &mut EventVisitor<'_>,
+    ) -> Result<()> {
+        self.events_within(subjects.map(|subject| until(subject, self.to)), visit)
+    }
+
+    /// Visits the events in the given key ranges of history tables. For a rotation, visits only its leg events.
+    pub(super) fn events_within(
+        &self,
+        ranges: impl Iterator<Item = Range>,
+        visit: &mut EventVisitor<'_>,
+    ) -> Result<()> {
+        let batch_size = self.limits.batch_size(EVENT_BYTES * BATCH_SHARE);
+        let mut batch = Vec::new();
+        for range in ranges {
+            self.scan(range, Row::decode, |row| {
+                if matches!(row.subject, Subject::Rotation(_)) && row.legs.is_none() {
+                    return Ok(());
+                }
+                for place in row.places() {
+                    batch.push((row.subject, place));
+                    if batch.len() == batch_size {
+                        self.read_batch(&batch, visit)?;
+                        batch.clear();
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        self.read_batch(&batch, visit)
+    }
+
+    /// Reads each log entry of a batch once, then visits the events in the order of the batch.
+    fn read_batch(
+        &self,
+        batch: &[(Subject, EventPlace)],
+        visit: &mut EventVisitor<'_>,
+    ) -> Result<()> {
+        let Some(feed) = self.snapshot.feed() else { return Ok(()) };
+        let mut memory = self.limits.reservation();
+        memory.grow(batch.len() * EVENT_BYTES)?;
+        let entry_of = |slot: &usize| (batch[*slot].1.shard, batch[*slot].1.position.index());
+        let mut slots: Vec<usize> = (0..batch.len()).collect();
+        slots.sort_shared_by_key(entry_of);
+        let mut events: Vec<Option<HistoryEvent>> = batch.iter().map(|_| None).collect();
+        for slots in slots.chunk_by(|a, b| entry_of(a) == entry_of(b)) {
+            self.limits.check()?;
+            let (shard, index) = entry_of(&slots[0]);
+            let committed = feed.entry(shard, index)?.ok_or_else(missing_event)?;
+            for slot in slots {
+                let ordinal = batch[*slot].1.position.ordinal();
+                events[*slot] = Some(HistoryEvent::read(&committed, ordinal)?);
+            }
+        }
+        for ((subject, _), event) in batch.iter().zip(events.into_iter().flatten()) {
+            self.limits.check()?;
+            visit(*subject, event)?;
+        }
+        Ok(())
+    }
+}

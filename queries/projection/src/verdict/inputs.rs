@@ -1,0 +1,260 @@
+//! The timelines of everything that a batch of violations depends on.
+//!
+//! Each history is replayed once for the whole batch, so the cost is linear in the events that are read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationId, UtcTime};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_values::error::Result;
+
+use super::super::history::Subject;
+use super::super::row::RotationLeg;
+use super::airports::Airports;
+use super::fleet::Fleet;
+use super::histories::{Histories, LegState};
+use super::identity::Identity;
+use super::limits::{PeakReservation, map_entry_bytes};
+use super::sequence::Sequence;
+use super::timeline::{Moment, Probe, Timeline};
+use crate::memory::Reservation;
+
+/// The first leg of a rotation with its departure, and the last leg with its arrival.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Span {
+    pub(super) first: LegId,
+    pub(super) departure: UtcTime,
+    pub(super) last: LegId,
+    pub(super) arrival: UtcTime,
+}
+
+/// Timelines by key.
+#[derive(Debug)]
+pub(super) struct Timelines<K, T> {
+    by_key: BTreeMap<K, Timeline<T>>,
+    memory: Reservation,
+}
+
+impl<K: Ord, T: Copy + Default + PartialEq> Timelines<K, T> {
+    fn new(histories: &Histories) -> Self {
+        Self { by_key: BTreeMap::new(), memory: histories.limits.reservation() }
+    }
+
+    fn set(&mut self, key: K, moment: Moment, value: T) -> Result<()> {
+        if !self.by_key.contains_key(&key) {
+            self.memory.grow(map_entry_bytes::<K, Timeline<T>>())?;
+        }
+        self.by_key.entry(key).or_default().set(moment, value, &mut self.memory)
+    }
+
+    fn versions(&self, key: &K) -> impl Iterator<Item = (Moment, T)> + use<'_, K, T> {
+        self.by_key.get(key).into_iter().flat_map(Timeline::versions)
+    }
+
+    /// The value for a key at a point.
+    pub(super) fn read(&self, key: &K, probe: &mut Probe) -> T {
+        probe.read(self.by_key.get(key))
+    }
+}
+
+/// The timelines that decide whether the violations of a batch exist at a point.
+#[derive(Debug)]
+pub(super) struct Inputs {
+    pub(super) legs: Timelines<LegId, Option<LegState>>,
+    /// For each designator, whether several legs share it.
+    pub(super) shared: Timelines<FlightDesignator, bool>,
+    /// The successor of a leg within a rotation.
+    pub(super) next_legs: Timelines<(RotationId, LegId), Option<LegId>>,
+    pub(super) spans: Timelines<RotationId, Option<Span>>,
+    /// The successor of a rotation among the rotations of an airplane.
+    pub(super) next_rotations: Timelines<(Registration, RotationId), Option<RotationId>>,
+    pub(super) fleet: Fleet,
+    pub(super) airports: Airports,
+}
+
+impl Inputs {
+    /// Reads the histories that the violations depend on.
+    pub(super) fn load(histories: &Histories, violations: &BTreeSet<Identity>) -> Result<Self> {
+        let mut inputs = Self {
+            legs: Timelines::new(histories),
+            shared: Timelines::new(histories),
+            next_legs: Timelines::new(histories),
+            spans: Timelines::new(histories),
+            next_rotations: Timelines::new(histories),
+            fleet: Fleet::new(&histories.limits),
+            airports: Airports::new(&histories.limits),
+        };
+        let legs: BTreeSet<LegId> = violations.iter().flat_map(|it| it.legs()).collect();
+        histories.legs(legs.into_iter(), &mut |id, moment, it| inputs.legs.set(id, moment, it))?;
+        inputs.load_designators(histories, violations)?;
+        let (mut rotations, mut spanned) = (BTreeSet::new(), BTreeSet::new());
+        let mut memory =
+            PeakReservation::new(&histories.limits, map_entry_bytes::<RotationId, ()>());
+        let mut airports = BTreeSet::new();
+        for violation in violations {
+            histories.limits.check()?;
+            let states = |leg: LegId| inputs.legs.versions(&leg).filter_map(|(_, state)| state);
+            match *violation {
+                Identity::Continuity(leg, _) | Identity::GroundTime(leg, _) => {
+                    rotations.extend(states(leg).filter_map(|it| it.rotation));
+                    airports.extend(states(leg).map(|it| it.arrival_airport));
+                }
+                Identity::Airplane(..) => {
+                    spanned.extend(violation.legs().flat_map(states).filter_map(|it| it.rotation));
+                }
+                Identity::Designator(..) => {}
+            }
+            memory.cover(rotations.len() + spanned.len())?;
+        }
+        inputs.airports.load(histories, airports.into_iter())?;
+        inputs.fleet.load_rotations(histories, rotations.union(&spanned).copied())?;
+        let airplanes = inputs.airplanes_with_steps(histories, violations)?;
+        for registration in &airplanes {
+            spanned.extend(inputs.fleet.airplane(*registration).assignments.keys());
+            memory.cover(rotations.len() + spanned.len())?;
+        }
+        inputs.replay_rotations(histories, rotations.union(&spanned).copied(), &spanned)?;
+        for registration in airplanes {
+            inputs.replay_airplane(histories, registration)?;
+        }
+        Ok(inputs)
+    }
+
+    /// A leg at a point, if it is in a rotation then.
+    pub(super) fn leg_in_rotation(&self, id: LegId, probe: &mut Probe) -> Option<RotationLeg> {
+        self.legs.read(&id, probe)?.in_rotation(id)
+    }
+
+    /// Records in `shared` when each violated designator was shared by several legs.
+    fn load_designators(
+        &mut self,
+        histories: &Histories,
+        violations: &BTreeSet<Identity>,
+    ) -> Result<()> {
+        let designators = violations.iter().filter_map(|it| match it {
+            Identity::Designator(designator, _) => Some(*designator),
+            _ => None,
+        });
+        let designators: BTreeSet<FlightDesignator> = designators.collect();
+        let (mut holders, mut memory) = (BTreeSet::new(), histories.limits.reservation());
+        for designator in &designators {
+            histories.holders(designator, |leg| {
+                holders.insert(leg);
+                memory.grow(map_entry_bytes::<LegId, ()>())
+            })?;
+        }
+        let mut steps: Vec<(FlightDesignator, Moment, i8)> = Vec::new();
+        let mut previous = None;
+        histories.legs(holders.into_iter(), &mut |id, moment, state| {
+            let is = state.map(|it| it.designator).filter(|it| designators.contains(it));
+            let was = previous.replace((id, is)).filter(|it| it.0 == id).and_then(|it| it.1);
+            if was == is {
+                return Ok(());
+            }
+            steps.extend(
+                was.map(|it| (it, moment, -1)).into_iter().chain(is.map(|it| (it, moment, 1))),
+            );
+            memory.grow(2 * size_of::<(FlightDesignator, Moment, i8)>())
+        })?;
+        steps.sort_shared();
+        for steps in steps.chunk_by(|a, b| a.0 == b.0) {
+            let mut count = 0;
+            for (designator, moment, step) in steps {
+                histories.limits.check()?;
+                count += i64::from(*step);
+                self.shared.set(*designator, *moment, count > 1)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the airplanes that may have flown the two legs of a violation in two consecutive rotations.
+    fn airplanes_with_steps(
+        &self,
+        histories: &Histories,
+        violations: &BTreeSet<Identity>,
+    ) -> Result<BTreeSet<Registration>> {
+        let mut airplanes = BTreeSet::new();
+        for violation in violations {
+            let (Identity::Continuity(leg, next) | Identity::GroundTime(leg, next)) = *violation
+            else {
+                continue;
+            };
+            for (moment, _) in self.legs.versions(&leg).chain(self.legs.versions(&next)) {
+                histories.limits.check()?;
+                let rotation =
+                    |id| Some(self.leg_in_rotation(id, &mut Probe::after(moment))?.rotation);
+                let (Some(from), Some(to)) = (rotation(leg), rotation(next)) else { continue };
+                let flew_both = |registration: &&Registration| {
+                    from != to && self.fleet.airplane(**registration).assignments.contains_key(&to)
+                };
+                airplanes.extend(self.fleet.candidates(from).iter().filter(flew_both));
+            }
+        }
+        Ok(airplanes)
+    }
+
+    /// Replays `rotations` and records the next leg of each loaded leg over time. Also records the [`Span`] of each
+    /// rotation in `spanned`.
+    fn replay_rotations(
+        &mut self,
+        histories: &Histories,
+        rotations: impl Iterator<Item = RotationId>,
+        spanned: &BTreeSet<RotationId>,
+    ) -> Result<()> {
+        let (mut current, mut legs) = (None, Sequence::new(&histories.limits));
+        histories.events(rotations.map(Subject::Rotation), &mut |subject, it| {
+            let (Subject::Rotation(rotation), Some(id)) = (subject, it.event.leg_id()) else {
+                return Ok(());
+            };
+            if current.replace(rotation) != Some(rotation) {
+                legs = Sequence::new(&histories.limits);
+            }
+            let to = it.event.leg().map(|leg| (leg.block.departure(), (id, leg.block)));
+            legs.place(id, to, &mut |leg, next| {
+                if self.legs.by_key.contains_key(&leg) {
+                    self.next_legs.set((rotation, leg), it.moment, next)?;
+                }
+                Ok(())
+            })?;
+            if spanned.contains(&rotation) {
+                let span = legs.ends().map(|((first, begins), (last, ends))| Span {
+                    first,
+                    departure: begins.departure(),
+                    last,
+                    arrival: ends.arrival(),
+                });
+                self.spans.set(rotation, it.moment, span)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Records the next rotation after each rotation of an airplane over time. The spans of those rotations must be
+    /// loaded.
+    fn replay_airplane(&mut self, histories: &Histories, registration: Registration) -> Result<()> {
+        type Move = (Moment, RotationId, Option<UtcTime>);
+        let mut memory = histories.limits.reservation();
+        let mut moves: Vec<Move> = Vec::new();
+        for (rotation, assigned) in &self.fleet.airplane(registration).assignments {
+            let moments = assigned.versions().map(|(moment, _)| moment);
+            for moment in moments.chain(self.spans.versions(rotation).map(|(moment, _)| moment)) {
+                histories.limits.check()?;
+                let mut probe = Probe::after(moment);
+                let span = self.spans.read(rotation, &mut probe);
+                let departure = span.filter(|_| probe.read(Some(assigned))).map(|it| it.departure);
+                memory.grow(2 * size_of::<Move>())?;
+                moves.push((moment, *rotation, departure));
+            }
+        }
+        moves.sort_shared();
+        let mut rotations = Sequence::new(&histories.limits);
+        for (moment, rotation, departure) in moves {
+            histories.limits.check()?;
+            rotations.place(rotation, departure.map(|it| (it, ())), &mut |rotation, next| {
+                self.next_rotations.set((registration, rotation), moment, next)
+            })?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,311 @@
+//! The effect of a change on continuity, ground time and airplane violations.
+//!
+//! A *turn* is a pair of consecutive legs in a rotation. A *step* is the connection from one rotation of an airplane to
+//! its next. Every rotation and airplane that the change can affect is checked before and after the change, and the
+//! results are compared.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{AirportCode, LegId, Registration, RotationId, UtcTime};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_values::error::Result;
+
+use super::super::assignment::{AssignedRotation, Ends, check_rotations};
+use super::super::finding::Finding;
+use super::super::history::Subject;
+use super::super::key::{Key, table};
+use super::super::row::{Fields, RotationLeg};
+use super::super::rows::{Range, ReadRows};
+use super::super::violation::{
+    AirplaneViolation, ContinuityViolation, check_continuity, check_ground_time,
+};
+use super::airports::Airports;
+use super::change_view::{ChangeView, ends_of};
+use super::fleet::Fleet;
+use super::identity::Identity;
+use super::limits::{PeakReservation, map_entry_bytes};
+use super::sides::{Side, Sides};
+use crate::memory::Reservation;
+
+/// The memory that checking the steps of an airplane needs for each of its rotations.
+const STEP_BYTES: usize = size_of::<(AssignedRotation, Ends, [Key; 4])>();
+
+/// The memory of a rotation's entry in [`Comparison::ends`].
+const ENDS_BYTES: usize = map_entry_bytes::<RotationId, Sides<Option<Ends>>>();
+
+/// The number of rows of the departures index to read at a time.
+const DEPARTURES_BATCH: usize = 1024;
+
+/// Returns the continuity, ground time and airplane violations that exist only before, or only after, the change. They
+/// are ordered by kind, rotation and departure.
+pub(super) fn differences(
+    change_view: &ChangeView,
+    fleet: &mut Fleet,
+    memory: &mut Reservation,
+) -> Result<Sides<Vec<Finding>>> {
+    let limits = &change_view.histories.limits;
+    let mut comparison = Comparison {
+        change_view,
+        fleet,
+        airports: Airports::new(limits),
+        found: Sides::default(),
+        found_memory: PeakReservation::new(limits, map_entry_bytes::<Identity, TimedFinding>()),
+        airplanes: change_view.touched.airplanes.clone(),
+        ends: BTreeMap::new(),
+        memory: limits.reservation(),
+    };
+    let rotations = comparison.affected_rotations()?;
+    comparison.fleet.load_rotations(&change_view.histories, rotations.iter().copied())?;
+    change_view
+        .rotations(rotations.into_iter(), &mut |id, legs| comparison.check_rotation(id, legs))?;
+    comparison.check_steps()?;
+    let mut differences: Sides<Vec<Finding>> = Sides::default();
+    for side in Side::BOTH {
+        let (own, other) = (&comparison.found[side], &comparison.found[side.other()]);
+        let only = own.iter().filter(|(identity, _)| !other.contains_key(identity));
+        let mut only: Vec<&TimedFinding> = only.map(|(_, found)| found).collect();
+        memory.grow(only.len() * size_of::<Finding>())?;
+        only.sort_shared_by_key(|found| found.order());
+        differences[side] = only.into_iter().map(|found| found.finding).collect();
+        limits.check()?;
+    }
+    Ok(differences)
+}
+
+/// A violation with the departure of its first leg.
+#[derive(Clone, Copy, Debug)]
+struct TimedFinding {
+    finding: Finding,
+    departure: UtcTime,
+}
+
+impl TimedFinding {
+    fn order(&self) -> (u8, Option<RotationId>, UtcTime) {
+        let (kind, rotation) = match self.finding {
+            Finding::Continuity(it) => (table::CONTINUITY, Some(it.rotation)),
+            Finding::GroundTime(it) => (table::GROUND_TIME, Some(it.rotation)),
+            Finding::Designator(_) => (table::DESIGNATOR, None),
+            Finding::Airplane(it) => (table::AIRPLANE, Some(it.rotation)),
+        };
+        (kind, rotation, self.departure)
+    }
+}
+
+struct Comparison<'a> {
+    change_view: &'a ChangeView,
+    fleet: &'a mut Fleet,
+    airports: Airports,
+    found: Sides<BTreeMap<Identity, TimedFinding>>,
+    found_memory: PeakReservation,
+    /// The airplanes whose violations between rotations the change can affect.
+    airplanes: BTreeSet<Registration>,
+    /// The first and last legs of rotations that have an airplane.
+    ends: BTreeMap<RotationId, Sides<Option<Ends>>>,
+    memory: Reservation,
+}
+
+/// A set of rotation ids that is charged to the memory budget.
+struct RotationSet<'a> {
+    ids: BTreeSet<RotationId>,
+    memory: &'a mut Reservation,
+}
+
+impl RotationSet<'_> {
+    fn insert(&mut self, rotation: RotationId) -> Result<()> {
+        if self.ids.insert(rotation) {
+            self.memory.grow(map_entry_bytes::<RotationId, ()>())?;
+        }
+        Ok(())
+    }
+}
+
+impl Comparison<'_> {
+    /// The rotations whose turns or number of airplanes the change can affect.
+    fn affected_rotations(&mut self) -> Result<BTreeSet<RotationId>> {
+        let (change_view, histories) = (self.change_view, &self.change_view.histories);
+        let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
+        for leg in change_view.touched_states.iter().filter(|leg| leg.differ()) {
+            let mut own = Side::BOTH.into_iter().filter_map(|side| leg[side]?.rotation);
+            own.try_for_each(|rotation| rotations.insert(rotation))?;
+        }
+        self.fleet.load_airplanes(histories, change_view.touched.airplanes.iter().copied())?;
+        for registration in &change_view.touched.airplanes {
+            let airplane = self.fleet.airplane(*registration);
+            let minimum =
+                Sides::from_fn(|side| change_view.probe(side).read(Some(&airplane.minimum)));
+            for (rotation, timeline) in &airplane.assignments {
+                let assigned = Sides::from_fn(|side| change_view.probe(side).read(Some(timeline)));
+                if assigned.differ() || (assigned.after && minimum.differ()) {
+                    rotations.insert(*rotation)?;
+                }
+            }
+        }
+        let mut airports = change_view.touched.airports.clone();
+        self.airports.load(histories, airports.iter().copied())?;
+        airports.retain(|code| {
+            Sides::from_fn(|side| self.airports.minimum(*code, &mut change_view.probe(side)))
+                .differ()
+        });
+        if !airports.is_empty() {
+            add_rotations_at(change_view, &airports, &mut rotations)?;
+            // No index finds the connections between rotations at an airport, so check every airplane.
+            histories.subjects(table::AIRPLANE_HISTORY, |subject| {
+                if let Subject::Airplane(registration) = subject {
+                    self.airplanes.insert(registration);
+                }
+                Ok(())
+            })?;
+        }
+        Ok(rotations.ids)
+    }
+
+    /// Checks the turns of a rotation, and whether it has several airplanes.
+    fn check_rotation(&mut self, id: RotationId, legs: &Sides<Vec<RotationLeg>>) -> Result<()> {
+        let (change_view, ends) = (self.change_view, ends_of(legs));
+        let arrivals = legs.before.iter().chain(&legs.after).map(|leg| leg.arrival_airport);
+        self.airports.load(&change_view.histories, arrivals)?;
+        for side in Side::BOTH {
+            let assigned = self.fleet.assigned(id, &mut change_view.probe(side));
+            if ends.differ() {
+                self.airplanes.extend(assigned.iter().map(|(registration, _)| *registration));
+            }
+            if !assigned.is_empty() && self.ends.insert(id, ends).is_none() {
+                self.memory.grow(ENDS_BYTES)?;
+            }
+            if let (Some(first), Some(&(registration, _))) = (legs[side].first(), assigned.get(1)) {
+                let (leg, other_leg) = (first.id, None);
+                let shared = AirplaneViolation { rotation: id, registration, leg, other_leg };
+                self.add_unique(side, Finding::Airplane(shared), first)?;
+            }
+            for (leg, next) in legs[side].iter().zip(legs[side].iter().skip(1)) {
+                change_view.histories.limits.check()?;
+                if let Some(violation) = check_continuity(leg, next) {
+                    self.add_unique(side, Finding::Continuity(violation), leg)?;
+                }
+                let airport =
+                    self.airports.minimum(leg.arrival_airport, &mut change_view.probe(side));
+                let check = |airplane| check_ground_time(leg, next, Some(airport), airplane);
+                let violation = assigned.iter().find_map(|airplane| check(Some(*airplane)));
+                if let Some(violation) = violation.or_else(|| check(None)) {
+                    self.add_unique(side, Finding::GroundTime(violation), leg)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Records a violation that is found at most once before and once after the change. If it was already found on the
+    /// other side, the change did not affect it, so this removes the earlier record instead.
+    fn add_unique(&mut self, side: Side, finding: Finding, leg: &RotationLeg) -> Result<()> {
+        if self.found[side.other()].remove(&Identity::of(&finding)).is_some() {
+            return Ok(());
+        }
+        self.add(side, TimedFinding { finding, departure: leg.departure })
+    }
+
+    fn add(&mut self, side: Side, found: TimedFinding) -> Result<()> {
+        self.found[side].entry(Identity::of(&found.finding)).or_insert(found);
+        self.found_memory.cover(self.found.before.len() + self.found.after.len())
+    }
+
+    /// Checks the connections between the rotations of the affected airplanes. Also checks airplanes that share a
+    /// rotation with one of them, because those may have the same violation both before and after the change.
+    fn check_steps(&mut self) -> Result<()> {
+        let (change_view, histories) = (self.change_view, &self.change_view.histories);
+        let mut airplanes = std::mem::take(&mut self.airplanes);
+        self.fleet.load_airplanes(histories, airplanes.iter().copied())?;
+        let rotations = self.rotations_of(&airplanes)?;
+        self.fleet.load_rotations(histories, rotations.iter().copied())?;
+        for rotation in rotations {
+            histories.limits.check()?;
+            let assigned = self.fleet.assigned(rotation, &mut change_view.probe(Side::Before));
+            airplanes.extend(assigned.into_iter().map(|(registration, _)| registration));
+        }
+        let mut missing = self.rotations_of(&airplanes)?;
+        missing.retain(|rotation| !self.ends.contains_key(rotation));
+        self.memory.grow(missing.len() * ENDS_BYTES)?;
+        change_view.ends(missing.into_iter(), &mut |id, ends| {
+            self.ends.insert(id, ends);
+        })?;
+        let ends = self.ends.values().flat_map(|ends| ends.before.iter().chain(&ends.after));
+        self.airports.load(histories, ends.map(|ends| ends.last.arrival_airport))?;
+        for registration in airplanes {
+            for side in Side::BOTH {
+                histories.limits.check()?;
+                self.check_airplane(registration, side)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the rotations assigned to these loaded airplanes before or after the change.
+    fn rotations_of(&mut self, airplanes: &BTreeSet<Registration>) -> Result<BTreeSet<RotationId>> {
+        let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
+        for registration in airplanes {
+            self.change_view.histories.limits.check()?;
+            for side in Side::BOTH {
+                let mut assigned =
+                    self.fleet.airplane(*registration).rotations(self.change_view.probe(side));
+                assigned.try_for_each(|rotation| rotations.insert(rotation))?;
+            }
+        }
+        Ok(rotations.ids)
+    }
+
+    fn check_airplane(&mut self, registration: Registration, side: Side) -> Result<()> {
+        let (airplane, mut probe) =
+            (self.fleet.airplane(registration), self.change_view.probe(side));
+        let assigned = airplane.rotations(probe).map(|rotation| {
+            let ends = self.ends.get(&rotation).and_then(|ends| ends[side]);
+            // `check_rotation` reports rotations that have several airplanes.
+            AssignedRotation { registration, rotation, ends, is_taken: false }
+        });
+        let assigned: Vec<AssignedRotation> = assigned.collect();
+        let mut memory = self.change_view.histories.limits.reservation();
+        memory.grow(assigned.len() * STEP_BYTES)?;
+        let minimum = probe.read(Some(&airplane.minimum));
+        let mut airport = |code| Ok(Some(self.airports.minimum(code, &mut probe)));
+        for (key, value) in check_rotations(registration, minimum, assigned, &mut airport)? {
+            let finding = Finding::decode(&key, &value)?;
+            let departure = match finding {
+                Finding::Continuity(_) | Finding::GroundTime(_) => Fields(&key[17..]).int8()?,
+                Finding::Designator(_) | Finding::Airplane(_) => 0,
+            };
+            self.add(side, TimedFinding { finding, departure: UtcTime(departure) })?;
+        }
+        Ok(())
+    }
+}
+
+/// Adds the rotations that may have had a turn at one of the airports when the change happened.
+fn add_rotations_at(
+    change_view: &ChangeView,
+    airports: &BTreeSet<AirportCode>,
+    rotations: &mut RotationSet<'_>,
+) -> Result<()> {
+    let histories = &change_view.histories;
+    // The second leg of a turn departs from the airport, or else the turn is a continuity violation.
+    for airport in airports {
+        let decode = |key: &[u8], _: &[u8]| Ok(LegId(Fields(&key[1 + 3 + 8..]).uuid()?));
+        let mut departures = Range::prefix(Key::departures_from(*airport));
+        while !departures.is_empty() {
+            histories.limits.check()?;
+            let ids = histories.snapshot.chunk(&mut departures, DEPARTURES_BATCH, decode)?;
+            let legs = histories.snapshot.legs(&ids)?.into_iter().flatten();
+            legs.filter_map(|row| row.rotation()).try_for_each(|it| rotations.insert(it))?;
+        }
+    }
+    let continuity = Range::prefix(Key::table(table::CONTINUITY));
+    histories.scan(continuity, ContinuityViolation::decode, |violation| {
+        if airports.contains(&violation.arrival_airport) {
+            rotations.insert(violation.rotation)?;
+        }
+        Ok(())
+    })?;
+    // Also add every rotation with events at or after the change, because the current rows do not show its earlier
+    // turns.
+    histories.subjects(table::ROTATION_HISTORY, |subject| match subject {
+        Subject::Rotation(id) if !histories.is_current(subject)? => rotations.insert(id),
+        _ => Ok(()),
+    })
+}

@@ -1,0 +1,316 @@
+//! Binds `COPY`: resolves its source or target, its column list, its filter and the columns that its options name.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::references::has_subquery;
+use rotabase_executor::plan::{Expr, Plan, PlanNode};
+use rotabase_executor::relation::Relation;
+use rotabase_executor::tables::Target;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use sqlparser::ast;
+
+use super::binder::{Binder, unsupported};
+use super::copy_schedule::ScheduleFormat;
+use super::parameters::Parameters;
+use super::query::from::scan;
+use super::query::with_queries::WithContext;
+use super::scope::{Clause, Level, NamedRelation, Namespace};
+use super::write::writable::check_insertable;
+use crate::bound::{
+    Bound, CopyFilter, CopyFrom, CopySource, CopyTarget, CopyTo, LEG_ROTATIONS_COLUMNS,
+};
+use crate::catalog::Entry;
+use crate::copy_options::{CopyColumns, CopyConflict, CopyOptions, MessageCopy, SsimLoad};
+use crate::statement::{CopyNode, CopySubject, ForceColumns, Node};
+
+/// A name that `COPY` accepts in place of a table, but that is not in the catalog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PseudoTable {
+    Ssim,
+    Messages,
+    LegRotations,
+}
+
+impl Binder<'_> {
+    pub(crate) fn bind_copy(&mut self, node: &CopyNode) -> Result<Bound> {
+        self.parameters = Parameters::forbidden();
+        let mut options = node.options.clone();
+        let is_schedule = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name).is_some_and(|it| it != PseudoTable::LegRotations));
+        if !is_schedule && !node.from && node.predicate.is_some() {
+            let message = "WHERE clause not allowed with COPY TO";
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        if !is_schedule && options.ssim != SsimLoad::default() {
+            let message = "HORIZON, REPLACE, OVERWRITE and STRICT can only be used with COPY ssim";
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        if !is_schedule && options.messages != MessageCopy::default() {
+            let message = "SENT_ON, ON_ERROR, SINCE, UNTIL, ASM_UNTIL and TIME_MODE can only be used with COPY schedule_messages or COPY ssim";
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        match &node.subject {
+            CopySubject::Table { name, columns } => {
+                if let Some(special) = self.pseudo_table(name) {
+                    return self.bind_pseudo_table_copy(special, node, name, columns, options);
+                }
+                if node.from {
+                    self.bind_copy_from(node, name, columns, options)
+                } else {
+                    self.bind_copy_table(node, name, columns, options)
+                }
+            }
+            CopySubject::Node(inner) => {
+                let source = match &**inner {
+                    Node::Query(query) => {
+                        if matches!(
+                            &*query.body,
+                            ast::SetExpr::Insert(_)
+                                | ast::SetExpr::Update(_)
+                                | ast::SetExpr::Delete(_)
+                        ) {
+                            return Err(unsupported("COPY of a data-modifying statement"));
+                        }
+                        self.with.expect(WithContext::Copy);
+                        let plan = self.bind_query(query, true)?;
+                        let names: Vec<String> =
+                            plan.columns.iter().map(|column| column.name.clone()).collect();
+                        resolve_force_columns(&mut options, node, &names, "query result")?;
+                        CopySource::Plan(plan)
+                    }
+                    Node::Subscribe(subscribe) => {
+                        let subscribe = self.bind_subscribe(subscribe)?;
+                        let names: Vec<String> =
+                            subscribe.columns.iter().map(|column| column.name.clone()).collect();
+                        resolve_force_columns(&mut options, node, &names, "query result")?;
+                        CopySource::Subscribe(subscribe)
+                    }
+                    _ => return Err(unsupported("COPY of a data-modifying statement")),
+                };
+                Ok(Bound::CopyTo(CopyTo { source, options }))
+            }
+        }
+    }
+
+    /// Returns the pseudo-table that an unqualified `name` denotes, unless a relation on the search path has that name.
+    fn pseudo_table(&self, name: &ast::ObjectName) -> Option<PseudoTable> {
+        let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else { return None };
+        let special = match ident.value.as_str() {
+            "ssim" => PseudoTable::Ssim,
+            "schedule_messages" => PseudoTable::Messages,
+            "leg_rotations" => PseudoTable::LegRotations,
+            _ => return None,
+        };
+        self.catalog
+            .find(None, &ident.value, &self.settings.search_path)
+            .is_none()
+            .then_some(special)
+    }
+
+    fn bind_pseudo_table_copy(
+        &mut self,
+        special: PseudoTable,
+        node: &CopyNode,
+        name: &ast::ObjectName,
+        columns: &[ast::Ident],
+        mut options: CopyOptions,
+    ) -> Result<Bound> {
+        if node.predicate.is_some() && node.from {
+            let message = format!("COPY {name} FROM .. WHERE is not supported");
+            return Err(SqlError::unsupported(message).at(self.text.at_name(name)));
+        }
+        let all: &[&str] = match special {
+            PseudoTable::Ssim | PseudoTable::Messages => {
+                let format = if special == PseudoTable::Ssim {
+                    ScheduleFormat::Ssim
+                } else {
+                    ScheduleFormat::Messages
+                };
+                return self.bind_schedule_copy(format, node, name, columns, options);
+            }
+            PseudoTable::LegRotations => &LEG_ROTATIONS_COLUMNS,
+        };
+        if !node.from {
+            return Err(SqlError::unsupported(format!("COPY {name} TO is not supported"))
+                .with_hint("Copy a query instead.")
+                .at(self.text.at_name(name)));
+        }
+        self.check_options(name, &options)?;
+        let mut places = Vec::with_capacity(columns.len());
+        for ident in columns {
+            let place = all.iter().position(|column| *column == ident.value).ok_or_else(|| {
+                let message =
+                    format!("column \"{}\" of relation \"{name}\" does not exist", ident.value);
+                SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(self.text.at_ident(ident))
+            })?;
+            if places.contains(&place) {
+                let message = format!("column \"{}\" specified more than once", ident.value);
+                return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message)
+                    .at(self.text.at_ident(ident)));
+            }
+            places.push(place);
+        }
+        if columns.is_empty() {
+            places = (0..all.len()).collect();
+        }
+        let names: Vec<String> = places.iter().map(|place| all[*place].to_owned()).collect();
+        resolve_force_columns(&mut options, node, &names, &name.to_string())?;
+        let target = CopyTarget::LegRotations(places);
+        Ok(Bound::CopyFrom(CopyFrom { target, named: !columns.is_empty(), filter: None, options }))
+    }
+
+    fn bind_copy_from(
+        &mut self,
+        node: &CopyNode,
+        name: &ast::ObjectName,
+        columns: &[ast::Ident],
+        mut options: CopyOptions,
+    ) -> Result<Bound> {
+        let table = self.writable(name, "copy to")?;
+        let schema = Arc::clone(table.schema());
+        self.check_options(name, &options)?;
+        let places = if columns.is_empty() {
+            // The default column list omits generated columns.
+            (0..schema.columns.len())
+                .filter(|place| check_insertable(&schema, *place).is_ok())
+                .collect()
+        } else {
+            let places = self.column_positions(&schema, columns)?;
+            for (place, ident) in places.iter().zip(columns) {
+                if check_insertable(&schema, *place).is_err() {
+                    let message = format!("column \"{}\" is a generated column", ident.value);
+                    return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
+                        .with_detail("Generated columns cannot be used in COPY."));
+                }
+            }
+            places
+        };
+        let names: Vec<String> =
+            places.iter().map(|place| schema.columns[*place].name.to_owned()).collect();
+        resolve_force_columns(&mut options, node, &names, schema.name)?;
+        let filter = match &node.predicate {
+            Some(predicate) => Some(self.bind_copy_filter(&table, predicate)?),
+            None => None,
+        };
+        Ok(Bound::CopyFrom(CopyFrom {
+            target: CopyTarget::Table { table, columns: places },
+            named: !columns.is_empty(),
+            filter,
+            options,
+        }))
+    }
+
+    /// Rejects options that the target table does not support.
+    fn check_options(&self, name: &ast::ObjectName, options: &CopyOptions) -> Result<()> {
+        if options.ssim != SsimLoad::default() {
+            let message =
+                format!("COPY {name} does not accept HORIZON, REPLACE, OVERWRITE or STRICT");
+            return Err(SqlError::unsupported(message)
+                .with_hint("These options apply only to COPY ssim.")
+                .at(self.text.at_name(name)));
+        }
+        let table = name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
+        // `airplane_rotations` does not accept `ON_CONFLICT`, because an existing row is not a conflict in that table.
+        let offered = table.and_then(Target::of_table);
+        let offered = offered.is_some_and(|target| target != Target::AirplaneRotations);
+        if offered || options.on_conflict == CopyConflict::Refuse {
+            return Ok(());
+        }
+        Err(SqlError::unsupported(format!("COPY {name} does not accept ON_CONFLICT"))
+            .with_hint("ON_CONFLICT applies only to airports, airplanes, rotations and legs.")
+            .at(self.text.at_name(name)))
+    }
+
+    fn bind_copy_filter(
+        &mut self,
+        table: &Arc<dyn Relation>,
+        predicate: &ast::Expr,
+    ) -> Result<CopyFilter> {
+        let schema = Arc::clone(table.schema());
+        let level = Level::new(Namespace::of(NamedRelation::of_relation(table)), Clause::CopyWhere);
+        let (bound, level) =
+            self.with_level(level, |binder| binder.bind_boolean(predicate, "WHERE"))?;
+        if has_subquery(&bound) {
+            let message = "cannot use subquery in COPY FROM WHERE condition";
+            return Err(SqlError::unsupported(message).at(self.text.at_expr(predicate)));
+        }
+        let maintained =
+            level.uses.iter().find(|(place, _)| check_insertable(&schema, *place).is_err());
+        if let Some((place, at)) = maintained {
+            let message = "generated columns are not supported in COPY FROM WHERE conditions";
+            let name = schema.columns[*place].name;
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
+                .with_detail(format!("Column \"{name}\" is a generated column."))
+                .at(*at));
+        }
+        let defaults = (0..schema.columns.len()).map(|place| self.default_value(&schema, place));
+        Ok(CopyFilter { predicate: bound, defaults: defaults.collect::<Result<_>>()? })
+    }
+
+    fn bind_copy_table(
+        &mut self,
+        node: &CopyNode,
+        name: &ast::ObjectName,
+        columns: &[ast::Ident],
+        mut options: CopyOptions,
+    ) -> Result<Bound> {
+        let relation = match self.find_entry(name)? {
+            Entry::Relation(relation) => relation,
+            Entry::View(view) => {
+                let message = format!("cannot copy from view \"{}\"", view.name);
+                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+                    .with_hint("Try the COPY (SELECT ...) TO variant."));
+            }
+        };
+        let schema = Arc::clone(relation.schema());
+        self.view.privileges.read(&relation);
+        let (plan, _) = scan(&relation);
+        let places: Vec<usize> = if columns.is_empty() {
+            (0..schema.columns.len()).collect()
+        } else {
+            self.column_positions(&schema, columns)?
+        };
+        let names: Vec<String> =
+            places.iter().map(|place| schema.columns[*place].name.to_owned()).collect();
+        resolve_force_columns(&mut options, node, &names, schema.name)?;
+        let expressions =
+            places.iter().map(|place| Expr::Column(*place, schema.columns[*place].ty)).collect();
+        let output: Vec<_> = places.iter().map(|place| plan.columns[*place].clone()).collect();
+        let node = PlanNode::Project { input: Box::new(plan), expressions };
+        Ok(Bound::CopyTo(CopyTo { source: CopySource::Plan(Plan::new(node, output)), options }))
+    }
+}
+
+/// Resolves the column names of `FORCE_QUOTE`, `FORCE_NOT_NULL` and `FORCE_NULL` to positions in `names`.
+fn resolve_force_columns(
+    options: &mut CopyOptions,
+    node: &CopyNode,
+    names: &[String],
+    relation: &str,
+) -> Result<()> {
+    let kinds = ["FORCE_QUOTE", "FORCE_NOT_NULL", "FORCE_NULL"];
+    let mut found: [CopyColumns; 3] = Default::default();
+    for ((wanted, kind), found) in node.force.iter().zip(kinds).zip(&mut found) {
+        *found = match wanted {
+            ForceColumns::None => CopyColumns::None,
+            ForceColumns::All => CopyColumns::All,
+            ForceColumns::Named(idents) => {
+                let mut places = Vec::with_capacity(idents.len());
+                for ident in idents {
+                    let place =
+                        names.iter().position(|name| *name == ident.value).ok_or_else(|| {
+                            let message = if relation == "query result" {
+                                format!("column \"{}\" does not exist", ident.value)
+                            } else {
+                                format!("{kind} column \"{}\" not referenced by COPY", ident.value)
+                            };
+                            SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
+                        })?;
+                    places.push(place);
+                }
+                CopyColumns::Some(places)
+            }
+        };
+    }
+    [options.force_quote, options.force_not_null, options.force_null] = found;
+    Ok(())
+}

@@ -1,0 +1,145 @@
+//! Binds `COPY ssim` and `COPY schedule_messages`, which exchange the schedule in the airlines' formats.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::references::{columns, has_subquery};
+use rotabase_executor::plan::{Expr, Plan, PlanNode, SortKey};
+use rotabase_executor::relation::Relation;
+use rotabase_executor::tables::{Target, legs};
+use rotabase_values::error::{Result, SqlError, SqlState};
+use sqlparser::ast;
+
+use super::binder::Binder;
+use super::query::from::scan;
+use super::scope::{Clause, Level, NamedRelation, Namespace};
+use crate::bound::{Bound, CopyFrom, CopySource, CopyTarget, CopyTo};
+use crate::catalog::{Entry, PUBLIC};
+use crate::copy_options::{CopyOptions, MessageCopy};
+use crate::statement::CopyNode;
+
+/// A format in which airlines exchange schedules.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ScheduleFormat {
+    Ssim,
+    Messages,
+}
+
+/// Returns whether `options` has only options of the format and direction, and a hint that lists these.
+fn check_options(
+    format: ScheduleFormat,
+    from: bool,
+    options: &CopyOptions,
+) -> (bool, &'static str) {
+    let mut valid = CopyOptions::default();
+    let hint = match (format, from) {
+        (ScheduleFormat::Ssim, true) => {
+            valid.ssim.clone_from(&options.ssim);
+            "Valid options are HORIZON, REPLACE, OVERWRITE and STRICT."
+        }
+        (ScheduleFormat::Ssim, false) => {
+            valid.messages.utc = options.messages.utc;
+            "The only valid option is TIME_MODE."
+        }
+        (ScheduleFormat::Messages, true) => {
+            valid.ssim.horizon.clone_from(&options.ssim.horizon);
+            valid.messages.sent_on.clone_from(&options.messages.sent_on);
+            valid.messages.skips_errors = options.messages.skips_errors;
+            "Valid options are SENT_ON, HORIZON and ON_ERROR."
+        }
+        (ScheduleFormat::Messages, false) => {
+            valid.messages =
+                MessageCopy { sent_on: None, skips_errors: None, ..options.messages.clone() };
+            "Valid options are SINCE, UNTIL, ASM_UNTIL and TIME_MODE."
+        }
+    };
+    (valid == *options, hint)
+}
+
+impl Binder<'_> {
+    pub(super) fn bind_schedule_copy(
+        &mut self,
+        format: ScheduleFormat,
+        node: &CopyNode,
+        name: &ast::ObjectName,
+        columns: &[ast::Ident],
+        options: CopyOptions,
+    ) -> Result<Bound> {
+        let (is_valid, hint) = check_options(format, node.from, &options);
+        if !columns.is_empty() || !is_valid {
+            let direction = if node.from { "FROM" } else { "TO" };
+            let message =
+                format!("COPY {name} {direction} does not accept a column list or these options");
+            return Err(SqlError::unsupported(message).with_hint(hint).at(self.text.at_name(name)));
+        }
+        if node.from {
+            let target = if format == ScheduleFormat::Ssim {
+                CopyTarget::Ssim
+            } else {
+                CopyTarget::Messages
+            };
+            return Ok(Bound::CopyFrom(CopyFrom { target, named: false, filter: None, options }));
+        }
+        let Some(Entry::Relation(legs)) =
+            self.catalog.find(Some(PUBLIC), "legs", &self.settings.search_path)
+        else {
+            return Err(SqlError::internal("table legs is missing from the catalog"));
+        };
+        let legs = Arc::clone(legs);
+        let filter =
+            node.predicate.as_ref().map(|it| self.bind_leg_filter(&legs, name, it)).transpose()?;
+        let source = match format {
+            ScheduleFormat::Ssim => {
+                CopySource::Ssim(filter.map(|it| (in_flight_order(&legs, it.clone()), it)))
+            }
+            ScheduleFormat::Messages if options.messages.since.is_none() => {
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, format!("COPY {name} TO requires SINCE"))
+                    .with_hint("Specify the time of the receiver's schedule, as in WITH (SINCE '2026-10-01 12:00Z').")
+                    .at(self.text.at_name(name)));
+            }
+            ScheduleFormat::Messages => CopySource::Messages(filter),
+        };
+        Ok(Bound::CopyTo(CopyTo { source, options }))
+    }
+
+    /// Binds the `WHERE` condition that selects the legs to export.
+    fn bind_leg_filter(
+        &mut self,
+        legs: &Arc<dyn Relation>,
+        name: &ast::ObjectName,
+        predicate: &ast::Expr,
+    ) -> Result<Expr> {
+        let level = Level::new(Namespace::of(NamedRelation::of_relation(legs)), Clause::CopyWhere);
+        let (bound, _) =
+            self.with_level(level, |binder| binder.bind_boolean(predicate, "WHERE"))?;
+        if has_subquery(&bound) {
+            let message = format!("cannot use subquery in COPY {name} TO WHERE condition");
+            return Err(SqlError::unsupported(message).at(self.text.at_expr(predicate)));
+        }
+        Ok(bound)
+    }
+}
+
+/// Returns whether a condition on `legs` refers only to carriers and times. Its export is then a complete schedule, with
+/// which a receiver can replace its own.
+pub fn selects_schedule(condition: &Expr) -> bool {
+    let is_scope = |name: &str| {
+        matches!(name, "carrier" | "day_of_origin" | "departure_time" | "arrival_time")
+    };
+    columns(condition).iter().all(|column| is_scope(Target::Legs.columns()[*column]))
+}
+
+/// Plans the matching rows of `legs`, ordered by flight, so that the optimiser can use an index for the condition.
+fn in_flight_order(relation: &Arc<dyn Relation>, predicate: Expr) -> Plan {
+    let (all, _) = scan(relation);
+    let mut columns = all.columns.to_vec();
+    let matching = Plan::new(PlanNode::Filter { input: Box::new(all), predicate }, columns.clone());
+    let column = |place: usize| Expr::Column(place, relation.schema().columns[place].ty);
+    let key = |place| SortKey { expression: column(place), descending: false, nulls_first: false };
+    let keys = [legs::CARRIER, legs::FLIGHT_NUMBER, legs::SUFFIX].map(key).to_vec();
+    let sorted = Plan::new(PlanNode::Sort { input: Box::new(matching), keys }, columns.clone());
+    // The version costs a lookup and is not part of SSIM, so the id takes its position.
+    let mut expressions: Vec<Expr> = (0..columns.len()).map(column).collect();
+    expressions[legs::VERSION] = column(legs::ID);
+    columns[legs::VERSION] = columns[legs::ID].clone();
+    Plan::new(PlanNode::Project { input: Box::new(sorted), expressions }, columns)
+}

@@ -1,0 +1,331 @@
+//! Type coercion: parses untyped literals, infers the types of parameters, and inserts casts for other expressions.
+
+use rotabase_executor::plan::{Call, Expr, size};
+use rotabase_values::datetime::interval;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::functions::define::f;
+use rotabase_values::functions::{
+    CoercionContext, CoercionStep, ScalarFunction, common_type, length_coercion, resolve_cast,
+};
+use rotabase_values::text::{self, ReadContext};
+use rotabase_values::typmod::IntervalFields;
+use rotabase_values::{Datum, PgType};
+use sqlparser::ast;
+
+use crate::bind::binder::Binder;
+use crate::bind::hints::with_name_hint;
+
+/// Date and time keywords that depend on the transaction's start time. A literal that contains one is parsed at
+/// execution, not at binding.
+const RELATIVE_TIMES: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
+
+impl Binder<'_> {
+    /// Coerces an expression to a type, or returns `None` if `context` allows no such cast. `origin` is the
+    /// expression's syntax, for error positions.
+    pub(crate) fn try_coerce(
+        &mut self,
+        expr: Expr,
+        to: PgType,
+        context: CoercionContext,
+        origin: Option<&ast::Expr>,
+    ) -> Result<Option<Expr>> {
+        let from = expr.ty();
+        if from == to && from != PgType::Unknown {
+            return Ok(Some(expr));
+        }
+        match expr {
+            Expr::Literal(Datum::Null, _) => Ok(Some(Expr::Literal(Datum::Null, to))),
+            Expr::Literal(Datum::Text(literal), PgType::Unknown) => {
+                self.read_literal(&literal, to, origin).map(Some)
+            }
+            Expr::Parameter(place, PgType::Unknown) => {
+                if let Some(slots) = &mut self.slots {
+                    if let Some(slot) = slots.coerce(place, to) {
+                        return Ok(Some(slot));
+                    }
+                    let literal = slots.fix(place);
+                    return self.try_coerce(literal, to, context, origin);
+                }
+                let ty = if to == PgType::Any { PgType::Text } else { to };
+                self.parameters.decide(place, ty)?;
+                Ok(Some(Expr::Parameter(place, ty)))
+            }
+            // Any other expression needs a cast. An `unknown` one is treated as text.
+            expr => {
+                if matches!(to, PgType::Any) || to.is_polymorphic() {
+                    return Ok(Some(expr));
+                }
+                let from = if from == PgType::Unknown { PgType::Text } else { from };
+                Ok(resolve_cast(from, to, context).map(|coercion| {
+                    if to == PgType::Bpchar && coercion.steps.is_empty() {
+                        return as_character(expr);
+                    }
+                    let converted = coercion.steps.into_iter().fold(expr, apply_step);
+                    retype(converted, to)
+                }))
+            }
+        }
+    }
+
+    /// Coerces an expression implicitly, to a type that overload or common-type resolution has chosen.
+    pub(crate) fn coerce(
+        &mut self,
+        expr: Expr,
+        to: PgType,
+        origin: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let from = expr.ty();
+        self.try_coerce(expr, to, CoercionContext::Implicit, origin)?.ok_or_else(|| {
+            let message = format!("cannot cast type {from} to {to}");
+            SqlError::new(SqlState::CANNOT_COERCE, message)
+                .at(origin.and_then(|it| self.text.at_expr(it)))
+        })
+    }
+
+    /// Coerces a value to a column's type with an assignment cast.
+    pub(crate) fn assign(
+        &mut self,
+        expr: Expr,
+        to: PgType,
+        column: &str,
+        origin: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let from = expr.ty();
+        let converted = self
+            .try_coerce(expr, to, CoercionContext::Assignment, origin)
+            .map_err(|error| with_name_hint(error, "", column))?;
+        converted.ok_or_else(|| {
+            let message =
+                format!("column \"{column}\" is of type {to} but expression is of type {from}");
+            SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+                .with_hint("You will need to rewrite or cast the expression.")
+                .at(origin.and_then(|it| self.text.at_expr(it)))
+        })
+    }
+
+    /// Coerces an expression to `bool`. `construct` names the context in the error.
+    pub(crate) fn as_boolean(
+        &mut self,
+        expr: Expr,
+        construct: &str,
+        origin: &ast::Expr,
+    ) -> Result<Expr> {
+        let from = expr.ty();
+        let converted =
+            self.try_coerce(expr, PgType::Bool, CoercionContext::Assignment, Some(origin))?;
+        converted.ok_or_else(|| {
+            let message = format!("argument of {construct} must be type boolean, not type {from}");
+            SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(self.text.at_expr(origin))
+        })
+    }
+
+    /// Coerces the argument of a construct to its required type, such as `bigint` for `LIMIT`.
+    pub(crate) fn coerce_argument(
+        &mut self,
+        expr: Expr,
+        to: PgType,
+        construct: &str,
+        origin: &ast::Expr,
+    ) -> Result<Expr> {
+        let from = expr.ty();
+        let converted = self.try_coerce(expr, to, CoercionContext::Assignment, Some(origin))?;
+        converted.ok_or_else(|| {
+            let message = format!("argument of {construct} must be type {to}, not type {from}");
+            SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(self.text.at_expr(origin))
+        })
+    }
+
+    /// Coerces the branches of a construct to their common type. Returns them with that type.
+    pub(crate) fn unify(
+        &mut self,
+        branches: Vec<Expr>,
+        construct: &str,
+        origins: &[&ast::Expr],
+    ) -> Result<(Vec<Expr>, PgType)> {
+        let types: Vec<PgType> = branches.iter().map(Expr::ty).collect();
+        let ty = common_type(&types, construct).map_err(|error| {
+            let culprit = self.mismatch_position(&types, origins);
+            error.at(culprit)
+        })?;
+        let mut unified = Vec::with_capacity(branches.len());
+        for (place, branch) in branches.into_iter().enumerate() {
+            unified.push(self.coerce(branch, ty, origins.get(place).copied())?);
+        }
+        Ok((unified, ty))
+    }
+
+    /// Returns the text position of the first branch whose type conflicts with the earlier ones.
+    pub(crate) fn mismatch_position(
+        &self,
+        types: &[PgType],
+        origins: &[&ast::Expr],
+    ) -> Option<usize> {
+        let mut distinct = Vec::new();
+        let unfit = types.iter().position(|ty| {
+            !distinct.contains(ty) && {
+                distinct.push(*ty);
+                common_type(&distinct, "").is_err()
+            }
+        })?;
+        self.text.at_expr(origins.get(unfit)?)
+    }
+
+    /// Clones an operand for another use and counts the clone against the budget. A parameter gets any type that was
+    /// inferred in the meantime. Share the operand first ([`super::operands`]), so that it is evaluated once.
+    pub(crate) fn reuse_operand(&self, operand: &Expr) -> Expr {
+        self.budget.count(size::of_expression(operand));
+        match operand {
+            Expr::Parameter(place, PgType::Unknown) => {
+                Expr::Parameter(*place, self.parameters.known(*place))
+            }
+            other => other.clone(),
+        }
+    }
+
+    /// Coerces an expression of type `unknown` to `text`, and returns others unchanged.
+    pub(crate) fn unknown_to_text(
+        &mut self,
+        expr: Expr,
+        origin: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        if expr.ty() == PgType::Unknown {
+            self.coerce(expr, PgType::Text, origin)
+        } else {
+            Ok(expr)
+        }
+    }
+
+    /// Parses an untyped literal as a value of type `to`. A literal that depends on the current time, such as
+    /// `'today'`, is validated now but becomes a cast that runs at execution.
+    pub(crate) fn read_literal(
+        &mut self,
+        literal: &str,
+        to: PgType,
+        origin: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let at = |error: SqlError, binder: &Self| {
+            error.at(origin.and_then(|it| binder.text.at_expr(it)))
+        };
+        let context = ReadContext { settings: self.settings, now: 0 };
+        // For the pseudo-types `any` and `unknown`, the literal stays text.
+        if to == PgType::Any || to == PgType::Unknown {
+            return Ok(Expr::Literal(Datum::text(literal), PgType::Text));
+        }
+        let value = text::read(to, literal, &context).map_err(|error| at(error, self))?;
+        if is_relative(literal, to)
+            && let Some(coercion) = resolve_cast(PgType::Text, to, CoercionContext::Explicit)
+        {
+            let text = Expr::Literal(Datum::text(literal), PgType::Text);
+            return Ok(coercion.steps.into_iter().fold(text, apply_step));
+        }
+        Ok(Expr::Literal(value, to))
+    }
+
+    /// Parses an interval literal. The fields in `typmod` determine the unit of a bare number.
+    pub(crate) fn read_interval(
+        &mut self,
+        text: &str,
+        typmod: i32,
+        origin: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let value = interval::read(text, IntervalFields::of(typmod), self.settings.interval_style)
+            .map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
+        let literal = Expr::Literal(Datum::Interval(value), PgType::Interval);
+        Ok(match length_coercion(PgType::Interval, typmod, CoercionContext::Explicit) {
+            Some(step) => apply_step(literal, step),
+            None => literal,
+        })
+    }
+
+    /// Applies an explicit cast, as `CAST` and `::` do. `at` computes the error position.
+    pub(crate) fn cast(
+        &mut self,
+        expr: Expr,
+        (to, typmod): (PgType, i32),
+        origin: Option<&ast::Expr>,
+        at: impl FnOnce(&Self) -> Option<usize>,
+    ) -> Result<Expr> {
+        let from = expr.ty();
+        // The fields of an interval type affect how its literal is read.
+        let has_fields = to == PgType::Interval && typmod >= 0;
+        let expr = match (expr, &mut self.slots) {
+            (Expr::Parameter(slot, PgType::Unknown), Some(slots)) if has_fields => slots.fix(slot),
+            (expr, _) => expr,
+        };
+        if let (Expr::Literal(Datum::Text(text), PgType::Unknown), PgType::Interval) = (&expr, to) {
+            let text = text.clone();
+            return self.read_interval(&text, typmod, origin);
+        }
+        let Some(converted) = self.try_coerce(expr, to, CoercionContext::Explicit, origin)? else {
+            let message = format!("cannot cast type {from} to {to}");
+            return Err(SqlError::new(SqlState::CANNOT_COERCE, message).at(at(self)));
+        };
+        Ok(match length_coercion(to, typmod, CoercionContext::Explicit) {
+            Some(step) => apply_step(converted, step),
+            None => converted,
+        })
+    }
+}
+
+/// Whether a date or time literal depends on the current time, as `'today'` does.
+pub(crate) fn is_relative(literal: &str, ty: PgType) -> bool {
+    let base = ty.element().unwrap_or(ty);
+    let timely = matches!(
+        base,
+        PgType::Date | PgType::Time | PgType::TimeTz | PgType::Timestamp | PgType::TimestampTz
+    );
+    timely && {
+        let lower = literal.to_ascii_lowercase();
+        RELATIVE_TIMES.iter().any(|word| lower.contains(word))
+    }
+}
+
+/// Casts text to `character` with a call. The value stays the same but compares differently, so a relabelled column would
+/// wrongly match the indexes and keys of the text.
+fn as_character(expr: Expr) -> Expr {
+    static AS_CHARACTER: ScalarFunction =
+        f(0, "bpchar", &[PgType::Text], PgType::Bpchar, |_, a| Ok(a[0].clone()));
+    let call = |expr| Call {
+        function: &AS_CHARACTER,
+        arguments: vec![expr],
+        ty: PgType::Bpchar,
+        position: None,
+    };
+    match expr {
+        Expr::Literal(..) => retype(expr, PgType::Bpchar),
+        expr => Expr::Call(call(expr)),
+    }
+}
+
+/// Wraps an expression in the function call for one step of a cast.
+pub(crate) fn apply_step(expr: Expr, step: CoercionStep) -> Expr {
+    let extra = step.extra.into_iter().map(|(value, ty)| Expr::Literal(value, ty));
+    let arguments = std::iter::once(expr).chain(extra).collect();
+    Expr::Call(Call { function: step.function, arguments, ty: step.result, position: None })
+}
+
+/// Relabels an expression with a binary-compatible type, without converting its value. An expression whose type is
+/// fixed, such as `AND` or a row constructor, is returned unchanged.
+pub(crate) fn retype(mut expr: Expr, to: PgType) -> Expr {
+    match &mut expr {
+        Expr::Literal(_, ty)
+        | Expr::Parameter(_, ty)
+        | Expr::Column(_, ty)
+        | Expr::Operand(_, ty)
+        | Expr::Outer { ty, .. }
+        | Expr::Case { ty, .. }
+        | Expr::Coalesce(_, ty)
+        | Expr::Extreme { ty, .. }
+        | Expr::Array { ty, .. }
+        | Expr::Subscript { ty, .. }
+        | Expr::Slice { ty, .. }
+        | Expr::Field { ty, .. } => *ty = to,
+        Expr::Call(call) => call.ty = to,
+        Expr::Let { body, .. } => {
+            **body = retype(std::mem::replace(body, Expr::Literal(Datum::Null, to)), to);
+        }
+        Expr::Subquery(subquery) => subquery.ty = to,
+        _ => {}
+    }
+    expr
+}

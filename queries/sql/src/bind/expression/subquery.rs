@@ -1,0 +1,111 @@
+//! Binds subqueries in expressions: scalar subqueries, `EXISTS` and `ARRAY(..)`.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, Subquery, SubqueryKind};
+use rotabase_values::PgType;
+use rotabase_values::error::Result;
+use sqlparser::ast::{self, Expr as Ast};
+
+use super::record::declare_fields;
+use crate::bind::binder::{Binder, syntax, unsupported};
+
+impl Binder<'_> {
+    /// Binds the query of a subquery expression. Returns its plan and whether it is correlated.
+    pub(crate) fn bind_subplan(&mut self, query: &ast::Query) -> Result<(Plan, bool)> {
+        self.track_correlation(|binder| binder.bind_query(query, true))
+    }
+
+    /// Binds a subquery whose result type is known in advance, such as `EXISTS`.
+    pub(crate) fn bind_subquery(
+        &mut self,
+        query: &ast::Query,
+        kind: SubqueryKind,
+        ty: PgType,
+    ) -> Result<Expr> {
+        let (plan, correlated) = self.bind_subplan(query)?;
+        Ok(Expr::Subquery(Box::new(Subquery { plan, kind, correlated, ty })))
+    }
+
+    /// Binds the right operand of an operator. A comparison of a row with a multi-column subquery is valid SQL, so it
+    /// is reported as unsupported instead of as a syntax error.
+    pub(super) fn bind_right_operand(&mut self, left: &Expr, right: &Ast) -> Result<Expr> {
+        match (left, super::strip(right)) {
+            (Expr::Row(fields), whole @ Ast::Subquery(query)) => {
+                let (plan, correlated) = self.bind_subplan(query)?;
+                if fields.len() > 1 && fields.len() == plan.columns.len() {
+                    return Err(unsupported("a comparison of a row with a subquery")
+                        .with_hint("Use IN, or join with the subquery.")
+                        .at(self.before_query(whole)));
+                }
+                self.scalar_subquery(plan, correlated, whole)
+            }
+            _ => self.bind_expr(right),
+        }
+    }
+
+    /// Binds `(SELECT ..)` as a scalar value.
+    pub(crate) fn bind_scalar_subquery(&mut self, query: &ast::Query, whole: &Ast) -> Result<Expr> {
+        let (plan, correlated) = self.bind_subplan(query)?;
+        self.scalar_subquery(plan, correlated, whole)
+    }
+
+    fn scalar_subquery(&mut self, plan: Plan, correlated: bool, whole: &Ast) -> Result<Expr> {
+        let [column] = plan.columns.as_ref() else {
+            return Err(syntax("subquery must return only one column").at(self.before_query(whole)));
+        };
+        let ty = column.ty;
+        self.subquery_value(Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty })
+    }
+
+    /// Binds `ARRAY(SELECT ..)`.
+    pub(crate) fn bind_array_subquery(&mut self, query: &ast::Query, whole: &Ast) -> Result<Expr> {
+        let (plan, correlated) = self.bind_subplan(query)?;
+        let [column] = plan.columns.as_ref() else {
+            return Err(syntax("subquery must return only one column").at(self.text.at_expr(whole)));
+        };
+        let ty = if column.ty.is_array() { Some(column.ty) } else { column.ty.array() };
+        let ty = ty.ok_or_else(|| {
+            let message = format!("could not find array type for data type {}", column.ty);
+            rotabase_values::error::SqlError::new(
+                rotabase_values::error::SqlState::UNDEFINED_OBJECT,
+                message,
+            )
+            .at(self.text.at_expr(whole))
+        })?;
+        self.subquery_value(Subquery { plan, kind: SubqueryKind::Array, correlated, ty })
+    }
+
+    /// Wraps the most recently bound one-column subquery in an expression that keeps the column's record fields.
+    fn subquery_value(&mut self, subquery: Subquery) -> Result<Expr> {
+        let fields = self.last_columns.fields.pop().unwrap_or_default();
+        declare_fields(Expr::Subquery(Box::new(subquery)), &fields)
+    }
+
+    /// Returns the text position of a subquery's opening parenthesis.
+    fn before_query(&self, whole: &Ast) -> Option<usize> {
+        self.text.at_prefix(whole, "(").or_else(|| self.text.at_expr(whole))
+    }
+
+    /// Coerces a plan's output columns to `types`, adding a projection if needed.
+    pub(crate) fn coerce_plan(&mut self, plan: Plan, types: &[PgType]) -> Result<Plan> {
+        if plan.columns.iter().zip(types).all(|(column, ty)| column.ty == *ty) {
+            return Ok(plan);
+        }
+        let mut expressions = Vec::with_capacity(types.len());
+        let mut columns = Vec::with_capacity(types.len());
+        for (place, (column, ty)) in plan.columns.iter().zip(types).enumerate() {
+            expressions.push(self.coerce(Expr::Column(place, column.ty), *ty, None)?);
+            let same = column.ty == *ty;
+            columns.push(if same {
+                column.clone()
+            } else {
+                OutputColumn::computed(column.name.clone(), *ty)
+            });
+        }
+        Ok(Plan {
+            columns: Arc::from(columns),
+            node: PlanNode::Project { input: Box::new(plan), expressions },
+        })
+    }
+}

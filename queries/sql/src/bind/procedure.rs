@@ -1,0 +1,75 @@
+//! Binds `CALL`. A procedure is resolved like a function, and its arguments cannot refer to columns.
+
+use rotabase_executor::plan::Expr;
+use rotabase_executor::plan::references::has_subquery;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::functions::resolve::signature;
+use rotabase_values::functions::{Callee, Procedure};
+use rotabase_values::{Datum, PgType};
+use sqlparser::ast::{self, FunctionArguments};
+
+use super::binder::{Binder, syntax};
+use super::expression::call::CallName;
+use super::expression::named_argument;
+use super::scope::{Clause, Level, Namespace};
+use crate::bound::{Bound, CallProcedure};
+
+impl Binder<'_> {
+    pub(super) fn bind_call_statement(mut self, function: &ast::Function) -> Result<Bound> {
+        let FunctionArguments::List(list) = &function.args else {
+            return Err(syntax("syntax error"));
+        };
+        let name = self.call_name(&function.name)?;
+        let level = Level::new(Namespace::default(), Clause::Call);
+        let bind = |binder: &mut Self| binder.bind_procedure(&name, list);
+        let ((procedure, arguments), _) = self.with_level(level, bind)?;
+        if arguments.iter().any(has_subquery) {
+            let message = "cannot use subquery in CALL argument";
+            return Err(SqlError::unsupported(message)
+                .with_hint("Query the value first, and pass it as a parameter.")
+                .at(name.position));
+        }
+        let parameters = self.parameters.finish()?;
+        Ok(Bound::Call(CallProcedure { procedure, arguments, parameters }))
+    }
+
+    /// Resolves the procedure and returns it with one expression per argument. Omitted arguments are null.
+    fn bind_procedure(
+        &mut self,
+        name: &CallName<'_>,
+        list: &ast::FunctionArgumentList,
+    ) -> Result<(&'static Procedure, Vec<Expr>)> {
+        let (mut arguments, names) = self.bind_written_arguments(&list.args, name)?;
+        if !names.is_empty() {
+            let functions = self.catalog.functions();
+            named_argument::place(functions, name, &mut arguments, &names).map_err(of_procedure)?;
+        }
+        let resolved = self.resolve_call(name, &arguments).map_err(of_procedure)?;
+        let Callee::Procedure(procedure) = resolved.callee else {
+            let types: Vec<PgType> = arguments.values.iter().map(Expr::ty).collect();
+            let message =
+                format!("{} is not a procedure", signature(name.schema, name.name, &types));
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+                .with_hint("To call a function, use SELECT.")
+                .at(name.position));
+        };
+        let mut values = self.convert_arguments(&resolved, arguments)?;
+        if resolved.spread {
+            let place = procedure.arguments.len() - 1;
+            let elements = values.split_off(place);
+            values.push(Expr::Array { elements, ty: procedure.arguments[place] });
+        }
+        let left_out = procedure.arguments[values.len()..].iter();
+        values.extend(left_out.map(|ty| Expr::Literal(Datum::Null, *ty)));
+        Ok((procedure, values))
+    }
+}
+
+/// Rewords a "function does not exist" error for a procedure.
+fn of_procedure(mut error: SqlError) -> SqlError {
+    if error.state == SqlState::UNDEFINED_FUNCTION {
+        error.message = error.message.replacen("function", "procedure", 1);
+        error.hint = error.hint.map(|hint| hint.replacen("function", "procedure", 1));
+    }
+    error
+}

@@ -1,0 +1,329 @@
+//! Determines which rows a query with `FOR UPDATE` or a weaker locking clause locks.
+//!
+//! The keys of the locked tables are appended to the query's output rows, and passed up through its joins, views and
+//! subqueries in `FROM`. Read-only relations, CTEs and past snapshots have no rows to lock.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{
+    AggregateId, AirportCode, FlightId, FlightNumber, Registration, RotationId,
+};
+use rotabase_executor::plan::references::renumber;
+use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, walk};
+use rotabase_executor::tables::Target;
+use rotabase_values::Datum;
+use rotabase_values::error::{Result, SqlError};
+use sqlparser::ast::{self, Ident, LockClause, LockType, SetExpr, TableFactor, TableWithJoins};
+
+use crate::catalog::PUBLIC;
+
+/// The action for a row that another transaction has locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LockWait {
+    /// Waits for the lock.
+    Wait,
+    /// Fails the statement (`NOWAIT`).
+    Fail,
+    /// Skips the row (`SKIP LOCKED`).
+    Skip,
+}
+
+/// A locking query, extended to return the keys of the rows that it must lock.
+#[derive(Clone, Debug)]
+pub struct RowLocking {
+    /// The query's plan, with the keys of the locked rows appended to its columns.
+    pub plan: Plan,
+    /// The number of output columns without the keys.
+    pub visible: usize,
+    /// The tables whose rows are locked.
+    pub tables: Vec<LockedTable>,
+    /// The action for rows that another transaction has locked.
+    pub wait: LockWait,
+}
+
+/// A table whose rows a query locks.
+#[derive(Clone, Copy, Debug)]
+pub struct LockedTable {
+    /// The table.
+    pub target: Target,
+    /// Whether the lock is shared (`FOR SHARE`) instead of exclusive.
+    pub shared: bool,
+    /// The position of the table's first key column in the plan's rows.
+    pub(super) first: usize,
+}
+
+/// Returns the columns that identify a table's row for locking and determine its aggregate.
+fn keys(target: Target) -> &'static [&'static str] {
+    match target {
+        Target::Airports => &["code"],
+        // Rotation assignments belong to the airplane's aggregate.
+        Target::Airplanes | Target::AirplaneRotations => &["registration"],
+        Target::Rotations => &["id"],
+        Target::Legs => &["id", "rotation_id", "carrier", "flight_number", "suffix"],
+    }
+}
+
+impl LockedTable {
+    /// Returns this table's first key column in a result row, such as a leg's id. It is null in a null-extended row of
+    /// an outer join.
+    pub fn key<'r>(&self, row: &'r [Datum]) -> &'r Datum {
+        &row[self.first]
+    }
+
+    /// Returns the lock target in a result row: the aggregate, and the leg id or 0 for tables other than `legs`.
+    /// Returns `None` for a null-extended row.
+    pub fn row(&self, row: &[Datum]) -> Result<Option<(AggregateId, u128)>> {
+        let values = &row[self.first..];
+        let strange =
+            || SqlError::internal(format!("a key of {}: {values:?}", self.target.table()));
+        let text = |at: usize| match &values[at] {
+            Datum::Text(text) => Ok(text.trim_end()),
+            _ => Err(strange()),
+        };
+        if matches!(values[0], Datum::Null) {
+            return Ok(None);
+        }
+        Ok(Some(match (self.target, &values[0]) {
+            (Target::Airports, _) => {
+                let code: AirportCode = text(0)?.parse().map_err(|_| strange())?;
+                (AggregateId::Airport(code), 0)
+            }
+            (Target::Airplanes | Target::AirplaneRotations, _) => {
+                let registration: Registration = text(0)?.parse().map_err(|_| strange())?;
+                (AggregateId::Airplane(registration), 0)
+            }
+            (Target::Rotations, Datum::Uuid(id)) => (AggregateId::Rotation(RotationId(*id)), 0),
+            (Target::Legs, Datum::Uuid(leg)) => {
+                let owner = match (&values[1], &values[3]) {
+                    (Datum::Uuid(rotation), _) => AggregateId::Rotation(RotationId(*rotation)),
+                    (_, Datum::Int4(number)) => AggregateId::Flight(FlightId {
+                        carrier: text(2)?.parse().map_err(|_| strange())?,
+                        number: FlightNumber::new(i64::from(*number)).ok_or_else(strange)?,
+                        suffix: text(4)?.parse().map_err(|_| strange())?,
+                    }),
+                    _ => return Err(strange()),
+                };
+                (owner, leg.as_u128())
+            }
+            _ => return Err(strange()),
+        }))
+    }
+}
+
+impl RowLocking {
+    /// Returns the plan with some rows filtered out. `others` holds the keys to exclude, as one list per locked table.
+    pub fn plan_without(&self, others: &[Vec<Datum>]) -> Plan {
+        let mut plan = self.plan.clone();
+        for (table, keys) in self.tables.iter().zip(others) {
+            if !keys.is_empty() {
+                exclude_keys(&mut plan, table.first, keys);
+            }
+        }
+        plan
+    }
+}
+
+/// Filters out the rows whose `column` is in `keys`, below any `LIMIT` so that they do not count towards it.
+fn exclude_keys(plan: &mut Plan, column: usize, keys: &[Datum]) {
+    match &mut plan.node {
+        PlanNode::Project { input, expressions } => {
+            if let Expr::Column(below, _) = expressions[column] {
+                return exclude_keys(input, below, keys);
+            }
+        }
+        PlanNode::Sort { input, .. }
+        | PlanNode::Limit { input, .. }
+        | PlanNode::With { body: input, .. } => return exclude_keys(input, column, keys),
+        _ => {}
+    }
+    let ty = plan.columns[column].ty;
+    let key = || Box::new(Expr::Column(column, ty));
+    let items = keys.iter().map(|key| Expr::Literal(key.clone(), ty)).collect();
+    let is_free = Expr::InList { input: key(), items, negated: true };
+    // Keep the null-extended rows of an outer join.
+    let predicate = Expr::Or(vec![Expr::IsNull(key()), is_free]);
+    let columns = Arc::clone(&plan.columns);
+    *plan = Plan { node: PlanNode::Filter { input: Box::new(take(plan)), predicate }, columns };
+}
+
+/// Moves a plan out of a reference and leaves an empty plan in its place.
+pub(super) fn take(plan: &mut Plan) -> Plan {
+    std::mem::replace(plan, Plan::new(PlanNode::Values(Vec::new()), Vec::new()))
+}
+
+/// Returns a projection of `input` onto the columns at `positions`.
+pub(super) fn select_columns(input: Plan, positions: impl Iterator<Item = usize>) -> Plan {
+    let column = |at: usize| (Expr::Column(at, input.columns[at].ty), input.columns[at].clone());
+    let (expressions, columns): (Vec<Expr>, Vec<OutputColumn>) = positions.map(column).unzip();
+    Plan::new(PlanNode::Project { input: Box::new(input), expressions }, columns)
+}
+
+/// The `FROM` items that the locking clauses apply to, as a tree with the same shape as the plan's joins.
+#[derive(Debug)]
+pub(super) enum LockedItems {
+    /// No clause applies to this item.
+    None,
+    /// All tables in this item are locked, in shared mode or exclusively.
+    All {
+        shared: bool,
+    },
+    Join(Box<Self>, Box<Self>),
+}
+
+impl LockedItems {
+    /// Builds the tree for a query's body.
+    pub(super) fn of(body: &SetExpr, locks: &[LockClause]) -> Self {
+        match body {
+            SetExpr::Select(select) => {
+                let items = select.from.iter().map(|item| Self::of_joins(item, locks));
+                items.reduce(Self::join).unwrap_or(Self::None)
+            }
+            SetExpr::Query(inner) => Self::of(&inner.body, locks),
+            _ => Self::of_name(None, locks),
+        }
+    }
+
+    fn join(self, right: Self) -> Self {
+        Self::Join(Box::new(self), Box::new(right))
+    }
+
+    fn of_joins(item: &TableWithJoins, locks: &[LockClause]) -> Self {
+        let joined = item.joins.iter().map(|join| Self::of_factor(&join.relation, locks));
+        joined.fold(Self::of_factor(&item.relation, locks), Self::join)
+    }
+
+    fn of_factor(factor: &TableFactor, locks: &[LockClause]) -> Self {
+        match factor {
+            TableFactor::Table { name, alias: None, args: None, .. } => {
+                Self::of_name(name.0.last().and_then(ast::ObjectNamePart::as_ident), locks)
+            }
+            TableFactor::Table { alias, args: None, .. } | TableFactor::Derived { alias, .. } => {
+                Self::of_name(alias.as_ref().map(|alias| &alias.name), locks)
+            }
+            TableFactor::NestedJoin { table_with_joins, .. } => {
+                Self::of_joins(table_with_joins, locks)
+            }
+            _ => Self::None,
+        }
+    }
+
+    fn of_name(name: Option<&Ident>, locks: &[LockClause]) -> Self {
+        strength(locks, name).map_or(Self::None, |shared| Self::All { shared })
+    }
+}
+
+/// Returns the table if `plan` scans its current rows, as opposed to a past snapshot.
+fn scanned_table(plan: &Plan) -> Option<Target> {
+    let PlanNode::Scan { relation, .. } = &plan.node else { return None };
+    let schema = relation.schema();
+    Target::of_table(schema.name)
+        .filter(|_| schema.schema == PUBLIC && relation.instant().is_none())
+}
+
+/// Appends the keys of the locked tables to the rows of a plan. The existing columns keep their positions. `clause` names
+/// the locking clause in errors.
+pub(super) fn append_keys(
+    plan: &mut Plan,
+    items: &LockedItems,
+    clause: &str,
+) -> Result<Vec<LockedTable>> {
+    if matches!(items, LockedItems::None) {
+        return Ok(Vec::new());
+    }
+    let width = plan.columns.len();
+    if let (Some(target), LockedItems::All { shared }) = (scanned_table(plan), items) {
+        let position = |key: &&str| target.columns().iter().position(|column| column == key);
+        let positions = (0..width).chain(keys(target).iter().filter_map(position));
+        *plan = select_columns(take(plan), positions);
+        return Ok(vec![LockedTable { target, shared: *shared, first: width }]);
+    }
+    match &mut plan.node {
+        PlanNode::Project { input, expressions } => {
+            let input_width = input.columns.len();
+            let mut tables = append_keys(input, items, clause)?;
+            let appended = input.columns.iter().enumerate().skip(input_width);
+            expressions.extend(appended.map(|(at, column)| Expr::Column(at, column.ty)));
+            plan.columns =
+                plan.columns.iter().chain(&input.columns[input_width..]).cloned().collect();
+            for table in &mut tables {
+                table.first = table.first - input_width + width;
+            }
+            Ok(tables)
+        }
+        PlanNode::Filter { input, .. }
+        | PlanNode::Sort { input, .. }
+        | PlanNode::Limit { input, .. }
+        | PlanNode::With { body: input, .. } => {
+            let tables = append_keys(input, items, clause)?;
+            plan.columns = plan.columns.iter().chain(&input.columns[width..]).cloned().collect();
+            Ok(tables)
+        }
+        PlanNode::Join { .. } => append_join_keys(plan, items, clause),
+        _ => reject_combined(plan, clause).map(|()| Vec::new()),
+    }
+}
+
+/// Implements [`append_keys`] for a join. The keys of the left side move after the columns of the right side.
+fn append_join_keys(
+    plan: &mut Plan,
+    items: &LockedItems,
+    clause: &str,
+) -> Result<Vec<LockedTable>> {
+    let PlanNode::Join { left, right, on, .. } = &mut plan.node else { return Ok(Vec::new()) };
+    let (left_items, right_items) = match items {
+        LockedItems::Join(left, right) => (&**left, &**right),
+        both => (both, both),
+    };
+    let (left_width, right_width) = (left.columns.len(), right.columns.len());
+    let mut tables = append_keys(left, left_items, clause)?;
+    let right_tables = append_keys(right, right_items, clause)?;
+    let right_start = left.columns.len();
+    if let Some(on) = on {
+        renumber(on, &|at| if at < left_width { at } else { at - left_width + right_start });
+    }
+    for table in &mut tables {
+        table.first += right_width;
+    }
+    tables
+        .extend(right_tables.iter().map(|it| LockedTable { first: it.first + right_start, ..*it }));
+    plan.columns = left.columns.iter().chain(right.columns.iter()).cloned().collect();
+    let right_end = right_start + right_width;
+    let original = (0..left_width).chain(right_start..right_end);
+    let appended = (left_width..right_start).chain(right_end..plan.columns.len());
+    *plan = select_columns(take(plan), original.chain(appended));
+    Ok(tables)
+}
+
+/// Rejects a view or subquery whose rows combine rows of a lockable table and so cannot be traced back to them
+/// (SQLSTATE 0A000). One that reads no such table is accepted.
+fn reject_combined(plan: &Plan, clause: &str) -> Result<()> {
+    let construct = match &plan.node {
+        PlanNode::Aggregate { group, .. } if !group.is_empty() => "GROUP BY clause",
+        PlanNode::Aggregate { .. } => "aggregate functions",
+        PlanNode::Window { .. } => "window functions",
+        PlanNode::ProjectSet { .. } => "set-returning functions in the target list",
+        PlanNode::Distinct { .. } => "DISTINCT clause",
+        PlanNode::SetOperation { .. } => "UNION/INTERSECT/EXCEPT",
+        _ => return Ok(()),
+    };
+    let mut reads_table = false;
+    walk::each_plan(plan, &mut |plan| reads_table |= scanned_table(plan).is_some());
+    if !reads_table {
+        return Ok(());
+    }
+    Err(SqlError::unsupported(format!("{clause} is not allowed with {construct}"))
+        .with_detail("A view or subquery in FROM combines rows of a table.")
+        .with_hint(format!("Name the tables to lock with {clause} OF.")))
+}
+
+/// Returns `None` if no locking clause applies to the relation `name`. Otherwise returns whether all that apply are
+/// `FOR SHARE`.
+fn strength(locks: &[LockClause], name: Option<&Ident>) -> Option<bool> {
+    let is_meant = |lock: &&LockClause| {
+        let of = lock.of.as_ref().and_then(|of| of.0.last()).and_then(|part| part.as_ident());
+        of.is_none_or(|of| name.is_some_and(|name| of.value == name.value))
+    };
+    let mut meant = locks.iter().filter(is_meant).peekable();
+    meant.peek()?;
+    Some(meant.all(|lock| lock.lock_type == LockType::Share))
+}

@@ -1,0 +1,194 @@
+//! Binds `UNION`, `INTERSECT` and `EXCEPT`.
+//!
+//! A chain of one associative operation becomes a balanced tree, so that a thousand branches nest only ten levels deep.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SetOperationKind};
+use rotabase_values::PgType;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::functions::common_type;
+use sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
+
+use super::{Tail, check_comparable};
+use crate::bind::binder::{Binder, syntax, unsupported};
+
+/// Consecutive branches of the same set operation that are not yet combined.
+struct Run {
+    branches: Vec<Plan>,
+    kind: SetOperationKind,
+    all: bool,
+}
+
+impl Binder<'_> {
+    /// Binds a left-associative chain of set operations. A column that is untyped on both sides of an operation becomes
+    /// `text`, even if a later branch has a type.
+    pub(crate) fn bind_set_operation(&mut self, body: &SetExpr) -> Result<Plan> {
+        let mut chain = Vec::new();
+        let mut leftmost = body;
+        while let SetExpr::SetOperation { left, op, set_quantifier, right } = leftmost {
+            chain.push((operation(*op)?, all(*set_quantifier)?, right));
+            leftmost = left;
+        }
+        let first = self.bind_branch(leftmost)?;
+        let mut first_columns = std::mem::take(&mut self.last_columns);
+        let mut columns: Vec<OutputColumn> = first.columns.to_vec();
+        let mut run = Run { branches: vec![first], kind: SetOperationKind::Union, all: true };
+        for (place, (kind, all, right)) in chain.into_iter().rev().enumerate() {
+            let right = self.bind_branch(right)?;
+            if place > 0 && (kind != run.kind || all != run.all) {
+                let left = self.combine(run, &columns)?;
+                run = Run { branches: vec![left], kind, all };
+            }
+            (run.kind, run.all) = (kind, all);
+            self.unify_columns(&mut columns, &right, kind)?;
+            for (known, other) in first_columns.fields.iter_mut().zip(&self.last_columns.fields) {
+                *known = std::mem::take(known).merge(other.clone());
+            }
+            if !all {
+                for column in &columns {
+                    check_comparable(column.ty, "equality")?;
+                }
+            }
+            run.branches.push(right);
+        }
+        let plan = self.combine(run, &columns)?;
+        self.last_columns = first_columns;
+        Ok(plan)
+    }
+
+    /// Binds one branch, and leaves its untyped literals `unknown` until the column types are resolved.
+    fn bind_branch(&mut self, branch: &SetExpr) -> Result<Plan> {
+        let (plan, _) =
+            self.track_correlation(|binder| binder.bind_body(branch, &Tail::default()))?;
+        Ok(plan)
+    }
+
+    /// Updates `columns` to the common types of the branches so far and `right`.
+    fn unify_columns(
+        &self,
+        columns: &mut [OutputColumn],
+        right: &Plan,
+        kind: SetOperationKind,
+    ) -> Result<()> {
+        let name = match kind {
+            SetOperationKind::Union => "UNION",
+            SetOperationKind::Intersect => "INTERSECT",
+            SetOperationKind::Except => "EXCEPT",
+        };
+        let place = |n: usize| self.last_columns.position(n);
+        if columns.len() != right.columns.len() {
+            let message = format!("each {name} query must have the same number of columns");
+            return Err(syntax(message).at(place(0)));
+        }
+        for (n, (column, other)) in columns.iter_mut().zip(right.columns.iter()).enumerate() {
+            let ty =
+                common_type(&[column.ty, other.ty], name).map_err(|error| error.at(place(n)))?;
+            let typmod = if column.typmod == other.typmod && column.ty == other.ty {
+                column.typmod
+            } else {
+                -1
+            };
+            *column =
+                OutputColumn { name: std::mem::take(&mut column.name), ty, typmod, origin: (0, 0) };
+        }
+        Ok(())
+    }
+
+    /// Coerces the branches of a run to the column types and combines them into one plan.
+    fn combine(&mut self, run: Run, columns: &[OutputColumn]) -> Result<Plan> {
+        let types: Vec<PgType> = columns.iter().map(|column| column.ty).collect();
+        let mut branches = Vec::with_capacity(run.branches.len());
+        for branch in run.branches {
+            branches.push(self.retype_plan(branch, &types)?);
+        }
+        let output: Arc<[OutputColumn]> = Arc::from(columns.to_vec());
+        let pair = |left: Plan, right: Plan| Plan {
+            node: PlanNode::SetOperation {
+                kind: run.kind,
+                all: run.all,
+                left: Box::new(left),
+                right: Box::new(right),
+            },
+            columns: Arc::clone(&output),
+        };
+        let associative = !matches!(run.kind, SetOperationKind::Except);
+        while associative && branches.len() > 1 {
+            let mut halved = Vec::with_capacity(branches.len().div_ceil(2));
+            let mut rest = branches.into_iter();
+            while let Some(left) = rest.next() {
+                halved.push(match rest.next() {
+                    Some(right) => pair(left, right),
+                    None => left,
+                });
+            }
+            branches = halved;
+        }
+        let combined = branches.into_iter().reduce(pair);
+        combined.ok_or_else(|| SqlError::internal("a set operation without branches"))
+    }
+
+    /// Coerces a plan's columns to `types`. Where possible it coerces the expressions in place, so that untyped
+    /// literals are parsed as the target type.
+    pub(crate) fn retype_plan(&mut self, mut plan: Plan, types: &[PgType]) -> Result<Plan> {
+        if plan.columns.iter().zip(types).all(|(column, ty)| column.ty == *ty) {
+            return Ok(plan);
+        }
+        match &mut plan.node {
+            PlanNode::Project { expressions, .. } => self.retype_all(expressions, types)?,
+            PlanNode::Values(rows) => {
+                for row in rows {
+                    self.retype_all(row, types)?;
+                }
+            }
+            PlanNode::Distinct { input, on: None } => {
+                let inner = std::mem::replace(
+                    &mut **input,
+                    Plan::new(PlanNode::Values(Vec::new()), Vec::new()),
+                );
+                **input = self.retype_plan(inner, types)?;
+            }
+            _ => return self.coerce_plan(plan, types),
+        }
+        let columns = plan.columns.iter().zip(types).map(|(column, ty)| {
+            if column.ty == *ty {
+                column.clone()
+            } else {
+                OutputColumn::computed(column.name.clone(), *ty)
+            }
+        });
+        plan.columns = columns.collect();
+        Ok(plan)
+    }
+
+    fn retype_all(&mut self, expressions: &mut [Expr], types: &[PgType]) -> Result<()> {
+        for (expr, ty) in expressions.iter_mut().zip(types) {
+            if expr.ty() != *ty {
+                let untyped = std::mem::replace(expr, Expr::Row(Vec::new()));
+                *expr = self.coerce(untyped, *ty, None)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn operation(op: SetOperator) -> Result<SetOperationKind> {
+    match op {
+        SetOperator::Union => Ok(SetOperationKind::Union),
+        SetOperator::Intersect => Ok(SetOperationKind::Intersect),
+        SetOperator::Except => Ok(SetOperationKind::Except),
+        SetOperator::Minus => {
+            Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"MINUS\""))
+        }
+    }
+}
+
+fn all(quantifier: SetQuantifier) -> Result<bool> {
+    match quantifier {
+        SetQuantifier::All => Ok(true),
+        SetQuantifier::Distinct | SetQuantifier::None => Ok(false),
+        SetQuantifier::ByName | SetQuantifier::AllByName | SetQuantifier::DistinctByName => {
+            Err(unsupported("a set operation BY NAME"))
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Binds `SUBSCRIBE`.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::references::{columns, has_subquery, is_repeatable};
+use rotabase_executor::plan::{Expr, OutputColumn};
+use rotabase_executor::relation::Relation;
+use rotabase_executor::subscription::LEG_CHANGES_COLUMNS;
+use rotabase_executor::tables::legs;
+use rotabase_values::PgType;
+use rotabase_values::error::{Result, SqlError};
+use sqlparser::ast;
+
+use super::binder::{Binder, unsupported};
+use super::scope::{Clause, Level, NamedRelation, Namespace};
+use crate::bound::{ENTRIES_COLUMNS, Followed, Subscribe};
+use crate::catalog::{Entry, PUBLIC};
+use crate::statement::SubscribeNode;
+
+impl Binder<'_> {
+    /// Resolves the relation and binds the `WHERE` condition.
+    pub(crate) fn bind_subscribe(&mut self, node: &SubscribeNode) -> Result<Subscribe> {
+        let parts = node.relation.0.iter().filter_map(|part| part.as_ident());
+        let name: Vec<&str> = parts.map(|part| part.value.as_str()).collect();
+        if matches!(name.as_slice(), ["leg_changes"] | [PUBLIC, "leg_changes"]) {
+            return self.bind_leg_changes(node);
+        }
+        if node.with_snapshot {
+            return Err(unsupported(format!("SUBSCRIBE TO {} WITH SNAPSHOT", node.relation))
+                .with_hint("Only leg_changes can start with a snapshot.")
+                .at(self.text.at_name(&node.relation)));
+        }
+        let after = node.after.clone();
+        if name == ["rotabase", "entries"] {
+            if node.predicate.is_some() {
+                return Err(unsupported("a condition on rotabase.entries"));
+            }
+            let columns = output_columns(&ENTRIES_COLUMNS);
+            return Ok(Subscribe { followed: Followed::Entries, after, predicate: None, columns });
+        }
+        let Entry::Relation(relation) = self.find_entry(&node.relation)? else {
+            return Err(unsupported("SUBSCRIBE TO a view").at(self.text.at_name(&node.relation)));
+        };
+        if relation.schema().schema != PUBLIC || relation.schema().name != "events" {
+            return Err(unsupported(format!("SUBSCRIBE TO \"{}\"", relation.schema().name))
+                .with_hint("Subscribe to events or leg_changes.")
+                .at(self.text.at_name(&node.relation)));
+        }
+        let columns = super::query::from::scan(&relation).0.columns;
+        let predicate = self.bind_subscription_condition(&relation, node.predicate.as_ref())?;
+        Ok(Subscribe { followed: Followed::Events(relation), after, predicate, columns })
+    }
+
+    fn bind_leg_changes(&mut self, node: &SubscribeNode) -> Result<Subscribe> {
+        let found = self.catalog.find(Some(PUBLIC), "legs", &self.settings.search_path);
+        let Some(Entry::Relation(relation)) = found.cloned() else {
+            return Err(SqlError::internal("table legs is missing from the catalog"));
+        };
+        let predicate = self.bind_subscription_condition(&relation, node.predicate.as_ref())?;
+        // A leg must start or stop matching only through a change of its own, or the consumer would miss it.
+        if predicate.as_ref().is_some_and(|it| columns(it).contains(&legs::VERSION)) {
+            return Err(unsupported("column \"version\" in the condition of SUBSCRIBE")
+                .with_detail("The version also changes with other legs of the rotation or flight.")
+                .with_hint("Use the column revision, which counts the changes of one leg."));
+        }
+        if predicate.as_ref().is_some_and(|it| !is_repeatable(it)) {
+            return Err(unsupported("a volatile function in the condition of SUBSCRIBE")
+                .with_hint("Replace the function call with a constant."));
+        }
+        Ok(Subscribe {
+            followed: Followed::LegChanges { with_snapshot: node.with_snapshot },
+            after: node.after.clone(),
+            predicate,
+            columns: output_columns(&LEG_CHANGES_COLUMNS),
+        })
+    }
+
+    fn bind_subscription_condition(
+        &mut self,
+        relation: &Arc<dyn Relation>,
+        condition: Option<&ast::Expr>,
+    ) -> Result<Option<Expr>> {
+        let Some(condition) = condition else { return Ok(None) };
+        let names = Namespace::of(NamedRelation::of_relation(relation));
+        let level = Level::new(names, Clause::Subscribe);
+        let (bound, _) =
+            self.with_level(level, |binder| binder.bind_boolean(condition, "WHERE"))?;
+        // A subscription outlives any snapshot, so a subquery would have no consistent state to read.
+        if has_subquery(&bound) {
+            return Err(unsupported("a subquery in the condition of SUBSCRIBE"));
+        }
+        Ok(Some(bound))
+    }
+}
+
+fn output_columns(columns: &[(&str, PgType)]) -> Arc<[OutputColumn]> {
+    columns.iter().map(|(name, ty)| OutputColumn::computed(*name, *ty)).collect()
+}

@@ -1,0 +1,57 @@
+//! Emulates PostgreSQL's system columns, such as `ctid` and `xmin`, with expressions over a table's ordinary columns.
+
+use rotabase_executor::ctid::CTID;
+use rotabase_executor::plan::{Call, Expr};
+use rotabase_executor::relation::Relation;
+use rotabase_values::functions::ScalarFunction;
+use rotabase_values::{Datum, PgType};
+
+use super::scope::NamedRelation;
+use crate::catalog::{SystemColumn, XMIN, is_table};
+
+/// Whether a relation in scope has system columns. Tables do, and views do not.
+pub(super) fn has_system_columns(relation: &NamedRelation) -> bool {
+    relation.relation.as_ref().is_some_and(is_table)
+}
+
+/// Returns the expression that computes a system column of the table `named`, or `None` if it is not a table.
+pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr> {
+    let relation = named.relation.as_ref().filter(|it| is_table(it))?;
+    let at = |place: usize| named.columns.get(place).map(|column| column.expr.clone());
+    let oid = relation.schema().oid;
+    let key = key(&**relation);
+    match column.name {
+        "ctid" => {
+            let key = key.into_iter().map(at).collect::<Option<_>>()?;
+            let table = Expr::Literal(Datum::Oid(oid), PgType::Oid);
+            Some(call(&CTID, vec![table, Expr::Row(key)]))
+        }
+        "xmin" => {
+            let columns = relation.schema().columns.iter().enumerate();
+            let written = columns.filter(|(_, column)| !column.maintained);
+            let written = written.map(|(place, _)| at(place)).collect::<Option<_>>()?;
+            Some(call(&XMIN, vec![Expr::Row(written)]))
+        }
+        name => {
+            let value = Datum::Oid(if name == "tableoid" { oid } else { 0 });
+            // The value must be null in a null-extended row of an outer join.
+            let is_there = Expr::IsNotNull(Box::new(at(key[0])?));
+            Some(Expr::Case {
+                branches: vec![(is_there, Expr::Literal(value, column.ty))],
+                otherwise: Box::new(Expr::Literal(Datum::Null, column.ty)),
+                ty: column.ty,
+            })
+        }
+    }
+}
+
+/// Returns the columns that identify a row: the primary key, or all columns if there is none.
+fn key(relation: &dyn Relation) -> Vec<usize> {
+    let schema = relation.schema();
+    let primary = schema.indexes.first().filter(|index| index.primary);
+    primary.map_or_else(|| (0..schema.columns.len()).collect(), |index| index.columns.clone())
+}
+
+fn call(function: &'static ScalarFunction, arguments: Vec<Expr>) -> Expr {
+    Expr::Call(Call { function, arguments, ty: function.result, position: None })
+}

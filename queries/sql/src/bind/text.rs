@@ -1,0 +1,118 @@
+//! Finds the positions of syntax elements in the statement text, for error reports. Positions are 1-based character
+//! offsets.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use rotabase_values::error::SqlError;
+use sqlparser::ast::{self, Spanned};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
+
+use super::binder::syntax;
+use crate::parse::position::Positions;
+use crate::parse::token_cursor::{syntax_error_at, syntax_error_at_end};
+use crate::parse::tokenize::each_token;
+
+/// The text being bound. It is absent inside a view, because positions must refer to text that the client sent.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StatementText {
+    positions: Option<Arc<Positions>>,
+}
+
+impl StatementText {
+    /// Creates a locator for the text that `positions` indexes.
+    pub(crate) fn of(positions: &Arc<Positions>) -> Self {
+        Self { positions: Some(Arc::clone(positions)) }
+    }
+
+    /// Converts a line and column into a position.
+    pub(crate) fn at(&self, location: Location) -> Option<usize> {
+        self.positions.as_ref()?.character(location)
+    }
+
+    /// Returns the position of an identifier.
+    pub(crate) fn at_ident(&self, ident: &ast::Ident) -> Option<usize> {
+        self.at(ident.span.start)
+    }
+
+    /// Returns the start position of an expression.
+    pub(crate) fn at_expr(&self, expr: &ast::Expr) -> Option<usize> {
+        self.at(expr.span().start)
+    }
+
+    /// Returns the start position of a qualified name.
+    pub(crate) fn at_name(&self, name: &ast::ObjectName) -> Option<usize> {
+        self.at(name.span().start)
+    }
+
+    /// Returns the position of the first token after `left` that has one of the operator's `spellings`. This tokenises
+    /// the text again, so call it only for an error.
+    pub(crate) fn at_operator(&self, left: &ast::Expr, spellings: &[&str]) -> Option<usize> {
+        let positions = self.positions.as_ref()?;
+        let start = left.span().end;
+        if start.line == 0 {
+            return None;
+        }
+        let found = first_token(positions, start, |token| {
+            spellings.iter().any(|spelling| is_spelled(token, spelling))
+        });
+        positions.character(found?.span.start)
+    }
+
+    /// Returns a syntax error at the first token after `end`.
+    pub(crate) fn syntax_error_after(&self, end: Location) -> SqlError {
+        let Some(positions) = &self.positions else { return syntax("syntax error") };
+        match first_token(positions, end, |_| true) {
+            Some(token) if token.token != Token::SemiColon => syntax_error_at(&token, positions),
+            Some(token) => {
+                syntax("syntax error at or near \";\"").at(positions.character(token.span.start))
+            }
+            None => syntax_error_at_end(positions),
+        }
+    }
+
+    /// Returns the position of the prefix operator before `operand`.
+    pub(crate) fn at_prefix(&self, operand: &ast::Expr, spelling: &str) -> Option<usize> {
+        self.at_before(operand.span().start, spelling)
+    }
+
+    /// Returns the position of the last token with this spelling before `end`. This tokenises the text again, so call
+    /// it only for an error.
+    pub(crate) fn at_before(&self, end: Location, spelling: &str) -> Option<usize> {
+        let positions = self.positions.as_ref()?;
+        let mut found = None;
+        each_token(positions.text(), |token| {
+            if token.span.start >= end {
+                return ControlFlow::Break(());
+            }
+            if is_spelled(&token.token, spelling) {
+                found = Some(token.span.start);
+            }
+            ControlFlow::Continue(())
+        })
+        .ok()?;
+        positions.character(found?)
+    }
+}
+
+/// Returns the first non-whitespace token at or after `start` that satisfies `is_wanted`.
+fn first_token(
+    positions: &Positions,
+    start: Location,
+    is_wanted: impl Fn(&Token) -> bool,
+) -> Option<TokenWithSpan> {
+    let found = each_token(positions.text(), |token| {
+        let is_candidate =
+            token.span.start >= start && !matches!(token.token, Token::Whitespace(_));
+        if is_candidate && is_wanted(&token.token) {
+            ControlFlow::Break(token)
+        } else {
+            ControlFlow::Continue(())
+        }
+    });
+    found.ok()?
+}
+
+fn is_spelled(token: &Token, spelling: &str) -> bool {
+    !matches!(token, Token::Whitespace(_)) && token.to_string().eq_ignore_ascii_case(spelling)
+}

@@ -1,0 +1,341 @@
+//! Binds `INSERT` with its `ON CONFLICT` clause, and the `RETURNING` clause of all writes.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode};
+use rotabase_executor::relation::RelationSchema;
+use rotabase_values::PgType;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use sqlparser::ast::{
+    self, ConflictTarget, Expr as Ast, OnConflictAction, OnInsert, SelectItem, SetExpr, Spanned,
+    TableObject,
+};
+
+use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::expression::strip;
+use crate::bind::query::Untyped;
+use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};
+use crate::bound::{ConflictAction, Insert, OnConflict, Returning};
+
+/// The bound source of an INSERT. The fields match those of [`Insert`].
+struct InsertSource {
+    columns: Vec<usize>,
+    source: Plan,
+    defaulted: Vec<(usize, usize)>,
+}
+
+impl InsertSource {
+    fn new(columns: Vec<usize>, source: Plan) -> Self {
+        Self { columns, source, defaulted: Vec::new() }
+    }
+}
+
+impl Binder<'_> {
+    /// Binds an INSERT; the parameters' types are filled in by the caller.
+    pub(crate) fn bind_insert(&mut self, insert: &ast::Insert) -> Result<Insert> {
+        check_insert(insert)?;
+        let TableObject::TableName(name) = &insert.table else {
+            return Err(unsupported("INSERT into a function"));
+        };
+        let table = self.writable(name, "insert into")?;
+        let schema = Arc::clone(table.schema());
+        let mut listed = Vec::with_capacity(insert.columns.len());
+        for column in &insert.columns {
+            match column.0.as_slice() {
+                [ast::ObjectNamePart::Identifier(ident)] => listed.push(ident.clone()),
+                _ => return Err(unsupported("a field of a column").at(self.text.at_name(column))),
+            }
+        }
+        let places = if listed.is_empty() {
+            (0..schema.columns.len()).collect()
+        } else {
+            self.column_positions(&schema, &listed)?
+        };
+        let InsertSource { columns, source, defaulted } = match &insert.source {
+            None => {
+                InsertSource::new(Vec::new(), Plan::new(PlanNode::Values(vec![vec![]]), Vec::new()))
+            }
+            Some(query) => self.bind_source(query, &schema, &places, &listed)?,
+        };
+        let mut named = NamedRelation::of_relation(&table);
+        if let Some(alias) = &insert.table_alias {
+            named.name.clone_from(&alias.alias.value);
+            named.table.iter_mut().for_each(|table| table.aliased = true);
+        }
+        let on_conflict = match &insert.on {
+            None => None,
+            Some(OnInsert::OnConflict(conflict)) => {
+                Some(self.bind_on_conflict(conflict, &schema, &named)?)
+            }
+            Some(_) => return Err(syntax("syntax error at or near \"DUPLICATE\"")),
+        };
+        let returning = self.bind_returning(insert.returning.as_deref(), Namespace::of(named))?;
+        let parameters = Vec::new();
+        Ok(Insert { table, columns, source, defaulted, on_conflict, returning, parameters })
+    }
+
+    /// Binds the source of an INSERT and coerces its rows to the types of the target columns.
+    fn bind_source(
+        &mut self,
+        query: &ast::Query,
+        schema: &RelationSchema,
+        places: &[usize],
+        listed: &[ast::Ident],
+    ) -> Result<InsertSource> {
+        if let SetExpr::Values(values) = &*query.body
+            && query.with.is_none()
+            && query.order_by.is_none()
+            && query.limit_clause.is_none()
+            && query.fetch.is_none()
+        {
+            let rows: Vec<&[Ast]> = values.rows.iter().map(|row| row.content.as_slice()).collect();
+            return self.bind_rows(&rows, schema, places, listed);
+        }
+        let types: Vec<PgType> = places.iter().map(|place| schema.columns[*place].ty).collect();
+        let plan = self.bind_query_typing(query, Untyped::Assigned(&types))?;
+        let count = plan.columns.len();
+        if count > places.len() {
+            return Err(syntax("INSERT has more expressions than target columns")
+                .at(self.last_columns.position(places.len())));
+        }
+        if count < places.len() && !listed.is_empty() {
+            let missing = self.text.at_ident(&listed[count]);
+            return Err(syntax("INSERT has more target columns than expressions").at(missing));
+        }
+        let places = places[..count].to_vec();
+        let plan = self.assign_plan(plan, schema, &places)?;
+        Ok(InsertSource::new(places, plan))
+    }
+
+    /// Binds a `VALUES` source, coercing each value directly to its column's type. Omits a column whose values are all
+    /// `DEFAULT`.
+    fn bind_rows(
+        &mut self,
+        rows: &[&[Ast]],
+        schema: &RelationSchema,
+        places: &[usize],
+        listed: &[ast::Ident],
+    ) -> Result<InsertSource> {
+        let width = rows.first().map_or(0, |row| row.len());
+        if let Some(uneven) = rows.iter().find(|row| row.len() != width) {
+            let at = uneven.first().and_then(|it| self.text.at_expr(it));
+            return Err(syntax("VALUES lists must all be the same length").at(at));
+        }
+        if width > places.len() {
+            let at = self.text.at_expr(&rows[0][places.len()]);
+            return Err(syntax("INSERT has more expressions than target columns").at(at));
+        }
+        if width < places.len() && !listed.is_empty() {
+            let at = self.text.at_ident(&listed[width]);
+            return Err(syntax("INSERT has more target columns than expressions").at(at));
+        }
+        let kept: Vec<usize> =
+            (0..width).filter(|n| !rows.iter().all(|row| is_default(&row[*n]))).collect();
+        let mut defaulted = Vec::new();
+        for (number, row) in rows.iter().enumerate() {
+            let left_out = kept.iter().filter(|n| is_default(&row[**n]));
+            defaulted.extend(left_out.map(|n| (number, places[*n])));
+        }
+        let level = Level::new(Namespace::default(), Clause::Values);
+        let (bound, _) = self.with_level(level, |binder| {
+            let mut bound = Vec::with_capacity(rows.len());
+            for row in rows {
+                let mut values = Vec::with_capacity(kept.len());
+                for n in &kept {
+                    let (place, ast) = (places[*n], &row[*n]);
+                    values.push(if is_default(ast) {
+                        binder.default_value(schema, place)?
+                    } else {
+                        let column = &schema.columns[place];
+                        let value = binder.bind_expr(ast)?;
+                        binder.assign(value, column.ty, column.name, Some(ast))?
+                    });
+                }
+                bound.push(values);
+            }
+            Ok(bound)
+        })?;
+        let columns: Vec<usize> = kept.into_iter().map(|n| places[n]).collect();
+        let output: Vec<OutputColumn> = columns
+            .iter()
+            .map(|place| {
+                OutputColumn::computed(schema.columns[*place].name, schema.columns[*place].ty)
+            })
+            .collect();
+        let source = Plan::new(PlanNode::Values(bound), output);
+        Ok(InsertSource { columns, source, defaulted })
+    }
+
+    /// Coerces a plan's output to the types of the table columns at `places`, with assignment casts.
+    fn assign_plan(
+        &mut self,
+        mut plan: Plan,
+        schema: &RelationSchema,
+        places: &[usize],
+    ) -> Result<Plan> {
+        let given = std::mem::take(&mut self.last_columns);
+        let assign = |binder: &mut Self, expr: Expr, n: usize| {
+            let column = &schema.columns[places[n]];
+            let at = given.position(n);
+            binder.assign(expr, column.ty, column.name, None).map_err(|error| error.at(at))
+        };
+        let output: Vec<OutputColumn> = places
+            .iter()
+            .map(|place| {
+                OutputColumn::computed(schema.columns[*place].name, schema.columns[*place].ty)
+            })
+            .collect();
+        if let PlanNode::Project { expressions, .. } = &mut plan.node {
+            for (n, expr) in expressions.iter_mut().enumerate() {
+                let value = std::mem::replace(expr, Expr::Row(Vec::new()));
+                *expr = assign(self, value, n)?;
+            }
+            plan.columns = Arc::from(output);
+            return Ok(plan);
+        }
+        let mut expressions = Vec::with_capacity(places.len());
+        for (n, column) in plan.columns.iter().enumerate() {
+            expressions.push(assign(self, Expr::Column(n, column.ty), n)?);
+        }
+        Ok(Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, output))
+    }
+
+    fn bind_on_conflict(
+        &mut self,
+        conflict: &ast::OnConflict,
+        schema: &RelationSchema,
+        named: &NamedRelation,
+    ) -> Result<OnConflict> {
+        let index = match &conflict.conflict_target {
+            None => None,
+            Some(target) => Some(self.conflict_index(target, schema)?),
+        };
+        let update = match &conflict.action {
+            OnConflictAction::DoNothing => {
+                return Ok(OnConflict { index, action: ConflictAction::Nothing });
+            }
+            OnConflictAction::DoUpdate(update) => update,
+        };
+        if index.is_none() {
+            let message =
+                "ON CONFLICT DO UPDATE requires inference specification or constraint name";
+            let first = update.assignments.first();
+            let at = first.and_then(|it| self.text.at_before(it.value.span().start, "on"));
+            return Err(syntax(message)
+                .with_hint("For example, ON CONFLICT (column_name).")
+                .at(at));
+        }
+        // Unqualified names refer to the existing row, and `excluded` to the proposed row.
+        let mut rows = Namespace::of(named.clone());
+        let mut excluded =
+            Namespace::of(NamedRelation::of_columns("excluded".to_owned(), named.columns.clone()));
+        excluded.shift(rows.width);
+        rows.width += excluded.width;
+        rows.relations.extend(excluded.relations);
+        let level = Level::new(rows, Clause::UpdateSet);
+        let (action, _) = self.with_level(level, |binder| {
+            let (assignments, defaulted) = binder.bind_all_assigned(&update.assignments, schema)?;
+            let condition =
+                match &update.selection {
+                    Some(condition) => Some(binder.in_clause(Clause::Where, |binder| {
+                        binder.bind_boolean(condition, "WHERE")
+                    })?),
+                    None => None,
+                };
+            Ok(ConflictAction::Update { assignments, defaulted, condition })
+        })?;
+        Ok(OnConflict { index, action })
+    }
+
+    /// Returns the position of the unique index that a conflict target specifies.
+    fn conflict_index(&self, target: &ConflictTarget, schema: &RelationSchema) -> Result<usize> {
+        match target {
+            ConflictTarget::Columns(idents) => {
+                let mut places = Vec::with_capacity(idents.len());
+                for ident in idents {
+                    let place = schema.columns.iter().position(|column| column.name == ident.value);
+                    places.push(place.ok_or_else(|| {
+                        let message = format!("column \"{}\" does not exist", ident.value);
+                        SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+                            .at(self.text.at_ident(ident))
+                    })?);
+                }
+                let same = |columns: &[usize]| {
+                    columns.iter().all(|it| places.contains(it))
+                        && places.iter().all(|it| columns.contains(it))
+                };
+                schema.indexes.iter().position(|index| index.unique && same(&index.columns)).ok_or_else(|| {
+                    let message =
+                        "there is no unique or exclusion constraint matching the ON CONFLICT specification";
+                    SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
+                })
+            }
+            ConflictTarget::OnConstraint(name) => {
+                let wanted =
+                    name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
+                let found = schema
+                    .indexes
+                    .iter()
+                    .position(|index| index.unique && Some(index.name) == wanted);
+                found.ok_or_else(|| {
+                    let message = format!(
+                        "constraint \"{}\" for table \"{}\" does not exist",
+                        wanted.unwrap_or_default(),
+                        schema.name
+                    );
+                    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+                })
+            }
+        }
+    }
+
+    /// Binds a `RETURNING` list over the columns in `names`.
+    pub(crate) fn bind_returning(
+        &mut self,
+        items: Option<&[SelectItem]>,
+        names: Namespace,
+    ) -> Result<Option<Returning>> {
+        let Some(items) = items else { return Ok(None) };
+        let level = Level::new(names, Clause::Returning);
+        let (mut targets, _) = self.with_level(level, |binder| binder.bind_targets(items))?;
+        for target in &mut targets {
+            if target.expr.ty() == PgType::Unknown {
+                let undecided = std::mem::replace(&mut target.expr, Expr::Row(Vec::new()));
+                target.expr = self.unknown_to_text(undecided, None)?;
+            }
+        }
+        let columns = targets.iter().map(crate::bind::query::target::Target::column).collect();
+        let expressions = targets.into_iter().map(|target| target.expr).collect();
+        Ok(Some(Returning { expressions, columns, ctes: Vec::new() }))
+    }
+}
+
+/// Whether a value is the word `DEFAULT`.
+pub(crate) fn is_default(value: &Ast) -> bool {
+    matches!(strip(value), Ast::Identifier(ident) if ident.quote_style.is_none() && ident.value == "default")
+}
+
+/// Rejects clauses that `sqlparser` accepts for other SQL dialects.
+fn check_insert(insert: &ast::Insert) -> Result<()> {
+    let foreign = insert.or.is_some()
+        || insert.ignore
+        || insert.overwrite
+        || !insert.assignments.is_empty()
+        || insert.partitioned.is_some()
+        || !insert.after_columns.is_empty()
+        || insert.has_table_keyword
+        || insert.output.is_some()
+        || insert.replace_into
+        || insert.priority.is_some()
+        || insert.insert_alias.is_some()
+        || insert.settings.is_some()
+        || insert.format_clause.is_some()
+        || insert.multi_table_insert_type.is_some()
+        || !insert.multi_table_into_clauses.is_empty()
+        || !insert.multi_table_when_clauses.is_empty()
+        || insert.multi_table_else_clause.is_some();
+    if foreign || !insert.into {
+        return Err(syntax("syntax error in INSERT"));
+    }
+    Ok(())
+}

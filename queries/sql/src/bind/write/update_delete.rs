@@ -1,0 +1,256 @@
+//! Binds `UPDATE` and `DELETE`: builds the plan that finds the target rows, and extracts the expected version for
+//! optimistic locking.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::references::uses_row;
+use rotabase_executor::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, SortKey};
+use rotabase_executor::relation::{Relation, RelationSchema};
+use rotabase_values::PgType;
+use rotabase_values::error::Result;
+use sqlparser::ast::{
+    self, Expr as Ast, FromTable, TableFactor, TableWithJoins, UpdateTableFromKind,
+};
+
+use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::query::from::scan;
+use crate::bind::query::select::filtered;
+use crate::bind::query::sorted;
+use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};
+use crate::bound::{Delete, Update};
+
+/// The target table, joined with the relations of `FROM` or `USING`.
+struct TargetRows {
+    plan: Plan,
+    names: Namespace,
+    /// Whether other relations are joined, so that a target row may appear several times.
+    joined: bool,
+}
+
+impl Binder<'_> {
+    /// Binds an UPDATE; the parameters' types are filled in by the caller.
+    pub(crate) fn bind_update(&mut self, update: &ast::Update) -> Result<Update> {
+        let ast::Update {
+            update_token: _,
+            optimizer_hints: _,
+            table,
+            assignments,
+            from,
+            selection,
+            returning,
+            output,
+            or,
+            order_by,
+            limit,
+        } = update;
+        if output.is_some() || or.is_some() || !order_by.is_empty() || limit.is_some() {
+            return Err(syntax("syntax error in UPDATE"));
+        }
+        let from = match from {
+            None => &[],
+            Some(UpdateTableFromKind::AfterSet(from)) => from.as_slice(),
+            Some(UpdateTableFromKind::BeforeSet(_)) => {
+                return Err(syntax("syntax error at or near \"FROM\""));
+            }
+        };
+        let (table, victims) = self.bind_target_rows(table, from, "update")?;
+        let schema = Arc::clone(table.schema());
+        let TargetRows { plan, names, joined } = victims;
+        let level = Level::new(names, Clause::UpdateSet);
+        let ((assigned, defaulted, predicate), level) = self.with_level(level, |binder| {
+            let (assigned, defaulted) = binder.bind_all_assigned(assignments, &schema)?;
+            Ok((assigned, defaulted, binder.bind_condition(selection.as_ref())?))
+        })?;
+        let (columns, values) = assigned.into_iter().unzip();
+        let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
+        let plan = deduplicate_targets(plan, &schema, joined);
+        let plan = with_values(plan, values);
+        let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
+        Ok(Update {
+            table,
+            columns,
+            defaulted,
+            source: plan,
+            expected_version,
+            returning,
+            parameters: Vec::new(),
+        })
+    }
+
+    /// Binds a DELETE; the parameters' types are filled in by the caller.
+    pub(crate) fn bind_delete(&mut self, delete: &ast::Delete) -> Result<Delete> {
+        let ast::Delete {
+            delete_token: _,
+            optimizer_hints: _,
+            tables,
+            from,
+            using,
+            selection,
+            returning,
+            output,
+            order_by,
+            limit,
+        } = delete;
+        let (FromTable::WithFromKeyword(from), true) = (from, tables.is_empty()) else {
+            return Err(syntax("syntax error in DELETE"));
+        };
+        if output.is_some() || !order_by.is_empty() || limit.is_some() {
+            return Err(syntax("syntax error in DELETE"));
+        }
+        let [table] = from.as_slice() else { return Err(syntax("syntax error at or near \",\"")) };
+        let (table, victims) =
+            self.bind_target_rows(table, using.as_deref().unwrap_or_default(), "delete from")?;
+        let schema = Arc::clone(table.schema());
+        let TargetRows { plan, names, joined } = victims;
+        let level = Level::new(names, Clause::Where);
+        let (predicate, level) =
+            self.with_level(level, |binder| binder.bind_condition(selection.as_ref()))?;
+        let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
+        let source = deduplicate_targets(plan, &schema, joined);
+        let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
+        Ok(Delete { table, source, expected_version, returning, parameters: Vec::new() })
+    }
+
+    fn bind_condition(&mut self, condition: Option<&Ast>) -> Result<Option<Expr>> {
+        let Some(condition) = condition else { return Ok(None) };
+        self.in_clause(Clause::Where, |binder| binder.bind_boolean(condition, "WHERE")).map(Some)
+    }
+
+    /// Binds the target table and joins it with the relations in `others`.
+    fn bind_target_rows(
+        &mut self,
+        table: &TableWithJoins,
+        others: &[TableWithJoins],
+        verb: &str,
+    ) -> Result<(Arc<dyn Relation>, TargetRows)> {
+        let (
+            TableFactor::Table {
+                name,
+                alias,
+                args: None,
+                version: None,
+                with_ordinality: false,
+                sample: None,
+                json_path: None,
+                ..
+            },
+            [],
+        ) = (&table.relation, table.joins.as_slice())
+        else {
+            return Err(unsupported("this target of a data-modifying statement"));
+        };
+        let relation = self.writable(name, verb)?;
+        let (plan, mut victim) = scan(&relation);
+        if let Some(alias) = alias {
+            if !alias.columns.is_empty() {
+                return Err(
+                    syntax("syntax error at or near \"(\"").at(self.text.at_ident(&alias.name))
+                );
+            }
+            rename(&mut victim, &alias.name.value);
+        }
+        let names = Namespace::of(victim);
+        if others.is_empty() {
+            return Ok((relation, TargetRows { plan, names, joined: false }));
+        }
+        let other = self.bind_from(others)?;
+        let constraint = ast::JoinConstraint::None;
+        let (plan, names) = self.join((plan, names), other, JoinKind::Inner, false, &constraint)?;
+        Ok((relation, TargetRows { plan, names, joined: true }))
+    }
+
+    /// Applies the `WHERE` condition to `plan`, and extracts the expected version from a `version = ..` conjunct.
+    ///
+    /// The aggregate checks that version when it handles the command. If the condition identifies one row by a unique
+    /// key, the conjunct is dropped from the filter, because the projection may lag behind the version that the client
+    /// has seen.
+    fn apply_condition(
+        &mut self,
+        plan: Plan,
+        predicate: Option<Expr>,
+        schema: &RelationSchema,
+    ) -> Result<(Plan, Option<Expr>)> {
+        let Some(predicate) = predicate else { return Ok((plan, None)) };
+        let mut conjuncts = match predicate {
+            Expr::And(parts) => parts,
+            one => vec![one],
+        };
+        let version =
+            schema.columns.iter().position(|it| it.name == "version" && it.ty == PgType::Int8);
+        let found = version.and_then(|version| {
+            conjuncts
+                .iter()
+                .enumerate()
+                .find_map(|(n, it)| Some((n, equal_to(it, version)?.clone())))
+        });
+        let mut expected = None;
+        if let Some((n, value)) = found {
+            if identifies_one_row(&conjuncts, schema) {
+                conjuncts.remove(n);
+            }
+            expected = Some(self.coerce(value, PgType::Int8, None)?);
+        }
+        let plan = match conjuncts.len() {
+            0 => plan,
+            1 => filtered(plan, conjuncts.remove(0)),
+            _ => filtered(plan, Expr::And(conjuncts)),
+        };
+        Ok((plan, expected))
+    }
+}
+
+fn rename(named: &mut NamedRelation, alias: &str) {
+    alias.clone_into(&mut named.name);
+    named.table.iter_mut().for_each(|table| table.aliased = true);
+}
+
+/// Returns `value` if the conjunct is `column = value` and the value does not depend on the row.
+fn equal_to(conjunct: &Expr, column: usize) -> Option<&Expr> {
+    let Expr::Call(call) = conjunct else { return None };
+    let [left, right] = call.arguments.as_slice() else { return None };
+    let is_equality = call.ty == PgType::Bool && call.function.name.ends_with("eq")
+        || call.function.name == "texteq";
+    let is_column = |expr: &Expr| matches!(expr, Expr::Column(place, _) if *place == column);
+    let fixed = |expr: &Expr| !matches!(expr, Expr::Subquery(_)) && !uses_row(expr);
+    match is_equality {
+        true if is_column(left) && fixed(right) => Some(right),
+        true if is_column(right) && fixed(left) => Some(left),
+        _ => None,
+    }
+}
+
+/// Whether conjuncts give a value to each column of a unique index.
+fn identifies_one_row(conjuncts: &[Expr], schema: &RelationSchema) -> bool {
+    let given =
+        |column: &usize| conjuncts.iter().any(|conjunct| equal_to(conjunct, *column).is_some());
+    schema.indexes.iter().filter(|index| index.unique).any(|index| index.columns.iter().all(given))
+}
+
+/// Removes duplicate target rows after a join. As in PostgreSQL, only the first match of each row is used.
+fn deduplicate_targets(plan: Plan, schema: &RelationSchema, joined: bool) -> Plan {
+    let Some(key) = schema.indexes.iter().find(|index| index.primary).filter(|_| joined) else {
+        return plan;
+    };
+    let columns: Vec<Expr> =
+        key.columns.iter().map(|place| Expr::Column(*place, schema.columns[*place].ty)).collect();
+    let keys = columns.iter().cloned();
+    let keys = keys
+        .map(|expression| SortKey { expression, descending: false, nulls_first: false })
+        .collect();
+    let output = Arc::clone(&plan.columns);
+    let input = Box::new(sorted(plan, keys));
+    Plan { node: PlanNode::Distinct { input, on: Some(columns) }, columns: output }
+}
+
+/// Adds a projection that appends the new column values to each row.
+fn with_values(plan: Plan, values: Vec<Expr>) -> Plan {
+    let rows = plan.columns.iter().enumerate();
+    let mut expressions: Vec<Expr> =
+        rows.map(|(place, column)| Expr::Column(place, column.ty)).collect();
+    let mut columns = plan.columns.to_vec();
+    for value in values {
+        columns.push(OutputColumn::computed("?column?", value.ty()));
+        expressions.push(value);
+    }
+    Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, columns)
+}

@@ -1,0 +1,117 @@
+//! Resolves the target table and columns of a write, checks that they are writable, and binds column defaults.
+
+use std::sync::Arc;
+
+use rotabase_executor::plan::Expr;
+use rotabase_executor::relation::{Relation, RelationKind, RelationSchema};
+use rotabase_executor::tables::Target;
+use rotabase_values::Datum;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use sqlparser::ast;
+
+use crate::bind::binder::Binder;
+use crate::bind::scope::{Clause, Level, Namespace};
+use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
+use crate::parse::parse_expressions;
+use crate::parse::token_cursor::TokenCursor;
+
+impl Binder<'_> {
+    /// Resolves the target table of a write, and rejects read-only relations. `verb` is for the error: `insert into`,
+    /// `update`, `delete from` or `copy to`.
+    pub(crate) fn writable(&self, name: &ast::ObjectName, verb: &str) -> Result<Arc<dyn Relation>> {
+        let entry = self.find_entry(name)?;
+        let relation = match &entry {
+            Entry::Relation(relation) => relation,
+            Entry::View(view) => return Err(cannot_write(verb, &view.name)),
+        };
+        let schema = relation.schema();
+        if schema.schema == PG_CATALOG {
+            let message = format!("permission denied: \"{}\" is a system catalog", schema.name);
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        match schema.kind {
+            RelationKind::Table => Ok(Arc::clone(relation)),
+            RelationKind::View => Err(cannot_write(verb, schema.name)),
+        }
+    }
+
+    /// Resolves a column name to its position in the table.
+    pub(crate) fn column_position(
+        &self,
+        schema: &RelationSchema,
+        ident: &ast::Ident,
+    ) -> Result<usize> {
+        schema.columns.iter().position(|column| column.name == ident.value).ok_or_else(|| {
+            let message = format!(
+                "column \"{}\" of relation \"{}\" does not exist",
+                ident.value, schema.name
+            );
+            SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(self.text.at_ident(ident))
+        })
+    }
+
+    /// Resolves a target column list to positions. Rejects duplicates.
+    pub(crate) fn column_positions(
+        &self,
+        schema: &RelationSchema,
+        idents: &[ast::Ident],
+    ) -> Result<Vec<usize>> {
+        let mut places = Vec::with_capacity(idents.len());
+        for ident in idents {
+            let place = self.column_position(schema, ident)?;
+            if places.contains(&place) {
+                let message = format!("column \"{}\" specified more than once", ident.value);
+                return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message)
+                    .at(self.text.at_ident(ident)));
+            }
+            places.push(place);
+        }
+        Ok(places)
+    }
+
+    /// Parses and binds a column's default expression. Returns null if the column has none.
+    pub(crate) fn default_value(&mut self, schema: &RelationSchema, place: usize) -> Result<Expr> {
+        let column = &schema.columns[place];
+        let Some(text) = column.default else { return Ok(Expr::Literal(Datum::Null, column.ty)) };
+        let text: Arc<str> = Arc::from(text);
+        let lexed = crate::parse::lex::lex(&text, self.budget)?;
+        let parsed =
+            parse_expressions(&TokenCursor::new(&lexed.tokens, &lexed.positions, self.budget))?;
+        let Some(ast) = parsed.first() else { return Ok(Expr::Literal(Datum::Null, column.ty)) };
+        let text = std::mem::take(&mut self.text);
+        let level = Level::new(Namespace::default(), Clause::Default);
+        let bound = self.with_level(level, |binder| {
+            let bound = binder.bind_expr(ast)?;
+            binder.assign(bound, column.ty, column.name, None)
+        });
+        self.text = text;
+        Ok(bound?.0)
+    }
+}
+
+/// Returns the error for writing to a read-only relation.
+fn cannot_write(verb: &str, name: &str) -> SqlError {
+    let message = format!("cannot {verb} view \"{name}\"");
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_detail(format!("Relation \"{name}\" is read-only."))
+}
+
+fn target(schema: &RelationSchema) -> Option<Target> {
+    (schema.schema == PUBLIC).then(|| Target::of_table(schema.name)).flatten()
+}
+
+/// Whether a column is generated, so that statements cannot assign it.
+pub(super) fn is_maintained(schema: &RelationSchema, place: usize) -> bool {
+    target(schema).is_some_and(|target| !target.insertable(place))
+}
+
+/// Rejects a generated column as the target of an inserted value.
+pub(crate) fn check_insertable(schema: &RelationSchema, place: usize) -> Result<()> {
+    if !is_maintained(schema, place) {
+        return Ok(());
+    }
+    let name = schema.columns[place].name;
+    let message = format!("cannot insert a non-DEFAULT value into column \"{name}\"");
+    Err(SqlError::new(SqlState::GENERATED_ALWAYS, message)
+        .with_detail(format!("Column \"{name}\" is a generated column.")))
+}

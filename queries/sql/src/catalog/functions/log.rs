@@ -1,0 +1,72 @@
+//! PostgreSQL's WAL information functions. An LSN here is the sum of all shards' log indexes, not a byte position.
+
+use rotabase_values::Datum;
+use rotabase_values::PgType::*;
+use rotabase_values::context::EvalContext;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::functions::define::{f, rows};
+use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
+
+use super::context::system;
+
+pub(crate) static TABLE: FunctionTable = FunctionTable {
+    schema: "pg_catalog",
+    scalars: FUNCTIONS,
+    aggregates: &[],
+    sets: SETS,
+    windows: &[],
+};
+
+#[rustfmt::skip]
+static FUNCTIONS: &[ScalarFunction] = &[
+    f(2849, "pg_current_wal_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
+    f(2852, "pg_current_wal_insert_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
+    f(3330, "pg_current_wal_flush_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
+    f(3820, "pg_last_wal_receive_lsn", &[], PgLsn, |c, _| Ok(on_replica(c, last(c)))).volatile(),
+    f(3821, "pg_last_wal_replay_lsn", &[], PgLsn, |c, _| Ok(on_replica(c, applied(c)))).volatile(),
+    f(1137, "pg_get_wal_replay_pause_state", &[], Text, |_, _| Ok(Datum::text("not paused"))).volatile(),
+    f(2851, "pg_walfile_name", &[PgLsn], Text, |_, a| Ok(file_name(a.int8(0)?).into())).stable(),
+];
+
+const FILES: &[(&str, rotabase_values::PgType)] =
+    &[("name", Text), ("size", Int8), ("modification", TimestampTz)];
+
+#[rustfmt::skip]
+static SETS: &[SetFunction] = &[
+    rows(3354, "pg_ls_waldir", &[], FILES, |c, _| {
+        let (shards, now) = (system(c).state().shards(), c.statement_time);
+        Ok(Box::new(shards.into_iter().map(move |shard| {
+            let name = Datum::text(format!("shard {}", shard.shard));
+            Ok(vec![name, Datum::Int8(shard.size_bytes), Datum::TimestampTz(now)])
+        })))
+    }),
+    rows(3353, "pg_ls_logdir", &[], FILES, |_, _| Ok(Box::new(std::iter::empty()))),
+    rows(5029, "pg_ls_tmpdir", &[], FILES, |_, _| Ok(Box::new(std::iter::empty()))),
+    rows(5031, "pg_ls_archive_statusdir", &[], FILES, |_, _| Ok(Box::new(std::iter::empty()))),
+];
+
+fn last(context: &EvalContext) -> i64 {
+    system(context).state().shards().iter().map(|shard| shard.last_index).sum()
+}
+
+fn applied(context: &EvalContext) -> i64 {
+    system(context).state().shards().iter().map(|shard| shard.applied).sum()
+}
+
+fn on_replica(context: &EvalContext, place: i64) -> Datum {
+    if system(context).state().is_replica() { Datum::Int8(place) } else { Datum::Null }
+}
+
+fn written(context: &EvalContext) -> Result<Datum> {
+    if !system(context).state().is_replica() {
+        return Ok(Datum::Int8(last(context)));
+    }
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "recovery is in progress")
+        .with_hint("WAL control functions cannot be executed during recovery."))
+}
+
+/// Returns the name of the 16 MB WAL segment that would contain the byte before an LSN.
+fn file_name(place: i64) -> String {
+    let before = place.cast_unsigned().saturating_sub(1);
+    format!("{:08X}{:08X}{:08X}", 1, before >> 32, (before & 0xffff_ffff) >> 24)
+}

@@ -1,0 +1,55 @@
+//! The system information functions, and the registry that combines them with all other functions.
+//!
+//! They reach the catalog and the server's state through the session's settings (see [`context`]). As in PostgreSQL,
+//! most of them return null rather than an error for an unknown OID.
+
+mod access;
+mod acl;
+mod comments;
+mod context;
+mod definitions;
+mod information_schema;
+mod locks;
+mod log;
+mod lookup;
+mod properties;
+mod session;
+mod sets;
+pub(crate) mod sizes;
+mod statistics;
+mod views;
+
+use std::sync::LazyLock;
+
+use rotabase_values::functions::{FunctionTable, Functions, registry};
+
+use super::PUBLIC;
+use super::procedures::PROCEDURES;
+
+static TABLES: &[&FunctionTable] = &[
+    &access::TABLE,
+    &acl::TABLE,
+    &comments::TABLE,
+    &definitions::TABLE,
+    &locks::TABLE,
+    &log::TABLE,
+    &rotabase_executor::tables::FUNCTIONS,
+    &lookup::TABLE,
+    &properties::TABLE,
+    &session::TABLE,
+    &sets::TABLE,
+    &sizes::TABLE,
+    &information_schema::TABLE,
+    &statistics::TABLE,
+    &views::TABLE,
+];
+
+static ALL: LazyLock<Functions> = LazyLock::new(|| {
+    Functions::of(registry::TABLES.iter().chain(TABLES).copied())
+        .with_procedures(PUBLIC, PROCEDURES)
+});
+
+/// Returns every callable function and procedure, including those of the `values` crate.
+pub fn all_functions() -> &'static Functions {
+    &ALL
+}

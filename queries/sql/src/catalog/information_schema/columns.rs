@@ -1,0 +1,103 @@
+//! The rows of `information_schema.columns`.
+
+use rotabase_values::{Datum, PgType};
+
+use super::{database, visible};
+use crate::catalog::cell::{int4, text, text_or_null, yes_or_no};
+use crate::catalog::definitions;
+use crate::catalog::generator::{RowGenerator, Scope};
+use crate::catalog::table::TableBuilder;
+
+pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::live("columns", COLUMN, columns)];
+
+const COLUMN: &[&str] = &[
+    "table_catalog",
+    "table_schema",
+    "table_name",
+    "column_name",
+    "ordinal_position",
+    "column_default",
+    "is_nullable",
+    "data_type",
+    "character_octet_length",
+    "numeric_precision",
+    "numeric_precision_radix",
+    "numeric_scale",
+    "datetime_precision",
+    "udt_catalog",
+    "udt_schema",
+    "udt_name",
+    "dtd_identifier",
+    "is_self_referencing",
+    "is_identity",
+    "identity_cycle",
+    "is_generated",
+    "generation_expression",
+    "is_updatable",
+];
+
+fn columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
+    for class in visible(scope) {
+        for (place, column) in scope.objects.attributes(class).iter().enumerate() {
+            let [octets, precision, radix, scale, moments] = sizes(column.ty);
+            rows.push([
+                database(scope),
+                text(&class.schema),
+                text(&class.name),
+                text(&column.name),
+                int4(place + 1),
+                text_or_null(column.default.map(|it| definitions::expression(it, scope.settings))),
+                yes_or_no(!column.not_null),
+                data_type(column.ty),
+                octets,
+                precision,
+                radix,
+                scale,
+                moments,
+                database(scope),
+                text("pg_catalog"),
+                text(column.ty.typname()),
+                text((place + 1).to_string()),
+                yes_or_no(false),
+                yes_or_no(false),
+                yes_or_no(false),
+                text(if column.generated.is_some() { "ALWAYS" } else { "NEVER" }),
+                text_or_null(column.generated.as_deref()),
+                yes_or_no(class.is_writable()),
+            ]);
+        }
+    }
+}
+
+/// Returns a type's name for `data_type`, where every array type is `ARRAY`.
+pub(super) fn data_type(ty: PgType) -> Datum {
+    text(if ty.is_array() || ty.is_vector() { "ARRAY" } else { ty.name() })
+}
+
+/// Returns a type's maximum octet length, numeric precision, radix, scale and datetime precision. Each is null if it
+/// does not apply.
+fn sizes(ty: PgType) -> [Datum; 5] {
+    let mut sizes = [Datum::Null, Datum::Null, Datum::Null, Datum::Null, Datum::Null];
+    let mut number = |precision: i32, scale: Datum| {
+        sizes[1] = int4(precision);
+        sizes[2] = int4(2);
+        sizes[3] = scale;
+    };
+    match ty {
+        PgType::Int2 => number(16, int4(0)),
+        PgType::Int4 => number(32, int4(0)),
+        PgType::Int8 => number(64, int4(0)),
+        PgType::Float4 => number(24, Datum::Null),
+        PgType::Float8 => number(53, Datum::Null),
+        PgType::Numeric => sizes[2] = int4(10),
+        PgType::Text | PgType::Varchar | PgType::Bpchar => sizes[0] = int4(1 << 30),
+        PgType::Date => sizes[4] = int4(0),
+        PgType::Time
+        | PgType::TimeTz
+        | PgType::Timestamp
+        | PgType::TimestampTz
+        | PgType::Interval => sizes[4] = int4(6),
+        _ => {}
+    }
+    sizes
+}

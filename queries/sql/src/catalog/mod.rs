@@ -1,0 +1,48 @@
+//! The catalog: name lookup for projections, virtual tables and views, and the system relations that describe them.
+//!
+//! A [`Catalog`] is immutable. Creating or dropping a view builds a new one, so the binder never sees a partial change.
+//! The virtual tables of `pg_catalog`, `information_schema` and `rotabase` are ordinary relations.
+//!
+//! Virtual tables generate their rows on demand from the [`System`] that the session's settings refer to. It holds the
+//! current catalog and a [`SystemState`], through which the server supplies its sessions, shards and nodes as plain
+//! rows.
+
+mod advisory;
+mod built_in;
+mod cell;
+mod definitions;
+mod entry;
+mod functions;
+mod generator;
+mod information_schema;
+mod object_names;
+mod objects;
+mod pg;
+mod planning_views;
+mod privileges;
+mod procedures;
+mod relation;
+mod rotabase;
+pub mod setting_unit;
+mod shapes;
+mod state;
+mod static_rows;
+mod system;
+mod system_columns;
+mod table;
+
+pub use advisory::{AdvisoryKey, AdvisoryLock, AdvisoryRow};
+pub use built_in::with_system_relations;
+pub use entry::{Catalog, Entry, PG_CATALOG, View, ViewComments};
+pub use functions::all_functions;
+pub(crate) use objects::is_table;
+pub use planning_views::{PlanningView, is_read_with_legs};
+pub use rotabase_executor::names::quote;
+pub use rotabase_executor::relation::PUBLIC;
+pub use state::{
+    ActivityRow, BOOTSTRAP_ROLE, CopyRow, CursorRow, GrantRow, NoState, NodeRow, PreparedRow,
+    ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow, SettingRow,
+    ShardRow, Stop, StorageRow, SystemState, role_oid,
+};
+pub use system::System;
+pub(crate) use system_columns::{SystemColumn, XMIN};

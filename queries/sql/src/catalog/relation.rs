@@ -1,0 +1,151 @@
+//! Implements `Relation` for the virtual relations by pairing each schema definition with its row generator.
+
+use std::sync::Arc;
+
+use rotabase_executor::exec::ExecContext;
+use rotabase_executor::relation::{AccessPath, Relation, RelationSchema, RowScan};
+use rotabase_values::context::EvalContext;
+use rotabase_values::error::Result;
+use rotabase_values::{Datum, PgType};
+
+use super::generator::{RowGenerator, Scope, Source};
+use super::shapes::{self, Shape};
+use super::system::System;
+use super::table::{Table, TableBuilder};
+use super::{information_schema, pg, rotabase, static_rows};
+
+/// A virtual relation. Without a generator, it has the static rows from `data/rows.txt`, if any.
+#[derive(Debug)]
+pub(crate) struct SystemRelation {
+    shape: &'static Shape,
+    /// The relation's index in `shapes::all()`.
+    place: usize,
+    maker: Option<&'static RowGenerator>,
+}
+
+/// Returns all virtual relations.
+pub(crate) fn all() -> Vec<Arc<dyn Relation>> {
+    let relation = |place: usize| {
+        let relation: Arc<dyn Relation> = Arc::new(SystemRelation::at(place));
+        relation
+    };
+    (0..shapes::all().len()).map(relation).collect()
+}
+
+/// Returns the rows of a `pg_catalog` relation, projected to the named columns. A column that it lacks is null.
+pub(crate) fn rows_of(
+    context: &EvalContext,
+    relation: &str,
+    columns: &[(&str, PgType)],
+) -> Vec<Vec<Datum>> {
+    let is_meant =
+        |shape: &Shape| shape.schema.schema == "pg_catalog" && shape.schema.name == relation;
+    let Some(place) = shapes::all().iter().position(is_meant) else { return Vec::new() };
+    let relation = SystemRelation::at(place);
+    let table = relation.table(context);
+    let of = |name: &str| relation.shape.schema.columns.iter().position(|it| it.name == name);
+    let places: Vec<Option<usize>> = columns.iter().map(|(name, _)| of(name)).collect();
+    let row = |row: usize| {
+        let row = table.row(row);
+        places.iter().map(|place| place.map_or(Datum::Null, |place| row[place].clone())).collect()
+    };
+    (0..table.len()).map(row).collect()
+}
+
+impl SystemRelation {
+    /// Creates the relation for the shape at index `place`.
+    fn at(place: usize) -> Self {
+        let shape = &shapes::all()[place];
+        let makers: &[&[RowGenerator]] = match shape.schema.schema {
+            "pg_catalog" => pg::GENERATORS,
+            "information_schema" => information_schema::GENERATORS,
+            _ => &[rotabase::GENERATORS],
+        };
+        let maker = makers.iter().copied().flatten().find(|maker| maker.name == shape.schema.name);
+        Self { shape, place, maker }
+    }
+
+    fn table(&self, context: &EvalContext) -> Arc<Table> {
+        let system = System::of(&context.settings);
+        let objects = system.objects_for(&context.settings);
+        let schema = &self.shape.schema;
+        match self.maker {
+            None => objects.table(self.place, || {
+                let mut rows = TableBuilder::new(schema, &[]);
+                if schema.schema == "pg_catalog" {
+                    rows.push_text(static_rows::of(schema.name));
+                }
+                rows.finish()
+            }),
+            Some(RowGenerator { columns, source: Source::Names(make), .. }) => {
+                objects.table(self.place, || {
+                    let mut rows = TableBuilder::new(schema, columns);
+                    make(&objects, &mut rows);
+                    rows.finish()
+                })
+            }
+            Some(RowGenerator { columns, source: Source::Live(make), .. }) => {
+                let mut rows = TableBuilder::new(schema, columns);
+                let (state, settings) = (system.state(), &*context.settings);
+                make(&Scope { objects: &objects, state, settings, context }, &mut rows);
+                Arc::new(rows.finish())
+            }
+        }
+    }
+}
+
+impl Relation for SystemRelation {
+    fn schema(&self) -> &Arc<RelationSchema> {
+        &self.shape.schema
+    }
+
+    fn scan(
+        &self,
+        context: &ExecContext,
+        access: &AccessPath,
+        columns: &[usize],
+    ) -> Result<Box<dyn RowScan>> {
+        self.table(&context.eval).scan(access, columns)
+    }
+
+    fn count(&self, _context: &ExecContext) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
+    fn estimate(&self) -> u64 {
+        match self.shape.schema.name {
+            "pg_attribute" | "pg_proc" | "columns" | "pg_depend" => 3000,
+            "pg_class" | "pg_operator" | "pg_index" | "pg_cast" | "tables" => 400,
+            _ if self.maker.is_some() => 100,
+            _ => 10,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_row_generator_names_an_existing_relation_and_columns() {
+        let check = |schema: &str, makers: &[RowGenerator]| {
+            for maker in makers {
+                let found = |shape: &&Shape| {
+                    shape.schema.schema == schema && shape.schema.name == maker.name
+                };
+                let shape = shapes::all().iter().find(found).unwrap_or_else(|| panic!("{maker:?}"));
+                for column in maker.columns {
+                    let known = shape.schema.columns.iter().any(|it| it.name == *column);
+                    assert!(known, "{}.{column}", maker.name);
+                }
+            }
+        };
+        for makers in pg::GENERATORS {
+            check("pg_catalog", makers);
+        }
+        for makers in information_schema::GENERATORS {
+            check("information_schema", makers);
+        }
+        check("rotabase", rotabase::GENERATORS);
+    }
+}

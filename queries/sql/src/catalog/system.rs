@@ -1,0 +1,81 @@
+//! Gives running statements access to the current catalog and the server's state.
+//!
+//! The settings of every session refer to one shared [`System`], which resolves names for the `reg*` types. Virtual
+//! relations and catalog functions retrieve the `System` from those settings. They thus see the current catalog without
+//! the catalog holding a reference to itself.
+
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use rotabase_values::context::Settings;
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::{ObjectNames, PgType};
+
+use super::entry::Catalog;
+use super::objects::Objects;
+use super::state::{SystemState, role_oid};
+
+/// The current catalog and the server's state, shared by all sessions.
+#[derive(Debug)]
+pub struct System {
+    objects: RwLock<Arc<Objects>>,
+    state: Arc<dyn SystemState>,
+}
+
+impl System {
+    /// Creates a system with an empty catalog.
+    pub fn new(state: Arc<dyn SystemState>) -> Self {
+        Self { objects: RwLock::new(Arc::new(Objects::new(Arc::default(), Vec::new()))), state }
+    }
+
+    /// Makes `catalog` current and takes a snapshot of the grants. Call this whenever a view, role or grant changes.
+    /// Running statements may still see the previous catalog.
+    pub fn publish(&self, catalog: Arc<Catalog>) {
+        let objects = Arc::new(Objects::new(catalog, self.state.grants()));
+        *self.objects.write() = objects;
+    }
+
+    /// Returns the server's state.
+    pub fn state(&self) -> &dyn SystemState {
+        &*self.state
+    }
+
+    /// Returns the objects of the current catalog.
+    pub(crate) fn objects(&self) -> Arc<Objects> {
+        Arc::clone(&self.objects.read())
+    }
+
+    /// Returns the objects that a session sees. A `pg_dump` session gets the variant that PostgreSQL can restore.
+    pub(crate) fn objects_for(&self, settings: &Settings) -> Arc<Objects> {
+        let objects = self.objects();
+        if settings.application_name == "pg_dump" { objects.dumped() } else { objects }
+    }
+
+    /// Returns the name of the role with this OID.
+    pub(crate) fn role_name(&self, oid: u32) -> Option<String> {
+        self.state.roles().into_iter().map(|role| role.name).find(|name| role_oid(name) == oid)
+    }
+}
+
+impl ObjectNames for System {
+    fn name(&self, ty: PgType, oid: u32) -> Option<String> {
+        match ty {
+            PgType::Regrole => {
+                self.role_name(oid).map(|name| rotabase_executor::names::quote(&name))
+            }
+            _ => self.objects().name(ty, oid),
+        }
+    }
+
+    fn oid(&self, ty: PgType, name: &str) -> Result<u32> {
+        if ty != PgType::Regrole {
+            return self.objects().oid(ty, name);
+        }
+        let role = match rotabase_executor::names::parts(name).as_deref() {
+            Some([role]) => role.clone(),
+            _ => return Err(SqlError::new(SqlState::INVALID_NAME, "invalid name syntax")),
+        };
+        let known = self.state.roles().iter().any(|it| it.name == role);
+        if known { Ok(role_oid(&role)) } else { Err(rotabase_values::undefined_object(ty, &role)) }
+    }
+}

@@ -1,0 +1,52 @@
+//! The SQL front end, which turns statement text into a typed plan or a utility command.
+//!
+//! # Stages of a statement
+//!
+//! 1. [`parse`] tokenises the text once, folds the case of identifiers, and checks the size limits before any recursive
+//!    code runs.
+//! 2. `sqlparser` parses queries, INSERT, UPDATE and DELETE, with a custom dialect and after some token rewrites. Small
+//!    hand-written parsers handle all other statements.
+//! 3. [`bind`] resolves names in a [`Catalog`](crate::catalog::Catalog), chooses functions and casts, and infers
+//!    parameter types. It returns a [`Bound`]: a query plan, a write or a utility statement.
+//!
+//! A text that differs from an earlier one only in its literals can skip all three stages with a [`Template`].
+//!
+//! Errors match PostgreSQL's in message, SQLSTATE, position and hint. No clause is silently ignored: unsupported syntax
+//! fails with SQLSTATE 0A000.
+//!
+//! This crate does not execute plans or submit commands.
+
+mod bind;
+mod bound;
+pub mod catalog;
+mod copy_options;
+mod named_relations;
+mod parse;
+mod pgbench;
+mod shape;
+mod statement;
+mod template;
+mod utility;
+mod view_references;
+
+pub use bind::copy_schedule::selects_schedule;
+pub use bind::privileges::{RequiredPrivileges, Requirement};
+pub use bind::query::lock_marker::LockingQueryId;
+pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
+pub use bind::{bind, bind_arguments, bind_arguments_within, bind_with_privileges};
+pub use bound::*;
+pub use copy_options::{
+    CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, SsimLoad,
+};
+pub(crate) use named_relations::{named_relations, qualified};
+pub use parse::lex::{NAME_BYTES_MAX, STATEMENT_BYTES_MAX};
+pub use parse::limits::{
+    DEPTH_MAX, JOIN_CHAIN_MAX, LIST_ITEMS_MAX, NESTING_MAX, OPERATOR_CHAIN_MAX, PARSE_BYTES_MAX,
+};
+pub use parse::{parse, parse_retained, parse_within};
+pub use pgbench::pgbench_hint;
+pub use shape::{SHAPE_BYTES_MAX, Shape};
+pub use statement::{Arguments, Effect, Statement};
+pub use template::{Template, fill_slots, suits_all_values};
+pub use utility::*;
+pub use view_references::{reads_view, rename_view_in};

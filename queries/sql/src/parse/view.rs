@@ -1,0 +1,129 @@
+//! Parses `CREATE VIEW` and `DROP VIEW`, and builds the error for PostgreSQL statements that Rotabase does not support.
+
+use rotabase_values::error::{Result, SqlError};
+use sqlparser::tokenizer::Token;
+
+use super::parse_query;
+use super::token_cursor::TokenCursor;
+use crate::pgbench::pgbench_hint;
+use crate::statement::{Node, Source, ViewNode};
+use crate::utility::Utility;
+
+/// Parses `CREATE [OR REPLACE] VIEW name [(columns)] AS query`.
+pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
+    let start = cursor.clone();
+    cursor.expect("create")?;
+    let replace = cursor.take_all(&["or", "replace"]);
+    if matches!(cursor.word(), Some("temp" | "temporary")) {
+        return Err(cursor.unsupported("temporary views are not supported"));
+    }
+    if cursor.is_word("recursive") {
+        return Err(cursor
+            .unsupported("CREATE RECURSIVE VIEW is not supported")
+            .with_hint("Use WITH RECURSIVE."));
+    }
+    if !cursor.take("view") {
+        return Err(unsupported_statement(&start));
+    }
+    let name = cursor.object_name()?;
+    let mut columns = Vec::new();
+    if cursor.take_token(&Token::LParen) {
+        columns = cursor.list(TokenCursor::ident)?;
+        cursor.expect_token(&Token::RParen)?;
+    }
+    if cursor.is_word("with") {
+        return Err(cursor.unsupported("view options are not supported"));
+    }
+    cursor.expect("as")?;
+    let text = source.text[cursor.byte()..source.range.end].to_owned();
+    let query = parse_query(cursor)?;
+    Ok(Node::CreateView(Box::new(ViewNode { name, columns, replace, query, text })))
+}
+
+/// Parses `DROP VIEW [IF EXISTS] names [CASCADE|RESTRICT]`.
+pub(crate) fn drop_view(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
+    cursor.expect("drop")?;
+    cursor.expect("view")?;
+    let if_exists = cursor.take_all(&["if", "exists"]);
+    let views = cursor.list(TokenCursor::qualified_name)?;
+    let cascade = cursor.take_one_of(&["cascade", "restrict"]) == Some("cascade");
+    cursor.expect_end()?;
+    Ok(Utility::DropView { views, if_exists, cascade })
+}
+
+const TABLES: &str = "The tables are fixed: airports, airplanes, rotations, airplane_rotations and legs. Define views with CREATE VIEW.";
+
+/// Returns the error for a statement that no parser handles: "not supported" for a known PostgreSQL statement, and
+/// otherwise a syntax error.
+pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
+    let verb = cursor.word().unwrap_or_default();
+    let noun = noun(cursor);
+    let feature = match verb {
+        "create" | "alter" | "drop" if !noun.is_empty() => format!("{verb} {noun}"),
+        "comment" | "security" | "refresh" | "import" | "reassign" | "do" | "call" | "load"
+        | "reindex" | "cluster" => verb.to_owned(),
+        "merge" => {
+            return cursor
+                .unsupported("MERGE is not supported")
+                .with_hint("Use INSERT .. ON CONFLICT, UPDATE and DELETE.");
+        }
+        "lock" => {
+            return cursor.unsupported("LOCK TABLE is not supported").with_hint(
+                "Add a condition on the column \"version\" to the UPDATE or DELETE instead.",
+            );
+        }
+        "create" | "alter" | "drop" => {
+            let mut noun = cursor.clone();
+            noun.advance();
+            return noun.error();
+        }
+        _ => return cursor.error(),
+    };
+    let error = cursor.unsupported(format!("{} is not supported", feature.to_ascii_uppercase()));
+    let mut words = cursor.rest().iter().filter_map(|token| match &token.token {
+        Token::Word(word) => Some(word.value.as_str()),
+        _ => None,
+    });
+    if let Some(hint) = words.find_map(pgbench_hint) {
+        return error.with_hint(hint);
+    }
+    if noun == "table" || noun == "index" { error.with_hint(TABLES) } else { error }
+}
+
+/// Returns the kind of object that a `CREATE`, `ALTER` or `DROP` names, or an empty string if it is unknown.
+fn noun<'a>(cursor: &TokenCursor<'a>) -> &'a str {
+    let mut ahead = 1;
+    while matches!(
+        cursor.word_nth(ahead),
+        Some(
+            "or" | "replace"
+                | "temp"
+                | "temporary"
+                | "unlogged"
+                | "global"
+                | "local"
+                | "unique"
+                | "trusted"
+        )
+    ) {
+        ahead += 1;
+    }
+    match (cursor.word_nth(ahead), cursor.word_nth(ahead + 1)) {
+        (Some("materialized"), Some("view")) => "materialized view",
+        (Some("foreign"), Some("table")) => "foreign table",
+        (Some("user"), Some("mapping")) => "user mapping",
+        (Some("event"), Some("trigger")) => "event trigger",
+        (
+            Some(
+                noun @ ("table" | "index" | "schema" | "sequence" | "type" | "domain" | "function"
+                | "procedure" | "trigger" | "extension" | "database" | "rule" | "policy"
+                | "publication" | "subscription" | "server" | "aggregate" | "operator"
+                | "collation" | "conversion" | "cast" | "language" | "statistics"
+                | "tablespace" | "view" | "system" | "default" | "routine" | "transform"
+                | "access" | "text" | "owned"),
+            ),
+            _,
+        ) => noun,
+        _ => "",
+    }
+}

@@ -1,0 +1,327 @@
+//! A parsed statement and its location in the source text. The syntax tree is `sqlparser`'s for queries and writes, and
+//! this module's for other statements.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use rotabase_projection::memory_pool::PoolShare;
+use rotabase_values::error::{SqlError, SqlState};
+use sqlparser::ast;
+
+use super::copy_options::CopyOptions;
+use super::parse::position::Positions;
+use super::utility::{ExplainOptions, Utility, ViewChange};
+
+/// A parsed statement. It is immutable and can be shared.
+#[derive(Clone, Debug)]
+pub struct Statement {
+    pub(super) node: Node,
+    pub(super) source: Source,
+    /// The names in a utility statement that start with a database. Only the binder can check that database.
+    pub(super) database_qualified: Vec<Vec<ast::Ident>>,
+}
+
+/// The text that a statement was parsed from.
+#[derive(Clone, Debug)]
+pub(super) struct Source {
+    /// The whole query string, which may contain several statements.
+    pub(super) text: Arc<str>,
+    /// The byte range of this statement in `text`.
+    pub(super) range: Range<usize>,
+    /// Converts token locations into offsets in `text`.
+    pub(super) positions: Arc<Positions>,
+    /// The node's memory for the syntax trees of a long text, which is returned with the last of its statements.
+    pub(super) memory: Option<Arc<PoolShare>>,
+}
+
+/// The syntax tree of a statement, before binding.
+#[derive(Clone, Debug)]
+pub(super) enum Node {
+    Empty,
+    /// A query or a write with this command tag, whose text fits a template and is therefore valid syntax.
+    Unparsed(&'static str),
+    Query(Box<ast::Query>),
+    Insert(Box<ast::Insert>),
+    Update(Box<ast::Update>),
+    Delete(Box<ast::Delete>),
+    Copy(Box<CopyNode>),
+    Subscribe(Box<SubscribeNode>),
+    Explain(ExplainOptions, Box<Node>),
+    DeclareCursor(Box<DeclareNode>),
+    Prepare {
+        name: String,
+        types: Vec<ast::DataType>,
+        statement: Arc<Statement>,
+    },
+    Execute {
+        name: String,
+        arguments: Arc<Arguments>,
+    },
+    CreateView(Box<ViewNode>),
+    AlterView(Box<AlterViewNode>),
+    Truncate(Box<TruncateNode>),
+    Call(Box<ast::Function>),
+    Definition(Box<DefinitionNode>),
+    Utility(Utility),
+}
+
+/// The arguments of an `EXECUTE`.
+#[derive(Clone, Debug)]
+pub struct Arguments {
+    pub(super) expressions: Vec<ast::Expr>,
+    pub(super) source: Source,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct CopyNode {
+    pub(super) subject: CopySubject,
+    pub(super) from: bool,
+    pub(super) options: CopyOptions,
+    /// The column names of `FORCE_QUOTE`, `FORCE_NOT_NULL` and `FORCE_NULL`. The binder resolves them into `options`.
+    pub(super) force: [ForceColumns; 3],
+    /// `WHERE`.
+    pub(super) predicate: Option<ast::Expr>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) enum ForceColumns {
+    #[default]
+    None,
+    All,
+    Named(Vec<ast::Ident>),
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum CopySubject {
+    Table { name: ast::ObjectName, columns: Vec<ast::Ident> },
+    Node(Box<Node>),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct SubscribeNode {
+    pub(super) relation: ast::ObjectName,
+    pub(super) after: Option<String>,
+    pub(super) with_snapshot: bool,
+    pub(super) predicate: Option<ast::Expr>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct DeclareNode {
+    pub(super) name: String,
+    pub(super) binary: bool,
+    pub(super) scroll: Option<bool>,
+    pub(super) insensitive: bool,
+    pub(super) hold: bool,
+    pub(super) query: Box<ast::Query>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ViewNode {
+    pub(super) name: ast::ObjectName,
+    pub(super) columns: Vec<ast::Ident>,
+    pub(super) replace: bool,
+    pub(super) query: Box<ast::Query>,
+    /// The query as it was written.
+    pub(super) text: String,
+}
+
+/// A statement that renames a view or sets a comment.
+#[derive(Clone, Debug)]
+pub(super) struct AlterViewNode {
+    pub(super) tag: &'static str,
+    pub(super) name: ast::ObjectName,
+    pub(super) if_exists: bool,
+    pub(super) change: ViewChange,
+    /// The error to return if the name is not a user's view. It is set only for the forms that PostgreSQL also accepts
+    /// for a table: `ALTER TABLE` and `COMMENT ON COLUMN`.
+    pub(super) refusal: Option<SqlError>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct TruncateNode {
+    pub(super) tables: Vec<ast::ObjectName>,
+    pub(super) cascade: bool,
+}
+
+/// `CREATE` or `DROP` of a kind of object that users cannot create or drop, such as a table. The outcome depends only
+/// on whether the object exists.
+#[derive(Clone, Debug)]
+pub(super) struct DefinitionNode {
+    pub(super) kind: &'static ObjectKind,
+    /// Whether the statement has `IF EXISTS` or `IF NOT EXISTS`.
+    pub(super) conditional: bool,
+    pub(super) definition: Definition,
+    /// The error to return if the statement would have to create or drop an object.
+    pub(super) refusal: SqlError,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Definition {
+    /// `table` is set only for an index.
+    Create {
+        name: ast::ObjectName,
+        table: Option<ast::ObjectName>,
+    },
+    Drop(Vec<ast::ObjectName>),
+    DropOfTable {
+        name: String,
+        table: ast::ObjectName,
+    },
+    DropFunctions(Vec<DroppedFunction>),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct DroppedFunction {
+    pub(super) name: ast::ObjectName,
+    /// The argument types, or `None` if the statement has no argument list.
+    pub(super) arguments: Option<Vec<ArgumentType>>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ArgumentType {
+    pub(super) ty: ast::DataType,
+    /// Whether the type is written as an identifier rather than with SQL keywords.
+    pub(super) named: bool,
+}
+
+/// A kind of object that `CREATE` and `DROP` recognise.
+#[derive(Debug)]
+pub(super) struct ObjectKind {
+    /// The keywords that introduce this kind.
+    pub(super) words: &'static [&'static str],
+    /// The command tag of `CREATE`.
+    pub(super) create: &'static str,
+    pub(super) drop: &'static str,
+    /// The name of this kind in messages.
+    pub(super) noun: &'static str,
+    pub(super) class: ObjectClass,
+    /// The SQLSTATE for an object that does not exist.
+    pub(super) missing: SqlState,
+}
+
+/// The namespace in which an object's name is looked up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ObjectClass {
+    Relation,
+    Schema,
+    Extension,
+    Type,
+    Function,
+    /// Objects that belong to a table, such as triggers. None exist.
+    OfTable,
+    /// Other objects that are identified by name only. None exist.
+    Named,
+}
+
+impl Statement {
+    /// The statement as it was written, without the semicolon.
+    pub fn text(&self) -> &str {
+        &self.source.text[self.source.range.clone()]
+    }
+
+    /// Returns the statement's byte range in the text that it was parsed from.
+    pub fn range(&self) -> Range<usize> {
+        self.source.range.clone()
+    }
+
+    /// Whether the statement has only whitespace and comments.
+    pub fn is_empty(&self) -> bool {
+        matches!(self.node, Node::Empty)
+    }
+
+    /// Whether the statement is `COMMIT`, `ROLLBACK` or `ROLLBACK TO`, which may run in a failed transaction.
+    pub fn ends_failed_transaction(&self) -> bool {
+        matches!(
+            self.node,
+            Node::Utility(
+                Utility::Commit { .. } | Utility::Rollback { .. } | Utility::RollbackTo(_)
+            )
+        )
+    }
+
+    /// Returns the command tag without binding the statement. For `EXECUTE`, this is not the tag of the prepared
+    /// statement.
+    pub fn tag(&self) -> &'static str {
+        match &self.node {
+            Node::Empty => "",
+            Node::Unparsed(tag) => tag,
+            Node::Query(query) => query_tag(query),
+            Node::Insert(_) => "INSERT",
+            Node::Update(_) => "UPDATE",
+            Node::Delete(_) => "DELETE",
+            Node::Copy(_) => "COPY",
+            Node::Subscribe(_) => "SUBSCRIBE",
+            Node::Explain(..) => "EXPLAIN",
+            Node::DeclareCursor(_) => "DECLARE CURSOR",
+            Node::Prepare { .. } => "PREPARE",
+            Node::Execute { .. } => "EXECUTE",
+            Node::CreateView(_) => "CREATE VIEW",
+            Node::AlterView(alter) => alter.tag,
+            Node::Truncate(_) => "TRUNCATE TABLE",
+            Node::Call(_) => "CALL",
+            Node::Definition(definition) => match definition.definition {
+                Definition::Create { .. } => definition.kind.create,
+                _ => definition.kind.drop,
+            },
+            Node::Utility(utility) => utility.tag(),
+        }
+    }
+
+    /// Classifies the statement for the `log_statement` setting. A SELECT is [`Effect::None`] even if its `WITH` clause
+    /// modifies data, and so is `EXECUTE` (see [`Self::executes`]).
+    pub fn effect(&self) -> Effect {
+        effect(&self.node)
+    }
+
+    /// Returns the name of the prepared statement if this is an `EXECUTE`.
+    pub fn executes(&self) -> Option<&str> {
+        match &self.node {
+            Node::Execute { name, .. } => Some(name),
+            _ => None,
+        }
+    }
+
+    /// The statement, if it needs no binding.
+    pub fn utility(&self) -> Option<&Utility> {
+        match &self.node {
+            Node::Utility(utility) => Some(utility),
+            _ => None,
+        }
+    }
+}
+
+/// The kind of stored state that a statement changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    /// The statement changes no stored state.
+    None,
+    /// The statement changes rows.
+    Change,
+    /// The statement changes roles, grants or views.
+    Definition,
+}
+
+/// Returns the command tag of a `Query` node, which is also how `sqlparser` represents a write with a `WITH` clause.
+fn query_tag(query: &ast::Query) -> &'static str {
+    match &*query.body {
+        ast::SetExpr::Insert(_) => "INSERT",
+        ast::SetExpr::Update(_) => "UPDATE",
+        ast::SetExpr::Delete(_) => "DELETE",
+        _ => "SELECT",
+    }
+}
+
+fn effect(node: &Node) -> Effect {
+    match node {
+        Node::Query(query) if query_tag(query) == "SELECT" => Effect::None,
+        Node::Query(_) | Node::Insert(_) | Node::Update(_) | Node::Delete(_) => Effect::Change,
+        Node::Unparsed(tag) if *tag != "SELECT" => Effect::Change,
+        Node::Truncate(_) | Node::Call(_) => Effect::Change,
+        Node::Copy(copy) if copy.from => Effect::Change,
+        Node::Explain(options, explained) if options.analyze => effect(explained),
+        Node::Prepare { statement, .. } => statement.effect(),
+        Node::CreateView(_) | Node::AlterView(_) | Node::Definition(_) => Effect::Definition,
+        Node::Utility(utility) if utility.writes() => Effect::Definition,
+        _ => Effect::None,
+    }
+}
