@@ -75,10 +75,10 @@ pub(crate) async fn answer(
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
     let key = change.key.clone().filter(|_| !change.preview);
     settings.extend(key.map(|key| ("rotabase.idempotency_key".to_owned(), key)));
-    let told =
+    let outcome =
         visit.work(settings, move |session| Box::pin(make(session, change, correlation))).await?;
-    let notices: Vec<Value> = told.notices.iter().map(notice).collect();
-    Ok(told.map(|made| {
+    let notices: Vec<Value> = outcome.notices.iter().map(notice).collect();
+    Ok(outcome.map(|made| {
         json!({
             "results": made.results,
             "before": violations(made.before),

@@ -135,43 +135,43 @@ const DESIGNATORS: &str =
 /// Handles `/api/legs`: returns legs and their violations.
 pub(crate) async fn answer(
     visit: AuthenticatedRequest,
-    Json(question): Json<LegsRequest>,
+    Json(request): Json<LegsRequest>,
 ) -> Result<Response> {
-    let settings = question.plan.clone().settings()?;
-    let condition = unassigned_condition(&question.filter)?;
-    Ok(visit.work(settings, move |session| legs(session, question, condition)).await?.into_bytes())
+    let settings = request.plan.clone().settings()?;
+    let condition = unassigned_condition(&request.filter)?;
+    Ok(visit.work(settings, move |session| legs(session, request, condition)).await?.into_bytes())
 }
 
 /// Handles `/api/days`: returns block minutes and leg counts per rotation and day.
 pub(crate) async fn handle_days(
     visit: AuthenticatedRequest,
-    Json(question): Json<LegsRequest>,
+    Json(request): Json<LegsRequest>,
 ) -> Result<Response> {
-    let settings = question.plan.clone().settings()?;
-    Ok(visit.work(settings, move |session| days(session, question)).await?.into_bytes())
+    let settings = request.plan.clone().settings()?;
+    Ok(visit.work(settings, move |session| days(session, request)).await?.into_bytes())
 }
 
 type Outcome<T> = std::result::Result<T, SqlError>;
 
 fn legs(
     session: &mut Session,
-    question: LegsRequest,
+    request: LegsRequest,
     condition: Option<String>,
 ) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
-        let parameters = question.parameters();
+        let parameters = request.parameters();
         let (mut rows, mut violations) = (Vec::new(), Vec::new());
-        if !question.rotations.is_empty() {
+        if !request.rotations.is_empty() {
             rows = read(session, LEGS, &parameters).await?;
             for sql in VIOLATIONS {
                 violations.extend(texts(session, sql, &parameters[..1]).await?);
             }
         }
-        if question.open {
+        if request.open {
             rows.extend(read(session, &open_legs_query(condition), &parameters[1..]).await?);
         }
         violations.extend(texts(session, DESIGNATORS, &parameters[1..]).await?);
-        let places = places(&question.rotations);
+        let places = places(&request.rotations);
         let mut codes = Codes::default();
         let mut columns = Columns::new(&LEG_COLUMNS);
         let in_minutes = rows.iter().all(|row| row[TIMES].iter().all(|at| minutes(at).is_some()));
@@ -182,7 +182,7 @@ fn legs(
             "legs": rows.len(),
             "in_minutes": in_minutes,
             "codes": codes.names,
-            "rotations": question.rotations,
+            "rotations": request.rotations,
             "violations": violations,
         });
         Ok(columns.finish(&head))
@@ -207,9 +207,9 @@ async fn read(
     Ok(reply.rows)
 }
 
-fn days(session: &mut Session, question: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
+fn days(session: &mut Session, request: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
-        let rows = ask(session, DAYS, &question.parameters()).await?.rows;
+        let rows = ask(session, DAYS, &request.parameters()).await?.rows;
         let day = |row: &Vec<Datum>| match row.get(1) {
             Some(Datum::Date(day)) => since_1970(*day),
             _ => 0,
@@ -217,8 +217,8 @@ fn days(session: &mut Session, question: LegsRequest) -> BoxFuture<'_, Outcome<V
         let (first, last) = (rows.iter().map(day).min(), rows.iter().map(day).max());
         let first = first.unwrap_or(0);
         let width = last.map_or(0, |last| usize::try_from(last - first + 1).unwrap_or(0));
-        let places = places(&question.rotations);
-        let cells = question.rotations.len() * width;
+        let places = places(&request.rotations);
+        let cells = request.rotations.len() * width;
         let (mut minutes, mut legs) = (vec![0_u16; cells], vec![0_u8; cells]);
         for row in &rows {
             let [Datum::Uuid(rotation), _, Datum::Int8(count), Datum::Float8(block)] =
@@ -236,7 +236,7 @@ fn days(session: &mut Session, question: LegsRequest) -> BoxFuture<'_, Outcome<V
             columns.put(0, &value.to_le_bytes());
         }
         columns.put(1, &legs);
-        let head = json!({ "first_day": first, "days": width, "rotations": question.rotations });
+        let head = json!({ "first_day": first, "days": width, "rotations": request.rotations });
         Ok(columns.finish(&head))
     })
 }

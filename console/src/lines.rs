@@ -46,17 +46,17 @@ const VIOLATIONS: &str = "SELECT rotation_id, kind, count(*) FROM schedule_viola
 /// Returns an object of row lists. Rows are arrays, which the browser reads by position.
 pub(crate) async fn answer(
     visit: AuthenticatedRequest,
-    Json(question): Json<LinesRequest>,
+    Json(request): Json<LinesRequest>,
 ) -> Result<SessionResult<Value>> {
-    let condition = condition(&question.filter)?;
-    let unassigned = unassigned_condition(&question.filter)?;
-    let settings = question.plan.clone().settings()?;
-    visit.work(settings, move |session| read(session, question, condition, unassigned)).await
+    let condition = condition(&request.filter)?;
+    let unassigned = unassigned_condition(&request.filter)?;
+    let settings = request.plan.clone().settings()?;
+    visit.work(settings, move |session| read(session, request, condition, unassigned)).await
 }
 
 fn read(
     session: &mut Session,
-    question: LinesRequest,
+    request: LinesRequest,
     condition: Option<String>,
     unassigned: Option<String>,
 ) -> BoxFuture<'_, std::result::Result<Value, SqlError>> {
@@ -67,7 +67,7 @@ fn read(
                 min(departure_time)
              FROM legs WHERE departure_time >= $1 AND departure_time < $2{filter} GROUP BY 1"
         );
-        let sums = match [question.from, question.to] {
+        let sums = match [request.from, request.to] {
             days @ [Some(_), Some(_)] => rows(&ask(session, &in_view, &days).await?),
             _ => Vec::new(),
         };

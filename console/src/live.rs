@@ -47,7 +47,7 @@ pub(crate) struct Live {
 struct Subscription {
     notes: Notes,
     /// The log positions at which the next notification starts.
-    told: Positions,
+    sent: Positions,
 }
 
 impl Live {
@@ -65,18 +65,18 @@ impl Live {
     fn listen(&self) -> (broadcast::Receiver<Arc<str>>, Positions) {
         let mut followed = self.followed.lock();
         let followed = followed.get_or_insert_with(|| {
-            let told = self.database.projections().positions();
+            let sent = self.database.projections().positions();
             let (database, shared) = (self.database.clone(), Arc::clone(&self.followed));
-            let positions = told.clone();
+            let positions = sent.clone();
             tokio::spawn(async move {
                 if let Err(error) = follow(&database, positions, &shared).await {
                     tracing::warn!(%error, "could not subscribe to events for the console");
                     *shared.lock() = None;
                 }
             });
-            Subscription { notes: Notes::new(WAITING_MAX), told }
+            Subscription { notes: Notes::new(WAITING_MAX), sent }
         });
-        (followed.notes.subscribe(), self.database.public_positions(&followed.told))
+        (followed.notes.subscribe(), self.database.public_positions(&followed.sent))
     }
 }
 
@@ -103,7 +103,7 @@ async fn follow(
             note.add(&more, &mut positions);
         }
         if let Some(followed) = &mut *shared.lock() {
-            followed.told.clone_from(&positions);
+            followed.sent.clone_from(&positions);
             // Sending fails if no board is connected. The loop condition handles that.
             let _ = followed.notes.send(note.text(&database.public_positions(&positions)).into());
         }
@@ -190,9 +190,9 @@ async fn send_notifications(
     mut socket: WebSocket,
 ) {
     let live = &visit.console.shared.live;
-    let (mut notes, told) = live.listen();
-    let has_missed = after.is_some_and(|after| !after.covers(&told));
-    if has_missed && socket.send(Message::text(reload(&told))).await.is_err() {
+    let (mut notes, sent) = live.listen();
+    let has_missed = after.is_some_and(|after| !after.covers(&sent));
+    if has_missed && socket.send(Message::text(reload(&sent))).await.is_err() {
         return;
     }
     let mut checks = tokio::time::interval(CHECKED_EVERY);
@@ -204,7 +204,7 @@ async fn send_notifications(
                 Err(RecvError::Lagged(_)) => Message::text(reload(&live.positions())),
                 Err(RecvError::Closed) => return,
             },
-            said = socket.recv() => match said {
+            received = socket.recv() => match received {
                 Some(Ok(_)) => continue,
                 _ => return,
             },

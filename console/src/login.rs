@@ -77,12 +77,12 @@ pub(crate) async fn me(visit: AuthenticatedRequest) -> Result<SessionResult<Valu
         current_setting('default_transaction_read_only'), has_table_privilege('legs', 'SELECT'),
         has_table_privilege('legs', 'INSERT'), has_table_privilege('legs', 'UPDATE'), has_table_privilege('legs', 'DELETE'),
         has_table_privilege('airplane_rotations', 'INSERT')";
-    let told = visit
+    let outcome = visit
         .work(std::collections::BTreeMap::new(), |session| {
             Box::pin(async move { crate::sessions::texts(session, SQL, &[]).await })
         })
         .await?;
-    Ok(told.map(|rows| {
+    Ok(outcome.map(|rows| {
         let row = rows.into_iter().next().unwrap_or_default();
         let text = |at: usize| row.get(at).cloned().flatten();
         let holds = |at: usize| matches!(text(at).as_deref(), Some("t" | "on"));

@@ -140,11 +140,11 @@ impl AuthenticatedRequest {
             drop(place);
             result.map(|value| SessionResult { value, position, notices })
         });
-        let told = task.await.map_err(|error| {
+        let outcome = task.await.map_err(|error| {
             let message = format!("could not execute the request: {error}");
             HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
         })?;
-        Ok(told?)
+        Ok(outcome?)
     }
 
     /// Runs one statement with parameters and returns its rows as text.
@@ -153,12 +153,12 @@ impl AuthenticatedRequest {
         sql: &'static str,
         parameters: Vec<Option<String>>,
     ) -> Result<Vec<TextRow>> {
-        let told = self
+        let outcome = self
             .work(BTreeMap::new(), move |session| {
                 Box::pin(async move { texts(session, sql, &parameters).await })
             })
             .await?;
-        Ok(told.value)
+        Ok(outcome.value)
     }
 
     /// Streams the output of a `COPY … TO STDOUT`. A failure before the first rows returns an error. A later failure

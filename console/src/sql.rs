@@ -31,19 +31,19 @@ pub(crate) struct SqlRequest {
 /// Returns the result of the last statement, with the results of the earlier ones in its `before` field.
 pub(crate) async fn answer(
     visit: AuthenticatedRequest,
-    Json(question): Json<SqlRequest>,
+    Json(request): Json<SqlRequest>,
 ) -> Result<SessionResult<Value>> {
-    let SqlRequest { sql, parameters, settings: wanted, plan } = question;
+    let SqlRequest { sql, parameters, settings: wanted, plan } = request;
     let mut settings = plan.settings()?;
     settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
     let parameters: Vec<Option<String>> = parameters.into_iter().map(|it| it.0).collect();
-    let told = visit
+    let outcome = visit
         .work(settings, move |session| {
             Box::pin(async move { run(session, &sql, &parameters).await })
         })
         .await?;
-    let notices: Vec<Value> = told.notices.iter().map(notice).collect();
-    Ok(told.map(|mut results| {
+    let notices: Vec<Value> = outcome.notices.iter().map(notice).collect();
+    Ok(outcome.map(|mut results| {
         let mut last =
             results.pop().unwrap_or_else(|| json!({ "columns": [], "rows": [], "tag": "" }));
         last["before"] = Value::Array(results);
@@ -78,13 +78,13 @@ pub(crate) fn result(reply: &Reply, session: &Session) -> Value {
 
 /// Converts a notice to JSON.
 pub(crate) fn notice(notice: &Notice) -> Value {
-    let mut told = as_json(&notice.error);
-    told["severity"] = json!(match notice.severity {
+    let mut outcome = as_json(&notice.error);
+    outcome["severity"] = json!(match notice.severity {
         Severity::Warning => "WARNING",
         Severity::Notice => "NOTICE",
         Severity::Info => "INFO",
         Severity::Log => "LOG",
         Severity::Debug => "DEBUG",
     });
-    told
+    outcome
 }

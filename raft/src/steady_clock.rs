@@ -99,10 +99,11 @@ impl SteadyClock {
             return wall;
         }
         let mut state = self.state.lock();
-        let (is_detached, is_alone) =
+        let (is_detached, is_single_node) =
             (self.is_detached.load(Ordering::Acquire), state.peers == Peers::Absent);
         // Without peers, the wall clock may well be right. Half speed lets it catch up with the estimate.
-        let expected = state.estimate.extrapolated(if is_detached && is_alone { 2 } else { 1 });
+        let expected =
+            state.estimate.extrapolated(if is_detached && is_single_node { 2 } else { 1 });
         let undone = state.jump.take_if(|(before, jumped_to)| {
             // The clock may have been a little slow before it jumped.
             let (course, slack) =
@@ -113,7 +114,7 @@ impl SteadyClock {
             let is_pending = wall < state.wrong_from;
             state.wrong_from = if is_pending { state.wrong_from.min(jumped_to) } else { jumped_to };
         } else if self.differ(wall, expected) {
-            if wall < expected || !is_alone {
+            if wall < expected || !is_single_node {
                 if !is_detached {
                     self.detach(&mut state, expected);
                 }

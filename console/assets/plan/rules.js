@@ -1,5 +1,5 @@
 // A client-side copy of the database's rules, for previews: ground time, continuity, duplicate designators and
-// overlapping rotations of an aircraft. `violation.rs` and `assignment.rs` in `queries/src/projection/` are
+// overlapping rotations of an aircraft. `violation.rs` and `assignment.rs` in `queries/projection/src/` are
 // authoritative.
 
 import { MINUTE } from '../board/time.js';

@@ -283,7 +283,7 @@ async fn run_undo(visit: &AuthenticatedRequest, id: &str, note: String) -> Resul
         settings.insert("rotabase.note".to_owned(), note.trim().to_owned());
     }
     let id = Some(id.to_owned());
-    let told = visit
+    let outcome = visit
         .work(settings, move |session| {
             Box::pin(async move {
                 session.run_text("CALL undo($1::uuid)", std::slice::from_ref(&id), 0).await?;
@@ -291,6 +291,6 @@ async fn run_undo(visit: &AuthenticatedRequest, id: &str, note: String) -> Resul
             })
         })
         .await?;
-    let [undo] = values(told.value.into_iter().next().unwrap_or_default());
+    let [undo] = values(outcome.value.into_iter().next().unwrap_or_default());
     Ok(undo)
 }

@@ -368,7 +368,7 @@ mod tests {
     fn import_summary_is_split_into_numbers_and_labels() {
         let said = "1,204 legs: 3 new, 18 re-timed; 2 violations appeared; 4 left their rotations, where they overlap others";
         let figures = figures(said).unwrap();
-        let told: Vec<String> =
+        let outcome: Vec<String> =
             figures.iter().map(|(number, what)| format!("{number}|{what}")).collect();
         let wanted = [
             "1,204|legs",
@@ -377,7 +377,7 @@ mod tests {
             "2|violations appeared",
             "4|left their rotations, where they overlap others",
         ];
-        assert_eq!(told, wanted);
+        assert_eq!(outcome, wanted);
         assert!(
             self::figures(
                 "2 airports are not registered, so only airplanes' minimum ground times apply there: DUS, LUX"

@@ -32,7 +32,7 @@ pub(super) async fn page(
 ) -> Response {
     let trusts = console.options().proofs[0] != PasswordPolicy::Password;
     let may_continue = trusts && asked.key == console.key();
-    let go_on = html! {
+    let continue_link = html! {
         @if may_continue {
             form method="post" action="/login" {
                 input type="hidden" name="user" value=(OWNER);
@@ -49,7 +49,8 @@ pub(super) async fn page(
     let advice = html! {
         @if trusts && !may_continue { p.or { "No password? Use the link printed at startup." } }
     };
-    let body = card(&html! { (ended) (go_on) (form("", &asked.key, &asked.next)) (advice) });
+    let body =
+        card(&html! { (ended) (continue_link) (form("", &asked.key, &asked.next)) (advice) });
     layout::bare(TITLE, body).into_response()
 }
 

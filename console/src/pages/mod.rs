@@ -183,7 +183,7 @@ async fn read_with<const N: usize>(
     settings: BTreeMap<String, String>,
     statements: [Statement; N],
 ) -> Result<[Vec<TextRow>; N]> {
-    let told = visit
+    let outcome = visit
         .work(settings, move |session| {
             Box::pin(async move {
                 let mut all = std::array::from_fn(|_| Vec::new());
@@ -194,7 +194,7 @@ async fn read_with<const N: usize>(
             })
         })
         .await?;
-    Ok(told.value)
+    Ok(outcome.value)
 }
 
 /// Runs one statement whose text is built at run time, and returns its rows. Times are in UTC.

@@ -119,7 +119,7 @@ async fn run_text(
     sql: String,
     settings: BTreeMap<String, String>,
 ) -> Result<Given> {
-    let told = visit
+    let outcome = visit
         .work(settings, move |session| {
             Box::pin(async move {
                 let begun = Instant::now();
@@ -133,8 +133,8 @@ async fn run_text(
             })
         })
         .await?;
-    let (results, took, is_open) = told.value;
-    Ok(Given { results, notices: told.notices, took, is_open, is_estimate: false })
+    let (results, took, is_open) = outcome.value;
+    Ok(Given { results, notices: outcome.notices, took, is_open, is_estimate: false })
 }
 
 /// Returns the plan of one statement. A query runs, so that its plan has measured times. A write never runs, even if

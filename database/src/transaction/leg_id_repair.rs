@@ -47,7 +47,7 @@ pub(crate) fn start(database: &Database) -> BoxFuture<'_, ()> {
             retry_until_repaired(database, stop).await;
             drop(running);
         });
-        if database.shared().is_alone() {
+        if database.shared().is_single_node() {
             let _ = tokio::time::timeout(START_DELAY_MAX, ended).await;
         }
     })

@@ -54,10 +54,10 @@ pub(super) fn notify_listener(
 ) {
     let shown = &found[..found.len().min(NEW_VIOLATIONS_MAX)];
     // While one shard is ahead of another, a violation may refer to a leg that is missing. It counts as omitted.
-    let told: Vec<String> = shown.iter().filter_map(|it| it.json(snapshot).ok()).collect();
-    let left_out = found.len() - told.len();
+    let payloads: Vec<String> = shown.iter().filter_map(|it| it.json(snapshot).ok()).collect();
+    let left_out = found.len() - payloads.len();
     if !found.is_empty() {
-        listener.appeared(told, left_out);
+        listener.appeared(payloads, left_out);
     }
 }
 
@@ -109,9 +109,9 @@ mod tests {
                 follower.step().unwrap();
                 let after = subjects(follower.store());
                 let appeared = follower.take_new_violations();
-                let told: BTreeSet<Subject> = appeared.iter().map(Finding::subject).collect();
-                prop_assert_eq!(told.len(), appeared.len());
-                prop_assert_eq!(told, after.difference(&before).copied().collect());
+                let payloads: BTreeSet<Subject> = appeared.iter().map(Finding::subject).collect();
+                prop_assert_eq!(payloads.len(), appeared.len());
+                prop_assert_eq!(payloads, after.difference(&before).copied().collect());
             }
         }
     }

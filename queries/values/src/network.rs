@@ -45,7 +45,7 @@ impl Network {
     }
 
     /// Returns the address with a full-length prefix, which denotes a single host.
-    pub(crate) const fn alone(self) -> Self {
+    pub(crate) const fn as_host(self) -> Self {
         Self { bits: self.width(), ..self }
     }
 

@@ -23,7 +23,7 @@ pub struct LeaderFitness {
     /// How far the wall clock is ahead of the peers' clocks, in microseconds.
     offset: AtomicI64,
     yields: AtomicBool,
-    others_have_room: AtomicBool,
+    others_have_space: AtomicBool,
     others_are_full: AtomicBool,
 }
 
@@ -43,7 +43,7 @@ impl LeaderFitness {
             clock: SteadyClock::new(wall, offset_max),
             offset: AtomicI64::new(0),
             yields: AtomicBool::new(false),
-            others_have_room: AtomicBool::new(false),
+            others_have_space: AtomicBool::new(false),
             others_are_full: AtomicBool::new(false),
         })
     }
@@ -64,7 +64,7 @@ impl LeaderFitness {
     /// yields, returns the new value.
     pub(super) fn compare(&self, others: &[(i64, bool)]) -> Option<bool> {
         let any = |is_full| others.iter().any(|(_, it)| *it == is_full);
-        self.others_have_room.store(any(false), Ordering::Release);
+        self.others_have_space.store(any(false), Ordering::Release);
         self.others_are_full.store(any(true), Ordering::Release);
         let mut ahead: Vec<i64> = others.iter().map(|(ahead, _)| *ahead).collect();
         ahead.sort_shared();
@@ -104,8 +104,8 @@ impl LeaderFitness {
     }
 
     /// Returns whether any peer has free disk space.
-    pub(crate) fn others_have_room(&self) -> bool {
-        self.others_have_room.load(Ordering::Acquire)
+    pub(crate) fn others_have_space(&self) -> bool {
+        self.others_have_space.load(Ordering::Acquire)
     }
 
     /// Returns whether any peer's disk is full.
@@ -152,7 +152,7 @@ mod tests {
         assert_eq!(now(YEAR + 1_000_000), YEAR + 1_000_000);
         assert!(now(3 * YEAR) < YEAR + HOUR, "the clock continues from its previous value");
         assert_eq!(fitness.compare(&[(-2 * YEAR, false), (-2 * YEAR, true)]), Some(true));
-        assert!(fitness.yields() && fitness.others_have_room() && fitness.others_are_full());
+        assert!(fitness.yields() && fitness.others_have_space() && fitness.others_are_full());
         assert!(fitness.offset_microseconds() == 2 * YEAR && now(3 * YEAR) < YEAR + HOUR);
         assert_eq!(now(YEAR + 2_000_000), YEAR + 2_000_000, "it has come right");
         assert_eq!(fitness.compare(&[(0, false), (0, false)]), Some(false));

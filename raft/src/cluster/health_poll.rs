@@ -41,14 +41,14 @@ impl Inner {
         let started = tokio::time::Instant::now();
         loop {
             let comparing = async {
-                let has_heard = self.poll_once().await;
-                if !has_heard && self.fitness.yields() && started.elapsed() > STARTUP_TIMEOUT {
+                let has_responses = self.poll_once().await;
+                if !has_responses && self.fitness.yields() && started.elapsed() > STARTUP_TIMEOUT {
                     tracing::warn!(
                         "could not check the clock: no other node has reported its time"
                     );
                     self.fitness.compare(&[]);
                 }
-                let waits = !has_heard && self.fitness.yields();
+                let waits = !has_responses && self.fitness.yields();
                 tokio::time::sleep(if waits { RETRY_AT_START } else { INTERVAL }).await;
             };
             tokio::select! { biased;
@@ -69,12 +69,14 @@ impl Inner {
         if responses.is_empty() && !others.is_empty() {
             return false;
         }
-        let conditions: Conditions =
-            responses.into_iter().filter_map(|(node_id, told)| Some((node_id, told?))).collect();
-        let told: Vec<_> = conditions.values().copied().collect();
+        let conditions: Conditions = responses
+            .into_iter()
+            .filter_map(|(node_id, report)| Some((node_id, report?)))
+            .collect();
+        let report: Vec<_> = conditions.values().copied().collect();
         *self.conditions.lock() = conditions;
         let seconds = || self.fitness.offset_microseconds() / 1_000_000;
-        match self.fitness.compare(&told) {
+        match self.fitness.compare(&report) {
             Some(true) => tracing::error!(
                 seconds = seconds(),
                 "the clock offset from the other nodes is too large; this node will not lead any shard until its clock is corrected"
@@ -119,7 +121,7 @@ impl Inner {
 
     /// Transfers this node's leaderships if its clock is untrusted, or if its disk is full and a peer has free space.
     pub(super) async fn yield_leaderships(&self) {
-        let is_full = self.condition().is_full && self.fitness.others_have_room();
+        let is_full = self.condition().is_full && self.fitness.others_have_space();
         if !is_full && !self.fitness.yields() {
             return;
         }

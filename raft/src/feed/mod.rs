@@ -168,8 +168,8 @@ impl NodeFeed {
     pub(crate) fn recent_bytes(&self) -> (usize, usize) {
         let of_shard = |shard: &Mutex<ShardFeed>| {
             let feed = shard.lock();
-            let alone = feed.entries.len() <= 1;
-            if alone { 0 } else { feed.bytes }
+            let is_only_entry = feed.entries.len() <= 1;
+            if is_only_entry { 0 } else { feed.bytes }
         };
         (self.shards.iter().map(of_shard).max().unwrap_or(0), self.shard_bytes_max)
     }

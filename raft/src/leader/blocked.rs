@@ -30,8 +30,8 @@ impl<D: Domain> LeaderTask<D> {
     /// Returns whether a job is blocked by a reservation, a row lock, an earlier pipelined statement or a recovered
     /// prepare.
     pub(super) fn must_wait(&self, job: &mut Job<D>) -> bool {
-        let series = job.series();
-        if series.is_some() && self.waiting.iter().any(|it| it.series() == series) {
+        let pipeline_id = job.pipeline_id();
+        if pipeline_id.is_some() && self.waiting.iter().any(|it| it.pipeline_id() == pipeline_id) {
             return true;
         }
         let reservations = &self.shard.reservations;

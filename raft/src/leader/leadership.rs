@@ -97,7 +97,7 @@ impl<D: Domain> LeaderTask<D> {
             metrics,
             speculation,
             pipeline,
-            alone: false,
+            is_single_node: false,
             sole,
             newest: None,
             backlog: VecDeque::new(),
@@ -256,14 +256,14 @@ impl<D: Domain> LeaderTask<D> {
     /// Enables openraft's ticks only if the replica has peers. A single replica needs neither heartbeats nor election
     /// timeouts.
     pub(super) fn update_ticks(&mut self) {
-        self.alone = !self.shard.has_others();
-        if self.alone {
+        self.is_single_node = !self.shard.has_others();
+        if self.is_single_node {
             self.shard.batching.waves.leave(self.shard.id);
         } else {
             self.shard.batching.leave(self.shard.id);
         }
         if let Some(replica) = self.shard.group.raft() {
-            replica.runtime_config().tick(!self.alone);
+            replica.runtime_config().tick(!self.is_single_node);
         }
     }
 

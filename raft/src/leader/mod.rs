@@ -82,7 +82,7 @@ pub(crate) struct LeaderTask<D: Domain> {
     speculation: Speculation<D>,
     pipeline: Arc<Pipeline>,
     /// Whether the shard had no other replicas at the last check.
-    alone: bool,
+    is_single_node: bool,
     /// The replica that bypasses openraft, if the shard can never have other replicas.
     sole: Option<SoleVoter<D>>,
     /// The responses that wait for the newest proposal.
@@ -183,8 +183,8 @@ impl<D: Domain> LeaderTask<D> {
     /// Lets other tasks run once, so that clients that are about to submit a statement join this batch. The first
     /// submission wakes this task, and without the yield it would often pay for a whole entry per statement.
     async fn let_others_join(&mut self) {
-        let has_room = self.pipeline.unfinished() < WINDOW_ENTRIES;
-        if self.alone && has_room && self.last_batch > 1 && !self.backlog.is_empty() {
+        let has_capacity = self.pipeline.unfinished() < WINDOW_ENTRIES;
+        if self.is_single_node && has_capacity && self.last_batch > 1 && !self.backlog.is_empty() {
             tokio::task::yield_now().await;
             self.take_queued();
         }
@@ -202,7 +202,7 @@ impl<D: Domain> LeaderTask<D> {
         }
         // Deciding a part proposes nothing until all shards have decided, so it needs no batching.
         let is_part = matches!(self.backlog.front(), Some(Job::Part(_)));
-        if self.alone && !is_part {
+        if self.is_single_node && !is_part {
             return self.shard.batching.may_propose(self.shard.id, self.backlog.len());
         }
         match self.wave_turn(is_part) {
@@ -339,7 +339,7 @@ impl<D: Domain> LeaderTask<D> {
         if !statement.reply.take_up() {
             return;
         }
-        if let Some(full) = self.no_room_for(&statement.requests) {
+        if let Some(full) = self.refusal_for_full_disk(&statement.requests) {
             return statement.reply.send(StatementReply::Done(Err(full)));
         }
         let mut result = self.try_decide(&statement);
@@ -364,12 +364,12 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Returns the error for requests with commands if the disk is full. The error is retryable if another node has
     /// free space and will take over. Read-only requests are accepted.
-    fn no_room_for(&self, requests: &[Request<D>]) -> Option<WriteError<D>> {
+    fn refusal_for_full_disk(&self, requests: &[Request<D>]) -> Option<WriteError<D>> {
         let shard = &self.shard;
         let is_refused =
             shard.log.is_full() && requests.iter().any(|request| request.command.is_some());
         is_refused.then(|| {
-            if shard.others_have_room() {
+            if shard.others_have_space() {
                 WriteError::Unavailable { shard: shard.id }
             } else {
                 WriteError::DiskFull
@@ -441,7 +441,7 @@ impl<D: Domain> LeaderTask<D> {
         let bytes = entry.finish_step(timestamp, sequence, step);
         add(&self.shard.metrics.entries, 1);
         add(&self.shard.metrics.entry_bytes, bytes.len());
-        let (proposal, waiting) = self.pipeline.begin(content, self.alone);
+        let (proposal, waiting) = self.pipeline.begin(content, self.is_single_node);
         self.newest = Some(waiting);
         let Some(replica) = self.shard.group.raft() else {
             if let Some(sole) = &mut self.sole {
@@ -476,7 +476,7 @@ impl<D: Domain> LeaderTask<D> {
             return responses.into_iter().for_each(|response| response.refuse(self.shard.id));
         }
         let content = ProposalContent { sequence: None, events: 0, timestamp, responses };
-        let (proposal, waiting) = self.pipeline.begin(content, self.alone);
+        let (proposal, waiting) = self.pipeline.begin(content, self.is_single_node);
         self.newest = Some(waiting);
         let replica = match &self.shard.group {
             Group::Raft(replica) => replica.clone(),

@@ -76,7 +76,7 @@ impl<D: Domain> LeaderTask<D> {
         let transaction = metadata.transaction.unwrap_or_default();
         let taken = if self.shard.row_locks.blocks(transaction, &requests) {
             Err(WriteError::Conflict)
-        } else if let Some(full) = self.no_room_for(&requests) {
+        } else if let Some(full) = self.refusal_for_full_disk(&requests) {
             Err(full)
         } else {
             self.take_part(write, continues, &requests)

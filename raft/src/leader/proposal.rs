@@ -84,7 +84,7 @@ impl<D: Domain> Response<D> {
             Self::Part(progress) => progress.entry_ended(ending),
             Self::Decision { verdict, reply } => {
                 // The requester may have gone, which does not affect the decision.
-                let _ = reply.send(decision_answer(verdict, ending));
+                let _ = reply.send(decision_response(verdict, ending));
             }
             Self::Statement { reply, verdict } => {
                 reply.send(StatementReply::Done(Self::conclude(verdict, shard, ending)));
@@ -125,7 +125,7 @@ impl<D: Domain> Response<D> {
     }
 }
 
-fn decision_answer(verdict: CommitDecision, ending: &ProposalOutcome) -> DecisionResponse {
+fn decision_response(verdict: CommitDecision, ending: &ProposalOutcome) -> DecisionResponse {
     match ending {
         ProposalOutcome::Committed { index, events, .. } => {
             let position = Position::new(*index, events.saturating_sub(1));
@@ -194,19 +194,19 @@ impl Pipeline {
     }
 
     /// Starts tracking a proposal. Other shards accumulate statements while it is in flight: in batches if the shard
-    /// has a single replica (`alone`), and otherwise in waves. Parts of large statements delay no other shard, because
+    /// has a single replica (`is_single_node`), and otherwise in waves. Parts of large statements delay no other shard, because
     /// they have entries in flight continuously.
     pub(crate) fn begin<D: Domain>(
         self: &Arc<Self>,
         content: ProposalContent<D>,
-        alone: bool,
+        is_single_node: bool,
     ) -> (Proposal<D>, Arc<WaitingResponses<D>>) {
         self.unfinished.fetch_add(1, Ordering::AcqRel);
         let whole = |response: &Response<D>| matches!(response, Response::Statement { .. });
         let are_whole = content.responses.iter().all(whole);
-        let paced = alone && are_whole;
+        let paced = is_single_node && are_whole;
         let statements = content.responses.len();
-        let is_wave = !alone && are_whole && content.sequence.is_some();
+        let is_wave = !is_single_node && are_whole && content.sequence.is_some();
         let ticket = is_wave.then(|| self.batching.waves.proposed(statements));
         self.statements.fetch_add(statements, Ordering::AcqRel);
         self.batching.proposed(if paced { statements } else { 0 });

@@ -49,7 +49,7 @@ pub(crate) struct Statement<D: Domain> {
     pub(crate) metadata: Metadata,
     pub(crate) transaction: Uuid,
     /// The id shared by pipelined statements, which are decided in submission order.
-    pub(crate) series: Option<WriteId>,
+    pub(crate) pipeline_id: Option<WriteId>,
     /// Whether to fail instead of waiting when other statements hold its aggregates.
     pub(crate) nowait: bool,
     /// The statement's queued reservation, while it waits for its aggregates.
@@ -85,9 +85,9 @@ impl<D: Domain> Job<D> {
     }
 
     /// Returns the id of the pipelined statements that this job belongs to.
-    pub(crate) fn series(&self) -> Option<WriteId> {
+    pub(crate) fn pipeline_id(&self) -> Option<WriteId> {
         match self {
-            Self::Statement(statement) => statement.series,
+            Self::Statement(statement) => statement.pipeline_id,
             Self::Part(_) => None,
         }
     }
@@ -221,7 +221,7 @@ pub(crate) enum Withdrawal<T> {
     /// The leader has started on the statement, and its outcome is not yet known.
     TooLate,
     /// The response had already arrived.
-    Answered(T),
+    Responded(T),
 }
 
 impl<T> Reply<T> {
@@ -249,7 +249,7 @@ impl<T> Reply<T> {
     pub(crate) fn withdraw(self) -> Withdrawal<T> {
         let mut slot = self.0.lock();
         if let Some(response) = slot.response.take() {
-            return Withdrawal::Answered(response);
+            return Withdrawal::Responded(response);
         }
         if slot.stage == StatementStage::TakenUp {
             return Withdrawal::TooLate;
@@ -354,7 +354,7 @@ mod tests {
         let (sender, reply) = reply_channel::<u8>(false);
         assert!(sender.take_up());
         sender.send(7);
-        assert_eq!(reply.withdraw(), Withdrawal::Answered(7));
+        assert_eq!(reply.withdraw(), Withdrawal::Responded(7));
     }
 
     #[test]

@@ -188,8 +188,8 @@ impl IncomingConnection {
             }
             kind::CALL => {
                 let space = from.byte()?;
-                let question = body.slice_ref(from.take(from.remaining())?);
-                self.call(space, id, question);
+                let request_body = body.slice_ref(from.take(from.remaining())?);
+                self.call(space, id, request_body);
                 Ok(())
             }
             kind::STREAM_END => {

@@ -72,7 +72,7 @@ pub(super) struct OpenConnection {
     /// The remaining capacity for queued append requests, in bytes.
     room: Arc<Semaphore>,
     /// The time at which the last frame arrived.
-    heard: Mutex<Instant>,
+    last_received: Mutex<Instant>,
 }
 
 /// The requests and streams that await responses, by message id.
@@ -244,7 +244,7 @@ impl Link {
             room: Arc::new(Semaphore::new(
                 usize::try_from(APPEND_BYTES_MAX).expect("the value fits 32 bits"),
             )),
-            heard: Mutex::new(tokio::time::Instant::now()),
+            last_received: Mutex::new(tokio::time::Instant::now()),
         });
         *self.live.lock() = Some(Arc::clone(&live));
         // Replication uses the data connection, so it can resume now.
@@ -352,7 +352,7 @@ impl OpenConnection {
 
     /// Returns whether nothing has arrived from the peer for [`SILENCE_SUSPECT`].
     pub(super) fn is_silent(&self) -> bool {
-        self.heard.lock().elapsed() >= SILENCE_SUSPECT
+        self.last_received.lock().elapsed() >= SILENCE_SUSPECT
     }
 
     fn has_requests(&self) -> bool {
@@ -370,10 +370,10 @@ impl OpenConnection {
         let (mut asked, mut look) = (Duration::ZERO, ASK_INTERVAL);
         loop {
             if let Ok(frame) = tokio::time::timeout(look, &mut frame).await {
-                *self.heard.lock() = tokio::time::Instant::now();
+                *self.last_received.lock() = tokio::time::Instant::now();
                 return frame;
             }
-            let silence = self.heard.lock().elapsed();
+            let silence = self.last_received.lock().elapsed();
             if silence >= asked + ASK_INTERVAL {
                 asked = silence;
                 // A full outbox is either being written or about to be closed.

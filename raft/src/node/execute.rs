@@ -31,7 +31,7 @@ pub(crate) struct QueueOptions {
     /// statement's input.
     pub(crate) nowait: bool,
     /// The id shared by pipelined statements, or `None` for a standalone statement.
-    pub(crate) series: Option<WriteId>,
+    pub(crate) pipeline_id: Option<WriteId>,
     /// Whether later statements wait for this one to reach the log writer.
     pub(crate) has_followers: bool,
 }
@@ -151,7 +151,7 @@ impl<D: Domain> Node<D> {
     ) -> Result<StatementReply<D>, WriteError<D>> {
         let options = QueueOptions { nowait, ..QueueOptions::default() };
         let reply = self.put(shard, statement, options);
-        self.answered(shard, reply, timeouts).await
+        self.await_response(shard, reply, timeouts).await
     }
 
     /// Queues a statement in a local shard. Pipelined statements are decided in submission order. So are statements for
@@ -160,14 +160,14 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         (requests, metadata, transaction): StatementInput<D>,
-        QueueOptions { series, has_followers, nowait }: QueueOptions,
+        QueueOptions { pipeline_id, has_followers, nowait }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
         let job = Job::Statement(Statement {
             requests,
             metadata,
             transaction,
-            series,
+            pipeline_id,
             nowait,
             pending: None,
             reply: sender,
@@ -181,7 +181,7 @@ impl<D: Domain> Node<D> {
 
     /// Waits for a queued statement's response. On a timeout, withdraws the statement, or returns
     /// [`WriteError::OutcomeUnknown`] if the leader has already started on it.
-    pub(crate) async fn answered(
+    pub(crate) async fn await_response(
         &self,
         shard: ShardId,
         mut reply: Reply<StatementReply<D>>,
@@ -209,7 +209,7 @@ impl<D: Domain> Node<D> {
             return match reply.withdraw() {
                 Withdrawal::InTime => Err(error),
                 Withdrawal::TooLate => Err(WriteError::OutcomeUnknown),
-                Withdrawal::Answered(response) => Ok(response),
+                Withdrawal::Responded(response) => Ok(response),
             };
         }
     }

@@ -328,7 +328,7 @@ impl<D: Domain> Common<D> {
         let initialized =
             replica.is_initialized().await.map_err(|error| self.not_started(shard, &error))?;
         if initialized {
-            if is_alone(replica) {
+            if is_single_node(replica) {
                 // Leadership is not restored after a restart, and a single voter need not wait for the election
                 // timeout.
                 replica
@@ -369,7 +369,7 @@ impl<D: Domain> Common<D> {
 }
 
 /// Whether a replica is the only voter of its shard.
-fn is_alone(replica: &Replica) -> bool {
+fn is_single_node(replica: &Replica) -> bool {
     let metrics = replica.server_metrics();
     let metrics = metrics.borrow_watched();
     metrics.membership_config.membership().voter_ids().eq([metrics.id])

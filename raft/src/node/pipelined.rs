@@ -44,30 +44,30 @@ impl<D: Domain> Node<D> {
     /// statement's requests must be for one aggregate.
     pub async fn execute_pipelined(
         &self,
-        series: Vec<Statement<D>>,
+        pipelined: Vec<Statement<D>>,
         deadline: Duration,
     ) -> Vec<Result<Outcome, WriteError<D>>> {
-        let mut responses = Vec::with_capacity(series.len());
-        let mut series = series.into_iter();
+        let mut responses = Vec::with_capacity(pipelined.len());
+        let mut pipelined = pipelined.into_iter();
         if self.supports_pipelining() {
-            self.execute_together(&mut series, deadline, &mut responses).await;
+            self.execute_together(&mut pipelined, deadline, &mut responses).await;
         }
-        for (requests, metadata) in series {
+        for (requests, metadata) in pipelined {
             responses.push(self.execute(requests, metadata, deadline).await);
         }
         responses
     }
 
-    /// Executes statements concurrently. Leaves the remainder in `series` if one does not reach the log writer in time.
+    /// Executes statements concurrently. Leaves the remainder in `pipelined` if one does not reach the log writer in time.
     async fn execute_together(
         &self,
-        series: &mut std::vec::IntoIter<Statement<D>>,
+        pipelined: &mut std::vec::IntoIter<Statement<D>>,
         deadline: Duration,
         responses: &mut Vec<Result<Outcome, WriteError<D>>>,
     ) {
         let until = tokio::time::Instant::now() + deadline;
         let shard_of = |(requests, _): &Statement<D>| Some(self.shard_of(&requests.first()?.id));
-        let shards: Vec<ShardId> = series.as_slice().iter().map_while(shard_of).collect();
+        let shards: Vec<ShardId> = pipelined.as_slice().iter().map_while(shard_of).collect();
         let last_hop = shards.windows(2).rposition(|two| two[0] != two[1]);
         let id = self.next_write();
         let mut waiting: Vec<Waiting<D>> = Vec::with_capacity(shards.len());
@@ -82,15 +82,15 @@ impl<D: Domain> Node<D> {
                 }
                 handed_over = waiting.len();
             }
-            let Some((requests, mut metadata)) = series.next() else { break };
+            let Some((requests, mut metadata)) = pipelined.next() else { break };
             let transaction = self.transaction_of(&mut metadata);
             let has_followers = last_hop.is_some_and(|last| number <= last);
-            let options = QueueOptions { series: Some(id), has_followers, nowait: false };
+            let options = QueueOptions { pipeline_id: Some(id), has_followers, nowait: false };
             waiting.push((shard, self.put(shard, (requests, metadata, transaction), options)));
         }
         for (shard, reply) in waiting {
             let left = until.saturating_duration_since(tokio::time::Instant::now());
-            responses.push(match self.answered(shard, reply, left.into()).await {
+            responses.push(match self.await_response(shard, reply, left.into()).await {
                 Ok(StatementReply::Done(response)) => response,
                 // A request that is too large for an empty entry cannot be stored at all.
                 Ok(StatementReply::TooLong(..)) => Err(WriteError::TooLarge),

@@ -208,8 +208,8 @@ impl<D: Domain> Shard<D> {
     }
 
     /// Returns whether a peer has free disk space and the shard has another voter.
-    pub(crate) fn others_have_room(&self) -> bool {
-        self.fitness.as_ref().is_some_and(|fitness| fitness.others_have_room())
+    pub(crate) fn others_have_space(&self) -> bool {
+        self.fitness.as_ref().is_some_and(|fitness| fitness.others_have_space())
             && self.others_vote()
     }
 

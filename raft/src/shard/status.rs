@@ -69,9 +69,9 @@ impl<D: Domain> Shard<D> {
     pub(crate) fn has_lost_quorum(&self) -> bool {
         let Some(replica) = self.group.raft().filter(|_| self.others_vote()) else { return false };
         let metrics = replica.metrics();
-        let answered = metrics.borrow_watched().last_quorum_acked;
+        let acknowledged = metrics.borrow_watched().last_quorum_acked;
         let silence_max = replica.config().heartbeat_interval * QUORUM_SILENCE_HEARTBEATS;
-        answered.is_some_and(|at| at.elapsed() >= Duration::from_millis(silence_max))
+        acknowledged.is_some_and(|at| at.elapsed() >= Duration::from_millis(silence_max))
     }
 
     pub(crate) fn status(&self) -> ShardStatus {

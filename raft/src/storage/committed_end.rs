@@ -14,14 +14,14 @@ const READ_BYTES: usize = 4 << 20;
 /// Returns the last index of a shard that is certainly committed. On a single node or a read replica, that is the end
 /// of the log. On a cluster member, it is the saved commit index, which may lag.
 pub fn committed_end(store: &LogStore, shard: ShardId) -> Result<Option<LogIndex>, StoreError> {
-    if is_read_replica(store)? || is_alone(store, shard)? {
+    if is_read_replica(store)? || is_single_node(store, shard)? {
         return Ok(store.marks(shard).last);
     }
     recorded_commit_index(store, shard)
 }
 
 /// Returns whether the applied membership and all later ones have a single replica.
-fn is_alone(store: &LogStore, shard: ShardId) -> Result<bool, StoreError> {
+fn is_single_node(store: &LogStore, shard: ShardId) -> Result<bool, StoreError> {
     let names_one = |row: &LogRow| {
         Ok::<_, StoreError>(records::decode_membership(&row.payload)?.nodes().count() == 1)
     };

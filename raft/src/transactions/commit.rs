@@ -139,10 +139,10 @@ impl<D: Domain> Commit<D> {
 
     async fn commit_parts(&self, parts: EntryCounts) -> Result<Outcome, WriteError<D>> {
         let attempt = self.attempt;
-        let alone = || parts.0.iter().find(|(_, entries)| *entries == 1);
-        let (deciding, own_part) = match (self.deciding, alone()) {
+        let with_one_entry = || parts.0.iter().find(|(_, entries)| *entries == 1);
+        let (deciding, own_part) = match (self.deciding, with_one_entry()) {
             (Some(deciding), _) => (deciding, false),
-            (None, Some((alone, _))) => (*alone, true),
+            (None, Some((with_one_entry, _))) => (*with_one_entry, true),
             (None, None) => (parts.0[0].0, false),
         };
         let others: Vec<ShardId> =
@@ -274,9 +274,9 @@ impl<D: Domain> Commit<D> {
         verdict: &CommitDecision,
     ) -> Vec<Part> {
         let write = Some(self.write);
-        let told =
+        let responses =
             if planted::has(Bug::DroppedOutcome) { shards.len().min(1) } else { shards.len() };
-        self.order(&shards[..told], |reply| Order::Conclude {
+        self.order(&shards[..responses], |reply| Order::Conclude {
             attempt,
             write,
             verdict: verdict.clone(),

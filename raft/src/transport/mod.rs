@@ -211,7 +211,7 @@ pub(crate) struct Peer {
 }
 
 /// Converts a heartbeat's response to a stream item.
-fn heartbeat_answer(
+fn heartbeat_response(
     response: AppendEntriesResponse<TypeConfig>,
     matching: Option<LogId>,
 ) -> Result<StreamAppendResult<TypeConfig>, CallError> {
@@ -251,7 +251,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             let responses = input.then(move |request| {
                 let matching = request.prev_log_id;
                 let answer = transport.append(route.clone(), request, option.clone());
-                async move { heartbeat_answer(answer.await?, matching) }
+                async move { heartbeat_response(answer.await?, matching) }
             });
             let responses: AppendResponses<'s> = Box::pin(responses);
             return Box::pin(std::future::ready(Ok(responses)));

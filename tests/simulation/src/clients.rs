@@ -52,7 +52,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// Returns the machines that have not been retired.
+    /// Returns the hosts that have not been retired.
     pub(crate) fn hosts(&self) -> Vec<Arc<Host>> {
         let hosts = self.hosts.lock().expect("nothing panics while it holds them");
         hosts.iter().filter(|host| !host.is_gone()).cloned().collect()
@@ -64,7 +64,7 @@ impl World {
         Arc::clone(&host.expect("one of the world").clock)
     }
 
-    /// Returns all machines, including retired ones.
+    /// Returns all hosts, including retired ones.
     pub(crate) fn all_hosts(&self) -> Vec<Arc<Host>> {
         self.hosts.lock().expect("nothing panics while it holds them").clone()
     }
@@ -395,7 +395,7 @@ async fn read_own(
             match snapshot.version(aggregate) {
                 Ok(seen) if seen.0 >= *version => {}
                 seen => world.history.wrong(format!(
-                    "version {version} of {aggregate} was stored, and {seen:?} is read on machine {}",
+                    "version {version} of {aggregate} was stored, and {seen:?} is read on host {}",
                     process.life.node_id
                 )),
             }
@@ -415,7 +415,7 @@ pub(crate) async fn read_strongly(world: &World, process: &Process) {
         && !barrier.covers(&acknowledged)
     {
         world.history.wrong(format!(
-            "a strong read on machine {} sees up to {barrier:?}, but {acknowledged:?} was acknowledged",
+            "a strong read on host {} sees up to {barrier:?}, but {acknowledged:?} was acknowledged",
             process.life.node_id
         ));
     }

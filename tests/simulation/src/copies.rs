@@ -1,7 +1,7 @@
 //! Simulates continuous backup under faults, followed by restore and disaster recovery.
 //!
 //! The backup task is killed at random times and resumes from a random node. At the end, one database is restored from
-//! the backup, to a point in time or to its end. Another is recovered from one machine's final disk, and a third from an
+//! the backup, to a point in time or to its end. Another is recovered from one host's final disk, and a third from an
 //! earlier one ([`crate::survivor`]). Each must serve and contain the expected events.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -125,10 +125,10 @@ pub(crate) async fn check(
         Ok(events) if same(&events) == same(&all) => {}
         Ok(events) => {
             let (has, happened) = (events.len(), all.len());
-            let wrong = format!("a database of machine {} has {has} of {happened} events", left.id);
+            let wrong = format!("a database of host {} has {has} of {happened} events", left.id);
             world.history.wrong(wrong);
         }
-        Err(error) => world.history.wrong(format!("no database of machine {}: {error}", left.id)),
+        Err(error) => world.history.wrong(format!("no database of host {}: {error}", left.id)),
     }
     if let Err(error) = check_copy(&all, copies, site, random).await {
         world.history.wrong(format!("a database of a copy: {error}"));
@@ -182,7 +182,7 @@ async fn check_copy(
     compare(all, &events, &until, at)
 }
 
-/// Restores a backup on a new machine, and returns its events.
+/// Restores a backup on a new host, and returns its events.
 pub(crate) async fn restore(
     copy: Backup,
     until: RecoveryTarget,

@@ -23,7 +23,7 @@ const AMBUSH_MILLISECONDS: u32 = 300;
 /// The maximum time that a crash waits for a write node to open or close a replica.
 const MOVE_AMBUSH_MILLISECONDS: u32 = 2000;
 
-/// The delay before a machine whose process failed is restarted.
+/// The delay before a host whose process failed is restarted.
 const RESTART: Duration = Duration::from_millis(300);
 
 /// A kind of fault.
@@ -35,9 +35,9 @@ pub enum Fault {
     Duplication,
     /// Messages are delayed and reordered.
     Delay,
-    /// Messages from one machine to another are dropped.
+    /// Messages from one host to another are dropped.
     OneWayPartition,
-    /// A machine is cut off from all others.
+    /// A host is cut off from all others.
     Partition,
     /// A process is suspended and later resumed.
     Pause,
@@ -45,11 +45,11 @@ pub enum Fault {
     ClockJump,
     /// A clock is temporarily off by years.
     ClockYears,
-    /// A machine loses power, and with it some or all unsynced writes.
+    /// A host loses power, and with it some or all unsynced writes.
     Crash,
-    /// A machine loses power, and the write in flight is partly stored.
+    /// A host loses power, and the write in flight is partly stored.
     TornWrite,
-    /// All machines lose power.
+    /// All hosts lose power.
     PowerCut,
     /// Syncs are slow.
     SlowDisk,
@@ -65,7 +65,7 @@ pub enum Fault {
     Flush,
     /// A shard's leadership is transferred.
     Transfer,
-    /// A new machine joins the cluster.
+    /// A new host joins the cluster.
     Join,
     /// A member is drained of its votes, or a drained member is restored.
     Drain,
@@ -73,11 +73,11 @@ pub enum Fault {
     MoveShard,
     /// A member is removed.
     Remove,
-    /// A machine's disk is lost, and a new machine replaces it.
+    /// A host's disk is lost, and a new host replaces it.
     DiskLoss,
-    /// A new machine joins while a member is down.
+    /// A new host joins while a member is down.
     JoinWhileDown,
-    /// A clock is temporarily off by years while another machine is down.
+    /// A clock is temporarily off by years while another host is down.
     ClockWhileDown,
     /// A leader with a slow disk loses entries that its followers have, and restarts at once.
     LeaderCrash,
@@ -149,9 +149,9 @@ pub(crate) struct FaultInjector {
     random: SeededRandom,
     /// The number of injected faults of each kind.
     counts: BTreeMap<Fault, u32>,
-    /// The machine with a flipped bit. There is at most one, so that a quorum stays intact.
+    /// The host with a flipped bit. There is at most one, so that a quorum stays intact.
     corrupt: Option<NodeId>,
-    /// The machine whose clock is off by years. There is at most one, so that the majority has the right time.
+    /// The host whose clock is off by years. There is at most one, so that the majority has the right time.
     out_of_time: Option<Arc<Host>>,
 }
 
@@ -305,7 +305,7 @@ impl FaultInjector {
         is_injected
     }
 
-    /// Slows a machine's disk until it has applied entries that it has not synced, and then restarts it without them.
+    /// Slows a host's disk until it has applied entries that it has not synced, and then restarts it without them.
     async fn crash_leader(&self, host: &Arc<Host>) {
         let has_unsynced_commits = |process: Process| {
             let synced = |shard| process.store.log_store().marks(shard).durable;
@@ -381,7 +381,7 @@ impl FaultInjector {
         }
     }
 
-    /// Usually waits until the machine has unsynced writes or an open prepare.
+    /// Usually waits until the host has unsynced writes or an open prepare.
     async fn wait_until_vulnerable(&self, host: &Arc<Host>) {
         if self.random.chance(400) {
             return;
@@ -432,7 +432,7 @@ impl FaultInjector {
     }
 }
 
-/// Restarts machines whose process has failed or reports a shard error.
+/// Restarts hosts whose process has failed or reports a shard error.
 pub(crate) fn restart_failed(world: &Arc<World>) {
     for host in &world.hosts() {
         host.take_wrong().into_iter().for_each(|wrong| world.history.wrong(wrong));
@@ -440,7 +440,7 @@ pub(crate) fn restart_failed(world: &Arc<World>) {
         if let Some(why) = broken {
             world.tasks.note(why.clone());
             host.note_failure(why);
-            // Keep unsynced writes, because only the process ended, not the machine.
+            // Keep unsynced writes, because only the process ended, not the host.
             host.kill(false, |unsynced| unsynced);
             let (host, world) = (Arc::clone(host), Arc::clone(world));
             let tasks = Arc::clone(&world.tasks);

@@ -1,4 +1,4 @@
-//! A simulated machine: a disk, a clock and a restartable process. The process runs cluster membership, a node and its
+//! A simulated host: a disk, a clock and a restartable process. The process runs cluster membership, a node and its
 //! projections on production's storage code, driven step by step.
 
 use std::path::PathBuf;
@@ -45,7 +45,7 @@ const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(2 * 3600 + 60);
 /// The start of simulated time, in microseconds since 2000: spring 2026.
 const BEGINNING: i64 = 827_000_000_000_000;
 
-/// The log directory, relative to a machine's home.
+/// The log directory, relative to a host's home.
 pub(crate) const LOG: &str = "log";
 
 /// The size of the in-memory log tail. It is small so that older entries are read from disk.
@@ -60,7 +60,7 @@ const WRITE_BUFFER_BYTES: usize = 32 << 10;
 /// The size of the aggregate cache.
 const AGGREGATE_BYTES: usize = 16 << 10;
 
-/// A machine's clock: simulated time plus an error in microseconds.
+/// A host's clock: simulated time plus an error in microseconds.
 #[derive(Debug)]
 pub(crate) struct HostClock {
     tasks: Arc<Tasks>,
@@ -85,7 +85,7 @@ impl Clock for HostClock {
     }
 }
 
-/// The role of a machine.
+/// The role of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// A full node of a cluster, or the node of a single-node database.
@@ -97,7 +97,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    /// Whether the machine has Raft replicas, unlike a read replica.
+    /// Whether the host has Raft replicas, unlike a read replica.
     pub(crate) fn is_member(self) -> bool {
         self != Self::Replica
     }
@@ -130,13 +130,13 @@ struct HostState {
     flushes: u64,
     /// The member list received on admission. It is used only for the first start.
     told: Members,
-    /// Whether the machine is retired and never restarts.
+    /// Whether the host is retired and never restarts.
     gone: bool,
     /// The log's end positions when the process ended, or `None` if it was still starting.
     had: Option<Positions>,
     /// The keys and corrupt values of log entries with a flipped bit.
     damages: Vec<(Vec<u8>, Bytes)>,
-    /// The invariant violations found on this machine.
+    /// The invariant violations found on this host.
     wrong: Vec<String>,
 }
 
@@ -175,7 +175,7 @@ pub(crate) fn address(id: NodeId) -> Address {
     Address { id, address: format!("machine{id}") }
 }
 
-/// The environment shared by all machines.
+/// The environment shared by all hosts.
 #[derive(Clone, Debug)]
 pub(crate) struct Site {
     pub(crate) tasks: Arc<Tasks>,
@@ -187,7 +187,7 @@ pub(crate) struct Site {
 }
 
 impl Host {
-    /// Creates a machine with an empty disk. `members` is the member list received on admission.
+    /// Creates a host with an empty disk. `members` is the member list received on admission.
     pub(crate) fn new(
         (id, role): (NodeId, Role),
         members: Members,
@@ -207,7 +207,7 @@ impl Host {
         })
     }
 
-    /// Creates a single-node machine with a copy of the log of `source`, or with an empty disk.
+    /// Creates a single-node host with a copy of the log of `source`, or with an empty disk.
     pub(crate) fn alone(source: Option<&Self>, site: &Site, random: SeededRandom) -> Arc<Self> {
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&site.conditions));
         let home = site.home.join(format!("alone-{}", random.below(u64::MAX)));
@@ -260,7 +260,7 @@ impl Host {
     }
 
     fn state(&self) -> MutexGuard<'_, HostState> {
-        self.state.lock().expect("nothing panics while it holds a machine")
+        self.state.lock().expect("nothing panics while it holds a host")
     }
 
     /// Returns the process, once it is serving.
@@ -334,12 +334,12 @@ impl Host {
         self.state().gone = true;
     }
 
-    /// Whether the machine has been retired.
+    /// Whether the host has been retired.
     pub(crate) fn is_gone(&self) -> bool {
         self.state().gone
     }
 
-    /// Starts the process, unless it is running or the machine is retired.
+    /// Starts the process, unless it is running or the host is retired.
     pub(crate) fn boot(self: &Arc<Self>) {
         if self.is_up() || self.is_gone() {
             return;

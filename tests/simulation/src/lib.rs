@@ -17,8 +17,8 @@
 //! 2. Clients run while a few kinds of faults, chosen by the seed, are injected ([`faults`]). These may include
 //!    membership changes and shard moves ([`operator`]). With [`Options::contention`], most clients compete for keys,
 //!    references and row locks ([`contention`]).
-//! 3. The faults stop. All machines must restart, converge, resolve their transactions and serve.
-//! 4. The clients' responses are checked against the log ([`history`]), and the machines against each other
+//! 3. The faults stop. All hosts must restart, converge, resolve their transactions and serve.
+//! 4. The clients' responses are checked against the log ([`history`]), and the hosts against each other
 //!    ([`oracles`]).
 
 mod clients;
@@ -345,7 +345,7 @@ impl Simulation {
         })
     }
 
-    /// Boots all machines and loads the initial schedule. Returns whether that succeeded.
+    /// Boots all hosts and loads the initial schedule. Returns whether that succeeded.
     async fn found(&self) -> bool {
         for host in self.world.hosts() {
             host.boot();
@@ -468,7 +468,7 @@ impl Simulation {
         oracles::apart(&self.world, corrupt)
     }
 
-    /// Restarts a machine to empty its caches, so that it must read from disk.
+    /// Restarts a host to empty its caches, so that it must read from disk.
     async fn restart_node(&self, node_id: NodeId) {
         for host in self.world.hosts().iter().filter(|it| it.id == node_id) {
             host.kill(false, |unsynced| unsynced);

@@ -1,4 +1,4 @@
-//! A simulated operator, who adds and removes members, moves shards and replaces machines with lost disks. Like
+//! A simulated operator, who adds and removes members, moves shards and replaces hosts with lost disks. Like
 //! `rotabase cluster`, it sends one request at a time to any member.
 
 use std::sync::Arc;
@@ -105,7 +105,7 @@ impl Operator {
         shards.iter().chain([system]).all(has_quorum) && self.replace(&lost)
     }
 
-    /// Retires machines of one role, and starts to remove them and to add a new one.
+    /// Retires hosts of one role, and starts to remove them and to add a new one.
     fn replace(self: &Arc<Self>, hosts: &[Arc<Host>]) -> bool {
         for host in hosts {
             host.retire();
@@ -151,7 +151,7 @@ impl Operator {
         processes.into_iter().filter(Process::is_member).collect()
     }
 
-    /// Whether every shard would keep its quorum after losing any one machine: all members are up, agree on the
+    /// Whether every shard would keep its quorum after losing any one host: all members are up, agree on the
     /// placement, and each shard has enough voters.
     pub(crate) fn is_settled(&self) -> bool {
         let hosts = self.world.hosts();
@@ -242,7 +242,7 @@ impl Operator {
         Host::new((node_id, role), members, &self.site, self.random.split())
     }
 
-    /// Tries to remove a member, and on success retires its machine after a random delay.
+    /// Tries to remove a member, and on success retires its host after a random delay.
     async fn let_go(&self, node_id: NodeId) {
         for _ in 0..ATTEMPTS {
             if self.remove(node_id).await {
@@ -272,7 +272,7 @@ impl Operator {
         }
     }
 
-    /// Retires the machines that the cluster state lists as removed.
+    /// Retires the hosts that the cluster state lists as removed.
     pub(crate) fn retire_removed(&self) {
         let processes = self.world.member_processes();
         let clusters = processes.iter().filter_map(|process| process.cluster.as_ref());

@@ -1,4 +1,4 @@
-//! The final checks of a run: all machines agree with each other, and each is internally consistent.
+//! The final checks of a run: all hosts agree with each other, and each is internally consistent.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::history::happened;
 use crate::host::{Host, Process, Role, SHARDS};
 use crate::write_nodes;
 
-/// Returns the reason why the machines have not converged, if any. The corrupt machine is exempt, because it may be
+/// Returns the reason why the hosts have not converged, if any. The corrupt host is exempt, because it may be
 /// unable to serve.
 pub(crate) fn apart(world: &World, corrupt: Option<NodeId>) -> Option<String> {
     let hosts = world.hosts();
@@ -70,7 +70,7 @@ pub(crate) fn apart(world: &World, corrupt: Option<NodeId>) -> Option<String> {
                 ));
             }
         } else if !process.projections().reached(&process.node.applied()) {
-            return Some(format!("the projections of machine {id} are behind"));
+            return Some(format!("the projections of host {id} are behind"));
         }
     }
     let members = hosts.iter().filter(|host| host.role.is_member());
@@ -82,7 +82,7 @@ pub(crate) fn apart(world: &World, corrupt: Option<NodeId>) -> Option<String> {
 /// Keys and values of projections, as they are stored.
 type StoredRows = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// Compares the machines' logs and projections with each other, the client history, the subscribers and a fresh
+/// Compares the hosts' logs and projections with each other, the client history, the subscribers and a fresh
 /// rebuild.
 pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], corrupt: Option<NodeId>) {
     let history = &world.history;
@@ -120,12 +120,11 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], corrupt: Optio
             None => first = Some((id, entries, rows)),
             Some((other, expected, expected_rows)) => {
                 if *expected != entries {
-                    history.wrong(format!("machines {id} and {other} report different events"));
+                    history.wrong(format!("hosts {id} and {other} report different events"));
                 }
                 if *expected_rows != rows {
                     let differs = difference(expected_rows, &rows);
-                    history
-                        .wrong(format!("machines {id} and {other} show different rows: {differs}"));
+                    history.wrong(format!("hosts {id} and {other} show different rows: {differs}"));
                 }
             }
         }
@@ -147,7 +146,7 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], corrupt: Optio
     check_rebuild(world, id, &rows);
 }
 
-/// Checks that rebuilding the projections from a machine's log yields `rows`.
+/// Checks that rebuilding the projections from a host's log yields `rows`.
 fn check_rebuild(world: &World, id: NodeId, rows: &StoredRows) {
     let (history, hosts) = (&world.history, world.hosts());
     let source = hosts.iter().find(|host| host.id == id);
@@ -163,15 +162,15 @@ fn check_rebuild(world: &World, id: NodeId, rows: &StoredRows) {
     }
 }
 
-/// Checks the internal consistency of one machine's log and projections.
+/// Checks the internal consistency of one host's log and projections.
 fn check_alone(world: &World, process: &Process) {
     let (history, id) = (&world.history, process.life.node_id);
     match verify(&process.projections().snapshot()) {
         Ok(report) if report.is_clean() => {}
         Ok(report) => {
-            history.wrong(format!("the projections of machine {id}: {:?}", report.findings));
+            history.wrong(format!("the projections of host {id}: {:?}", report.findings));
         }
-        Err(error) => history.wrong(format!("the projections of machine {id}: {error}")),
+        Err(error) => history.wrong(format!("the projections of host {id}: {error}")),
     }
     if let Some(lost) = lost(&process.projections().snapshot(), world.workload.counter) {
         history.wrong(format!("node {id}: {lost}"));
@@ -184,23 +183,23 @@ fn check_alone(world: &World, process: &Process) {
     check_log(world, process);
 }
 
-/// Closes a machine's log and verifies it against its index and snapshots.
+/// Closes a host's log and verifies it against its index and snapshots.
 fn check_log(world: &World, process: &Process) {
     let (history, id) = (&world.history, process.life.node_id);
     process.store.writer().shutdown();
     match verify_log::<Schedule>(process.store.log_store(), 5) {
         Ok(report) if report.is_sound() => {}
         Ok(report) => {
-            history.wrong(format!("the log of machine {id}: {:?}", report.first_problems));
+            history.wrong(format!("the log of host {id}: {:?}", report.first_problems));
         }
-        Err(error) => history.wrong(format!("the log of machine {id}: {error}")),
+        Err(error) => history.wrong(format!("the log of host {id}: {error}")),
     }
 }
 
-/// Checks that a corrupt machine serves no wrong entry, and that verification detects the corruption.
+/// Checks that a corrupt host serves no wrong entry, and that verification detects the corruption.
 fn check_damaged(world: &World, host: &Host, entries: &[CommittedEntry]) {
     let (history, id) = (&world.history, host.id);
-    // A machine that fails to start has detected the corruption.
+    // A host that fails to start has detected the corruption.
     let Some(process) = host.process() else { return };
     let feed = process.node.feed();
     for shard in (0..SHARDS).map(ShardId) {
@@ -211,7 +210,7 @@ fn check_damaged(world: &World, host: &Host, entries: &[CommittedEntry]) {
         }
         if let Some(entry) = told.iter().find(|entry| !entries.contains(entry)) {
             history.wrong(format!(
-                "the corrupt machine {id} reports an entry that was never committed: {entry:?}"
+                "the corrupt host {id} reports an entry that was never committed: {entry:?}"
             ));
         }
     }
@@ -220,9 +219,8 @@ fn check_damaged(world: &World, host: &Host, entries: &[CommittedEntry]) {
     }
     process.store.writer().shutdown();
     if verify_log::<Schedule>(process.store.log_store(), 5).is_ok_and(|report| report.is_sound()) {
-        history.wrong(format!(
-            "the log of machine {id} is corrupt, but the corruption was not detected"
-        ));
+        history
+            .wrong(format!("the log of host {id} is corrupt, but the corruption was not detected"));
     }
 }
 
@@ -237,7 +235,7 @@ pub(super) fn entries(feed: &dyn Feed) -> Result<Vec<CommittedEntry>, String> {
     Ok(entries)
 }
 
-/// The rows of a machine's projections.
+/// The rows of a host's projections.
 fn rows(disk: &MemoryDisk) -> Vec<(Vec<u8>, Vec<u8>)> {
     let rows = disk.rows(&format!("projections/{PROJECTION_VERSION}.1"), "rows");
     rows.into_iter().map(|(key, value)| (key, value.to_vec())).collect()

@@ -4,7 +4,7 @@
 //! woken task therefore only marks itself ready. The scheduler then releases the ready tasks in the order of their
 //! creation. Time advances when no task is ready.
 //!
-//! Each task belongs to one run of a machine's process (a [`Incarnation`]) or to no machine. The tasks of a paused machine
+//! Each task belongs to one run of a host's process (a [`Incarnation`]) or to no host. The tasks of a paused host
 //! stay ready without running. The tasks of an ended life never run again, as if the process had been killed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ use rotabase_raft::runtime::{self, TaskControl, TaskPermit};
 use rotabase_raft::type_config::NodeId;
 use tokio::time::Instant;
 
-/// One run of a machine's process.
+/// One run of a host's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Incarnation {
     pub(crate) node_id: NodeId,
@@ -148,7 +148,7 @@ impl Tasks {
         (state.trace.clone().finish(), state.steps)
     }
 
-    /// Registers a new run of a machine's process.
+    /// Registers a new run of a host's process.
     pub(crate) fn begin_life(&self, node_id: NodeId) -> Incarnation {
         let mut state = self.state();
         let number = state.lives.entry(node_id).or_default();
@@ -181,14 +181,14 @@ impl Tasks {
         }
     }
 
-    /// Spawns a task that belongs to `life`, or to no machine.
+    /// Spawns a task that belongs to `life`, or to no host.
     pub(crate) fn start(&self, life: Option<Incarnation>, task: BoxFuture<'static, ()>) {
         let before = std::mem::replace(&mut self.state().current, life);
         runtime::spawn(task);
         self.state().current = before;
     }
 
-    /// Spawns a task in a machine's current life. Does nothing if the machine is down.
+    /// Spawns a task in a host's current life. Does nothing if the host is down.
     pub(crate) fn start_on(&self, node_id: NodeId, task: BoxFuture<'static, ()>) {
         let life = {
             let state = self.state();

@@ -88,7 +88,7 @@ pub(crate) fn check(world: &World, host: &Host, process: &Process, full: &Proces
             match (log_of(process, shard), log_of(full, shard)) {
                 (Ok(rows), Ok(expected)) if rows == expected => {}
                 _ => world.history.wrong(format!(
-                    "node {id} has another log of shard {shard} than machine {}",
+                    "node {id} has another log of shard {shard} than host {}",
                     full.life.node_id
                 )),
             }

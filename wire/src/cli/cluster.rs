@@ -102,7 +102,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     };
     let peer = address::reached(peer, PEER_PORT).map_err(CliError::Cluster)?;
     let security = config.node_security()?;
-    let question = match arguments.command {
+    let request = match arguments.command {
         ClusterCommand::Add => return print(&how_to_add(&peer)),
         ClusterCommand::Status => AdminRequest::Status,
         ClusterCommand::Remove { node } => AdminRequest::Remove(NodeId(node)),
@@ -123,7 +123,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         _ => false,
     };
     let answer = runtime::new()?.block_on(async {
-        let answer = put(&peer, Arc::clone(&security), &question).await?;
+        let answer = put(&peer, Arc::clone(&security), &request).await?;
         if waits {
             wait_until_settled(&peer, &security).await?;
         }
@@ -142,9 +142,9 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
 async fn put(
     peer: &str,
     security: Arc<dyn Security>,
-    question: &AdminRequest,
+    request: &AdminRequest,
 ) -> Result<AdminResponse, CliError> {
-    ask(peer, &*security, question)
+    ask(peer, &*security, request)
         .await
         .map_err(|error| CliError::io(format!("send a request to {peer}"), error))?
         .map_err(CliError::Cluster)

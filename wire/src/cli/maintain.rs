@@ -133,8 +133,8 @@ fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliEr
 }
 
 /// Prints the torn transactions that no other node can complete, and returns their number.
-fn verify_transactions(store: &LogStore, is_alone: bool) -> Result<u64, CliError> {
-    let torn = torn_for_good(store, is_alone)?;
+fn verify_transactions(store: &LogStore, is_single_node: bool) -> Result<u64, CliError> {
+    let torn = torn_for_good(store, is_single_node)?;
     for transaction in torn.iter().take(PROBLEMS_PRINTED_MAX) {
         print(&format!(
             "log: {} is torn: some of its log entries are missing",

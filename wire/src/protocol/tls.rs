@@ -78,11 +78,11 @@ pub(crate) async fn accept_direct(
     nodes: Option<&Arc<ServerConfig>>,
 ) -> std::io::Result<(TlsStream<TcpStream>, bool)> {
     let hello = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
-    let says_so = {
-        let said = hello.client_hello();
-        said.alpn().is_some_and(|mut names| names.any(|name| name == NODE_PROTOCOL))
+    let has_protocol = {
+        let client_hello_message = hello.client_hello();
+        client_hello_message.alpn().is_some_and(|mut names| names.any(|name| name == NODE_PROTOCOL))
     };
-    let nodes = nodes.filter(|_| says_so);
+    let nodes = nodes.filter(|_| has_protocol);
     let none = || std::io::Error::other("no certificate is configured for this type of connection");
     let config = nodes.or(tls.map(|tls| &tls.config)).ok_or_else(none)?;
     let stream = hello.into_stream(Arc::clone(config)).await;

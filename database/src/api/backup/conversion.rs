@@ -37,13 +37,13 @@ pub(super) async fn convert(
     Ok(repair.transactions().to_vec())
 }
 
-/// Returns the torn transactions of a full node's log whose missing entries exist on no node. With `is_alone`, no other
+/// Returns the torn transactions of a full node's log whose missing entries exist on no node. With `is_single_node`, no other
 /// node has the log, so these are all torn ones.
 #[doc(hidden)]
-pub fn torn_for_good(log: &LogStore, is_alone: bool) -> Result<Vec<AffectedTransaction>> {
+pub fn torn_for_good(log: &LogStore, is_single_node: bool) -> Result<Vec<AffectedTransaction>> {
     let mut torn = TornRepair::plan(log)?.transactions().to_vec();
     torn.retain(|it| it.effect != RepairEffect::DroppedAsDependent);
-    torn.retain(|it| is_alone || it.precedes_conversion);
+    torn.retain(|it| is_single_node || it.precedes_conversion);
     Ok(torn)
 }
 

@@ -57,6 +57,7 @@ use crate::state::roles::ObjectStore;
 use crate::state::sqlstate::utc;
 use crate::state::write_node::time_zones;
 use crate::state::write_node::time_zones::TimeZoneCopies;
+use crate::statement::flight_series::all_relations;
 
 /// How often an offline check looks at the progress of the projections.
 const PROGRESS_POLL: Duration = Duration::from_millis(20);
@@ -267,8 +268,7 @@ impl Database {
             NodeType::Full => open_projections(&path, node.feed(), options)?,
             NodeType::Write => Projections::absent(&path, node.shards())?,
         };
-        let base =
-            with_system_relations(crate::statement::flight_series::all_relations(&projections));
+        let base = with_system_relations(all_relations(&projections));
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
         let sessions = Arc::default();
@@ -440,7 +440,7 @@ async fn open_node(
     let (node_config, transport) = match membership {
         Some(membership) => (membership.node_config(), membership.transport()),
         None => {
-            let node_config = crate::state::cluster::alone(&store, &config.path)?;
+            let node_config = crate::state::cluster::single_node_config(&store, &config.path)?;
             let transport = Router::new().attach(node_config.node_address.id);
             (node_config, transport)
         }

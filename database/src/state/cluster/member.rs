@@ -37,7 +37,7 @@ pub fn is_member(data: &Path) -> bool {
 }
 
 /// Returns the configuration for opening a node without contacting any peers.
-pub(crate) fn alone(store: &DirectoryStore, data: &Path) -> Result<NodeConfig> {
+pub(crate) fn single_node_config(store: &DirectoryStore, data: &Path) -> Result<NodeConfig> {
     let config = NodeConfig::default();
     if !is_member(data) {
         return Ok(config);

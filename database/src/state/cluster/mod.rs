@@ -24,7 +24,7 @@ pub use log_repair::is_corrupt;
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
 pub use member::{CLUSTER_DIRECTORY, is_member};
-pub(crate) use member::{alone, open};
+pub(crate) use member::{open, single_node_config};
 pub use options::PeerOptions;
 pub use rotabase_raft::NodeType;
 pub use security::{NODE_PROTOCOL, PeerTls, TlsError};

@@ -16,8 +16,8 @@ use rotabase_queries::projection::Projections;
 pub(crate) struct Acknowledged {
     positions: SharedPositions,
     /// The number of times that a session has learned of a write at an unknown position.
-    heard: AtomicU64,
-    /// The value of `heard` that `positions` is known to cover.
+    revealed: AtomicU64,
+    /// The value of `revealed` that `positions` is known to cover.
     found: AtomicU64,
 }
 
@@ -27,7 +27,7 @@ impl Acknowledged {
     pub(crate) fn new(shards: u16, before: &Positions, all: bool) -> Self {
         let positions = SharedPositions::start(shards);
         positions.merge(before);
-        Self { positions, heard: AtomicU64::new(u64::from(!all)), found: AtomicU64::new(0) }
+        Self { positions, revealed: AtomicU64::new(u64::from(!all)), found: AtomicU64::new(0) }
     }
 
     /// Records that a write up to `positions` is about to be acknowledged.
@@ -37,7 +37,7 @@ impl Acknowledged {
 
     /// Records that a session is about to learn of another session's write at an unknown position.
     pub(crate) fn note_others(&self) {
-        self.heard.fetch_add(1, Ordering::AcqRel);
+        self.revealed.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Returns the known positions, without querying the leaders.
@@ -48,7 +48,7 @@ impl Acknowledged {
     /// Returns whether the projections include all acknowledged writes, after applying a few missing events inline.
     /// Never queries the leaders, and returns `false` if some write has an unknown position.
     pub(crate) fn is_visible(&self, projections: &Projections) -> bool {
-        self.found.load(Ordering::Acquire) >= self.heard.load(Ordering::Acquire)
+        self.found.load(Ordering::Acquire) >= self.revealed.load(Ordering::Acquire)
             && projections.catch_up_with(&self.positions)
     }
 
@@ -58,10 +58,10 @@ impl Acknowledged {
         &self,
         barrier: impl Future<Output = Result<Positions>>,
     ) -> Result<Positions> {
-        let heard = self.heard.load(Ordering::Acquire);
-        if self.found.load(Ordering::Acquire) < heard {
+        let revealed = self.revealed.load(Ordering::Acquire);
+        if self.found.load(Ordering::Acquire) < revealed {
             self.positions.merge(&barrier.await?);
-            self.found.fetch_max(heard, Ordering::AcqRel);
+            self.found.fetch_max(revealed, Ordering::AcqRel);
         }
         Ok(self.positions.get())
     }

@@ -67,7 +67,7 @@ pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
 /// Returns a time and the positions committed by then, once the local log covers those positions.
 async fn had(database: &Database) -> Option<(i64, Positions)> {
     if let Some(replica) = database.replica() {
-        return replica.heard();
+        return replica.last_heartbeat();
     }
     let at = database.node().now_microseconds();
     let positions = database.read_barrier().await.ok()?;

@@ -336,7 +336,7 @@ impl Database {
         let node = &self.shared.node;
         match self.replica() {
             Some(replica) => replica.is_advancing(),
-            None if self.shared.is_alone() => true,
+            None if self.shared.is_single_node() => true,
             None => node.reaches_leaders() && node.leaderless().next().is_none(),
         }
     }
@@ -393,7 +393,7 @@ impl Database {
     /// that it received.
     pub(crate) fn heartbeat(&self) -> Option<(i64, Positions)> {
         match self.replica() {
-            Some(replica) => replica.heard(),
+            Some(replica) => replica.last_heartbeat(),
             // A partitioned member sends no heartbeat, because it does not know the current positions. Other nodes read
             // the clock before the positions, so that a commit between the two reads is harmless.
             None if !self.receives_changes() => None,
@@ -528,7 +528,7 @@ impl DatabaseState {
     }
 
     /// Returns whether this node is not a cluster member.
-    pub(crate) fn is_alone(&self) -> bool {
+    pub(crate) fn is_single_node(&self) -> bool {
         self.membership.is_none()
     }
 

@@ -71,8 +71,8 @@ pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
 async fn follow_for_ever(database: &Database, replica: &Replica) {
     let mut pause = PAUSE_MIN;
     for (failed_before, node) in replica.options.nodes.iter().cycle().enumerate() {
-        let mut heard = false;
-        let Err(error) = follow_node(database, replica, node, &mut heard).await;
+        let mut has_received = false;
+        let Err(error) = follow_node(database, replica, node, &mut has_received).await;
         let was_connected = replica.upstreams.lock().connected.take().is_some();
         if matches!(error, FollowError::OtherHistory(_)) {
             tracing::error!(node, %error, "could not replicate from upstream");
@@ -89,7 +89,7 @@ async fn follow_for_ever(database: &Database, replica: &Replica) {
         if failed_before + 1 >= replica.options.nodes.len() {
             serve_stored_data(database, replica);
         }
-        if heard {
+        if has_received {
             pause = PAUSE_MIN;
         }
         tokio::time::sleep(pause).await;
@@ -125,13 +125,13 @@ async fn follow_node(
     database: &Database,
     replica: &Replica,
     node: &str,
-    heard: &mut bool,
+    has_received: &mut bool,
 ) -> Result<std::convert::Infallible, FollowError> {
     let upstream = Upstream::connect(node, &replica.options).await?;
     let had = database.node().newest();
     let mut entries = upstream.entries(&database.node().resume()).await?;
     let begun = tokio::time::Instant::now();
-    let progress = || (database.node().newest(), replica.heard().map(|(at, _)| at));
+    let progress = || (database.node().newest(), replica.last_heartbeat().map(|(at, _)| at));
     let mut before = progress();
     loop {
         let mut rows = EntryBatch::default();
@@ -159,7 +159,7 @@ async fn follow_node(
                     }
                     replica.upstreams.lock().refused = None;
                     replica.upstreams.lock().freshness.record_heartbeat(at, positions.clone());
-                    if !std::mem::replace(heard, true) {
+                    if !std::mem::replace(has_received, true) {
                         await_catching_up(database, replica, &positions);
                     }
                     replica.upstreams.lock().freshness.settle(database.projections());

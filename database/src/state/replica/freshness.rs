@@ -12,7 +12,7 @@ const WAITING_MAX: usize = 256;
 #[derive(Debug, Default)]
 pub(super) struct Freshness {
     waiting: VecDeque<(i64, Positions)>,
-    heard: Option<(i64, Positions)>,
+    last_heartbeat: Option<(i64, Positions)>,
     fresh_at: Option<i64>,
     committed: Positions,
 }
@@ -26,7 +26,7 @@ impl Freshness {
             self.waiting.pop_back();
         }
         self.waiting.push_back((at, positions.clone()));
-        self.heard = Some((at, positions));
+        self.last_heartbeat = Some((at, positions));
     }
 
     /// Records that the stored data is complete up to `at`, although no heartbeat has confirmed it since the start.
@@ -60,8 +60,8 @@ impl Freshness {
     }
 
     /// Returns the timestamp and positions of the latest heartbeat.
-    pub(super) fn heard(&self) -> Option<(i64, Positions)> {
-        self.heard.clone()
+    pub(super) fn last_heartbeat(&self) -> Option<(i64, Positions)> {
+        self.last_heartbeat.clone()
     }
 }
 

@@ -103,8 +103,8 @@ impl Replica {
     }
 
     /// Returns the timestamp and positions of the latest heartbeat. The local log contains those positions.
-    pub(crate) fn heard(&self) -> Option<(i64, Positions)> {
-        self.upstreams.lock().freshness.heard()
+    pub(crate) fn last_heartbeat(&self) -> Option<(i64, Positions)> {
+        self.upstreams.lock().freshness.last_heartbeat()
     }
 
     /// Returns the error if an upstream was rejected because its history diverges from this replica's.

@@ -245,14 +245,14 @@ impl Visibility {
 
     /// Completes with an error once the node has been removed, or has been partitioned for [`PARTITION_TIMEOUT`].
     async fn cut_off(&self) -> SqlError {
-        let mut alone = Duration::ZERO;
-        while alone < PARTITION_TIMEOUT {
+        let mut partitioned = Duration::ZERO;
+        while partitioned < PARTITION_TIMEOUT {
             if self.database.is_removed() {
                 return sqlstate::write_error(WriteError::Removed);
             }
             tokio::time::sleep(PARTITION_CHECK_INTERVAL).await;
-            alone = if self.database.is_cut_off() {
-                alone + PARTITION_CHECK_INTERVAL
+            partitioned = if self.database.is_cut_off() {
+                partitioned + PARTITION_CHECK_INTERVAL
             } else {
                 Duration::ZERO
             };

@@ -211,11 +211,12 @@ fn notice(
         let name = converter.snapshot.rotation(id)?.and_then(|row| row.name);
         Ok(name.map_or_else(|| id.to_string(), |name| format!("\"{name}\"")))
     };
-    let told = |(registration, new, old): &(Registration, RotationId, RotationId)| {
+    let describe = |(registration, new, old): &(Registration, RotationId, RotationId)| {
         let (new, old) = (name(*new)?, name(*old)?);
         Ok(format!("rotation {new} replaces {old} on airplane {registration}"))
     };
-    let mut lines = replaced.iter().take(NAMED_MAX).map(told).collect::<Result<Vec<String>>>()?;
+    let mut lines =
+        replaced.iter().take(NAMED_MAX).map(describe).collect::<Result<Vec<String>>>()?;
     let mut error = match lines.as_slice() {
         [] => return Ok(None),
         [only] => SqlError::new(SqlState::SUCCESSFUL_COMPLETION, only.clone()),

@@ -314,9 +314,9 @@ impl Encoder {
         let special = |byte: &u8| {
             *byte == options.delimiter || *byte == options.quote || *byte == b'\n' || *byte == b'\r'
         };
-        let alone = self.columns.len() == 1 && self.field == b"\\.";
+        let is_end_marker = self.columns.len() == 1 && self.field == b"\\.";
         if !force
-            && !alone
+            && !is_end_marker
             && self.field != options.null.as_bytes()
             && !self.field.iter().any(special)
         {

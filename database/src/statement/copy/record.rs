@@ -281,8 +281,8 @@ impl Records {
             }
             RecordState::Marker if matches!(byte, b'\n' | b'\r') => {
                 // Any data before the marker on the same line forms a record.
-                let is_alone = self.record.len() == 0 && self.raw.is_empty();
-                let result = if is_alone { Ok(()) } else { self.end_record(take) };
+                let starts_record = self.record.len() == 0 && self.raw.is_empty();
+                let result = if starts_record { Ok(()) } else { self.end_record(take) };
                 self.state = RecordState::End;
                 result
             }

@@ -195,7 +195,7 @@ impl TableRows {
             return assignments.row(converter, record.line, row);
         }
         // Keep the row as the input gave it, because `ON_CONFLICT update` changes only the columns that the input has.
-        let said = self.existing.is_some().then(|| {
+        let specified = self.existing.is_some().then(|| {
             let mut given = row.clone();
             // An empty cell counts as given, so the stored value is replaced with the default.
             for column in self.defaulted(layout, &row) {
@@ -214,7 +214,7 @@ impl TableRows {
             self.note_leg_id(converter, LegId(*id))?;
         }
         if let Some(existing) = &mut self.existing {
-            match existing.resolve(record.line, said.as_deref().unwrap_or(&row), change)? {
+            match existing.resolve(record.line, specified.as_deref().unwrap_or(&row), change)? {
                 Some(resolved) => change = resolved,
                 None => return Ok(false),
             }

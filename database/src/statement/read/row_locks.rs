@@ -195,7 +195,7 @@ fn note_locked(
 pub(crate) fn locks_written(access: &Access) -> bool {
     access.transaction.open().is_some_and(|txn| txn.implicit)
         && access.parts.snapshot().is_none()
-        && access.database.shared().is_alone()
+        && access.database.shared().is_single_node()
 }
 
 /// Locks the rows that a statement changes. Returns `true` if they have changed since the snapshot `before`, in which

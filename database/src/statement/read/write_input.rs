@@ -17,7 +17,7 @@ fn may_lag(access: &Access) -> bool {
     let (database, txn) = (&access.database, access.transaction.open());
     // The level `strong` contacts the leaders for every statement. The parts of a `WITH` share an earlier snapshot.
     access.settings.consistency() == Consistency::Session
-        && !database.shared().is_alone()
+        && !database.shared().is_single_node()
         && !database.is_write_node()
         && access.parts.snapshot().is_none()
         && !txn.is_some_and(|txn| txn.is_fixed() && txn.has_view())

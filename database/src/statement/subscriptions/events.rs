@@ -83,7 +83,7 @@ pub(crate) async fn copy_subscription(
         privilege,
         begun: false,
         heartbeat_at: Instant::now(),
-        told: None,
+        reported: None,
         cut_off: CutOffTimer::default(),
         statement,
     };
@@ -111,7 +111,7 @@ struct EventStream {
     /// When the next heartbeat is due.
     heartbeat_at: Instant,
     /// The position of the last heartbeat.
-    told: Option<Positions>,
+    reported: Option<Positions>,
     cut_off: CutOffTimer,
     statement: running::Statement,
 }
@@ -162,7 +162,7 @@ impl EventStream {
 
     /// Waits until the feed has new entries or a heartbeat is due.
     async fn wait(&mut self) -> Result<()> {
-        let moved = self.told.as_ref() != Some(&self.subscription.positions());
+        let moved = self.reported.as_ref() != Some(&self.subscription.positions());
         let due = if moved {
             self.heartbeat_at.min(Instant::now() + CAUGHT_UP_PAUSE)
         } else {
@@ -222,7 +222,7 @@ impl EventStream {
         self.rows.append_heartbeat(&public, self.clock.now_microseconds(), &mut batch);
         let mut out = CopyRows::default();
         self.encoder()?.rows(&batch, &mut out)?;
-        self.told = Some(positions);
+        self.reported = Some(positions);
         Ok(out)
     }
 

@@ -72,12 +72,12 @@ pub(super) fn assignment_changes(
 /// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments
 /// succeeds.
 fn guard(access: &Access, snapshot: &Snapshot, changes: &mut StatementCommands) -> Result<()> {
-    let is_alone = access.transaction.open().is_none();
-    changes.computed = is_alone;
+    let is_autocommit = access.transaction.open().is_none();
+    changes.computed = is_autocommit;
     let mut given = BTreeSet::new();
     for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
         let AggregateId::Airplane(registration) = request.id else { continue };
-        if is_alone {
+        if is_autocommit {
             request.expected_version = Some(snapshot.version(&request.id)?);
         }
         if access.cluster_supports_planning() {

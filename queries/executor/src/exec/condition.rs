@@ -94,7 +94,8 @@ impl Condition {
 /// Returns whether a predicate can be re-evaluated later from the row alone: it is repeatable and has no subqueries or
 /// outer references.
 fn is_self_contained(condition: &Expr) -> bool {
-    let mut alone = references::is_repeatable(condition) && !references::has_subquery(condition);
-    walk::visit(condition, 0, &mut |expr, _| alone &= !matches!(expr, Expr::Outer { .. }));
-    alone
+    let mut is_row_local =
+        references::is_repeatable(condition) && !references::has_subquery(condition);
+    walk::visit(condition, 0, &mut |expr, _| is_row_local &= !matches!(expr, Expr::Outer { .. }));
+    is_row_local
 }

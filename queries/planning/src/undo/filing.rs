@@ -25,14 +25,14 @@ pub(super) fn revert(found: &Filing, left: &Filing, now: &Filing) -> Result<Fili
         return Ok(found.clone());
     }
     let (mut found, mut left, mut back) = (by_leg(found), by_leg(left), by_leg(now));
-    found.retain(|leg, said| match left.get(leg) {
-        Some(same) if same == said => {
+    found.retain(|leg, filed_value| match left.get(leg) {
+        Some(same) if same == filed_value => {
             left.remove(leg);
             false
         }
         _ => true,
     });
-    if left.iter().any(|(leg, said)| back.get(leg) != Some(said))
+    if left.iter().any(|(leg, filed_value)| back.get(leg) != Some(filed_value))
         || found.keys().any(|leg| !left.contains_key(leg) && back.contains_key(leg))
     {
         return Err(Conflict::Field("filing"));

@@ -140,12 +140,12 @@ impl<R: WriteRows> Fold<R> {
                 };
                 self.set_ground_time(&leg, Some(registration), check(before), check(after));
                 if !others && before.is_some() != after.is_some() {
-                    let alone = check_ground_time(&leg, &next, airport, None);
+                    let without_airplane = check_ground_time(&leg, &next, airport, None);
                     self.set_ground_time(
                         &leg,
                         None,
-                        alone.filter(|_| before.is_none()),
-                        alone.filter(|_| after.is_none()),
+                        without_airplane.filter(|_| before.is_none()),
+                        without_airplane.filter(|_| after.is_none()),
                     );
                 }
             }

@@ -26,8 +26,12 @@ impl ObjectNames for Objects {
                 };
                 let name = found.callee.name();
                 let searched = is_found(found, None);
-                let alone = searched && all_functions().named(name).len() == 1;
-                Some(if alone { names::quote(name) } else { names::qualified(found.schema, name) })
+                let is_unambiguous = searched && all_functions().named(name).len() == 1;
+                Some(if is_unambiguous {
+                    names::quote(name)
+                } else {
+                    names::qualified(found.schema, name)
+                })
             }
             PgType::Regprocedure => {
                 let found = all_functions().by_oid(oid);
@@ -45,8 +49,8 @@ impl ObjectNames for Objects {
             }
             PgType::Regoper => {
                 let name = registry::operators().find(|it| it.operator.oid == oid)?.operator.name;
-                let alone = registry::operators_named(name).len() == 1;
-                Some(if alone { name.to_owned() } else { format!("pg_catalog.{name}") })
+                let is_unambiguous = registry::operators_named(name).len() == 1;
+                Some(if is_unambiguous { name.to_owned() } else { format!("pg_catalog.{name}") })
             }
             PgType::Regoperator => {
                 let operator = registry::operators().find(|it| it.operator.oid == oid)?.operator;
@@ -69,7 +73,7 @@ impl ObjectNames for Objects {
             PgType::Regprocedure => return procedure(name),
             PgType::Regoperator => return operator(name),
             PgType::Regtype => return self.type_oid(name),
-            PgType::Regoper => return operator_alone(name),
+            PgType::Regoper => return operator_by_name(name),
             _ => {}
         }
         let parts = names::parts(name)
@@ -238,7 +242,7 @@ fn operator(text: &str) -> Result<u32> {
         .ok_or_else(|| undefined_object(PgType::Regoperator, text))
 }
 
-fn operator_alone(text: &str) -> Result<u32> {
+fn operator_by_name(text: &str) -> Result<u32> {
     let name = text.trim();
     match registry::operators_named(name.strip_prefix("pg_catalog.").unwrap_or(name)) {
         [one] => Ok(one.operator.oid),

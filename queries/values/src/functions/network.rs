@@ -98,7 +98,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(683, "network", &[Inet], Cidr, |_, a| Ok(at(a, 0)?.network().datum())),
     f(696, "netmask", &[Inet], Inet, |_, a| {
         let network = at(a, 0)?;
-        Ok(Network { address: network.all() & !network.host_mask(), ..network.alone() }.datum())
+        Ok(Network { address: network.all() & !network.host_mask(), ..network.as_host() }.datum())
     }),
     f(697, "masklen", &[Inet], Int4, |_, a| Ok(Datum::Int4(i32::from(at(a, 0)?.bits)))),
     f(698, "broadcast", &[Inet], Inet, |_, a| {
@@ -110,7 +110,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(730, "text", &[Inet], Text, |_, a| Ok(with_length(at(a, 0)?).into())),
     f(1362, "hostmask", &[Inet], Inet, |_, a| {
         let network = at(a, 0)?;
-        Ok(Network { address: network.host_mask(), ..network.alone() }.datum())
+        Ok(Network { address: network.host_mask(), ..network.as_host() }.datum())
     }),
     f(1715, "cidr", &[Inet], Cidr, |_, a| Ok(at(a, 0)?.network().datum())),
     f(920, "network_eq", &[Inet, Inet], Bool, |_, a| Ok(Datum::Bool(order(a)?.is_eq()))),

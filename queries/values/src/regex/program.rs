@@ -26,7 +26,7 @@ enum NfaState {
     /// Continues if the assertion holds at the current position.
     Assert(Assertion, usize),
     /// Continues if the lookaround NFA matches at the current position, or does not match if `negated`.
-    Look { machine: usize, ahead: bool, negated: bool, next: usize },
+    Look { automaton: usize, ahead: bool, negated: bool, next: usize },
     /// The accepting state.
     Accept,
 }
@@ -94,10 +94,10 @@ impl Builder<'_> {
             Ast::Set(set) => self.push(NfaState::Set(set.clone(), next)),
             Ast::Assert(assertion) => self.push(NfaState::Assert(*assertion, next)),
             Ast::Look { ahead, negated, inner } => {
-                let machine = Program::new(inner, !ahead, self.groups, self.size)?;
-                self.looks.push(machine);
-                let machine = self.looks.len() - 1;
-                self.push(NfaState::Look { machine, ahead: *ahead, negated: *negated, next })
+                let automaton = Program::new(inner, !ahead, self.groups, self.size)?;
+                self.looks.push(automaton);
+                let automaton = self.looks.len() - 1;
+                self.push(NfaState::Look { automaton, ahead: *ahead, negated: *negated, next })
             }
             Ast::Back(number) => match self.groups.get(*number).and_then(Option::as_ref) {
                 Some(group) => self.build(&group.clone(), next),
@@ -271,9 +271,9 @@ impl Program {
                         active.list.push(*next);
                     }
                 }
-                NfaState::Look { machine, ahead, negated, next } => {
+                NfaState::Look { automaton, ahead, negated, next } => {
                     let limit = if *ahead { search.text.len() } else { 0 };
-                    let found = self.looks[*machine].ends(search, at, limit, true)?;
+                    let found = self.looks[*automaton].ends(search, at, limit, true)?;
                     if found.is_empty() == *negated {
                         active.list.push(*next);
                     }

@@ -187,7 +187,8 @@ impl SimulatedNetwork {
         };
         let admitted = there.members.contains_key(&from) || there.last < to;
         if !admitted && there.last >= from {
-            here.removal_notice.send_if_modified(|told| !std::mem::replace(told, true));
+            here.removal_notice
+                .send_if_modified(|is_notified| !std::mem::replace(is_notified, true));
         }
         admitted && here.members.contains_key(&to)
     }

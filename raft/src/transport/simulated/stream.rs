@@ -38,7 +38,7 @@ impl Attachment {
             arriving: responses,
             receiver,
             sent,
-            heard: 0,
+            received: 0,
             ended: false,
             _wanted: wanted,
         };
@@ -144,7 +144,7 @@ struct Responses {
         mpsc::Receiver<(tokio::time::Instant, Result<StreamAppendResult<TypeConfig>, CallError>)>,
     receiver: watch::Receiver<bool>,
     sent: Arc<Sent>,
-    heard: usize,
+    received: usize,
     ended: bool,
     /// Stops the forwarding task when dropped.
     _wanted: oneshot::Sender<()>,
@@ -156,7 +156,7 @@ impl Responses {
             return None;
         }
         loop {
-            let waits = self.heard < self.sent.requests.load(Ordering::Acquire);
+            let waits = self.received < self.sent.requests.load(Ordering::Acquire);
             let response = tokio::select! { biased;
                 response = self.arriving.recv() => response,
                 _ = self.receiver.changed() => None,
@@ -169,12 +169,12 @@ impl Responses {
             };
             let Some((at, response)) = response else {
                 self.ended = true;
-                let all_heard = self.sent.all.load(Ordering::Acquire)
-                    && self.heard == self.sent.requests.load(Ordering::Acquire);
-                return (!all_heard).then(|| Err(unreachable("the stream was lost")));
+                let all_received = self.sent.all.load(Ordering::Acquire)
+                    && self.received == self.sent.requests.load(Ordering::Acquire);
+                return (!all_received).then(|| Err(unreachable("the stream was lost")));
             };
             tokio::time::sleep_until(at).await;
-            self.heard += 1;
+            self.received += 1;
             self.ended = !matches!(response, Ok(Ok(_)));
             return Some(response);
         }

@@ -50,8 +50,8 @@ fn node_text(
     line.extend(node.actual.as_ref().map(Actual::text));
     lines.push(line);
     let inner = indent + arrow.len() + 2;
-    for (name, said) in node.properties() {
-        let value = match said {
+    for (name, property_value) in node.properties() {
+        let value = match property_value {
             PropertyValue::Text(value) => value,
             PropertyValue::List(values) => values.join(", "),
         };
@@ -137,8 +137,8 @@ fn node_value(
         object.push(("Actual Rows", Value::Plain(actual.rows.to_string())));
         object.push(("Actual Loops", Value::Plain(actual.loops.to_string())));
     }
-    object.extend(node.properties().map(|(name, said)| {
-        let value = match said {
+    object.extend(node.properties().map(|(name, property_value)| {
+        let value = match property_value {
             PropertyValue::Text(value) if name == "Rows Removed by Filter" => Value::Plain(value),
             PropertyValue::Text(value) => Value::String(value),
             PropertyValue::List(values) => {

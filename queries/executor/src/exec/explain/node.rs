@@ -204,12 +204,15 @@ fn without_index_condition(
     shape: &NodeDescription,
     names: &Names<'_>,
 ) -> Option<Expr> {
-    let condition = shape.properties.iter().find_map(|(name, said)| match said {
-        PropertyValue::Text(said) if *name == INDEX_CONDITION => Some(said),
-        _ => None,
-    });
+    let condition =
+        shape.properties.iter().find_map(|(name, property_value)| match property_value {
+            PropertyValue::Text(property_value) if *name == INDEX_CONDITION => Some(property_value),
+            _ => None,
+        });
     let mut conjuncts = walk::conjuncts(filter.clone());
-    conjuncts.retain(|it| condition.is_none_or(|said| !said.contains(&expression(it, names))));
+    conjuncts.retain(|it| {
+        condition.is_none_or(|property_value| !property_value.contains(&expression(it, names)))
+    });
     walk::conjunction(conjuncts)
 }
 

@@ -159,28 +159,28 @@ impl<'s> DesignatorRows<'s> {
             }
             (before, come) if come.iter().all(|it| it.has_it) => {
                 let more = u64::try_from(come.len()).expect("usize fits in u64");
-                let (alone, legs) = match before {
+                let (only_leg, legs) = match before {
                     None => (None, more),
                     Some(Sharing::One(leg)) => (Some(leg), more + 1),
                     Some(Sharing::Many(legs)) => (None, more + legs),
                 };
                 run.put(&come[0].key, &Sharing::Many(legs).encode());
-                self.violate(alone, come);
+                self.violate(only_leg, come);
             }
             _ => self.by_several.push(changes),
         }
     }
 
-    /// Adds a designator violation for each leg in `come`, which gain the designator. Also adds one for `alone`, the
+    /// Adds a designator violation for each leg in `come`, which gain the designator. Also adds one for `only_leg`, the
     /// leg that was the only one with the designator before. Keeps the violation keys in order.
-    fn violate(&mut self, mut alone: Option<LegId>, come: &[DesignatorChange]) {
+    fn violate(&mut self, mut only_leg: Option<LegId>, come: &[DesignatorChange]) {
         let run = &mut self.violations;
         let mut put = |leg: LegId| run.put(&violation_key(&come[0].key, leg), &[]);
         for sharer in come {
-            alone.take_if(|alone| *alone < sharer.leg).map(&mut put);
+            only_leg.take_if(|only_leg| *only_leg < sharer.leg).map(&mut put);
             put(sharer.leg);
         }
-        alone.map(put);
+        only_leg.map(put);
     }
 }
 

@@ -397,12 +397,12 @@ fn definition_literals(definition: &[ColumnDefinition]) -> [Expr; 3] {
 
 /// Returns the plan node that evaluates the functions in lockstep.
 fn table_node(items: Vec<TableCall>, ordinality: bool) -> Result<PlanNode> {
-    let alone = items.len() == 1;
+    let is_single = items.len() == 1;
     let mut calls = Vec::with_capacity(items.len());
     for item in items {
         match item {
             TableCall::Set(call) | TableCall::Records(call, _) => calls.push(call),
-            TableCall::Value(value) if alone => {
+            TableCall::Value(value) if is_single => {
                 let number = ordinality.then(|| Expr::Literal(Datum::Int8(1), PgType::Int8));
                 return Ok(PlanNode::Values(vec![std::iter::once(value).chain(number).collect()]));
             }

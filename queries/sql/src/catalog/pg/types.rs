@@ -173,10 +173,10 @@ fn find_conversions() -> BTreeMap<u32, Conversion> {
     for row in type_table::ROWS {
         let ty = if row.ty.is_array() { PgType::AnyArray } else { row.ty };
         // Input functions for arrays, records and types with a modifier also take a type OID and a modifier.
-        let is_told =
+        let is_listed =
             row.ty.is_array() || row.ty == PgType::Record || row.functions[TYPMOD_IN].0 != 0;
         let typed = |source| {
-            if is_told { vec![source, PgType::Oid, PgType::Int4] } else { vec![source] }
+            if is_listed { vec![source, PgType::Oid, PgType::Int4] } else { vec![source] }
         };
         let signatures = [
             (typed(PgType::Cstring), ty),

@@ -115,8 +115,8 @@ fn year(fields: &Fields) -> Option<i64> {
 /// Returns the date. Missing components default to those of 0000-01-01.
 fn day(fields: &Fields, text: &str) -> Result<Civil> {
     let iso = fields.iso_week == Some(true);
-    let said = year(fields);
-    let mut civil = Civil { year: said.unwrap_or(0), month: 1, day: 1 };
+    let specified = year(fields);
+    let mut civil = Civil { year: specified.unwrap_or(0), month: 1, day: 1 };
     let (mut has_month, mut has_day) = (false, false);
     if fields.julian != 0 {
         civil = calendar::civil(i64::from(fields.julian) - EPOCH_JULIAN);
@@ -162,7 +162,7 @@ fn day(fields: &Fields, text: &str) -> Result<Civil> {
         }
         (has_month, has_day) = (true, true);
     }
-    let has_year = said.is_some() || fields.julian != 0;
+    let has_year = specified.is_some() || fields.julian != 0;
     let month_fits = !has_month || (1..=12).contains(&civil.month);
     let day_fits = !has_day || (1..=31).contains(&civil.day);
     let whole = (has_year || iso) && has_month && has_day;

@@ -90,9 +90,9 @@ impl<'a> Scope<'a> {
         };
         let (mut held, mut unknown) = (false, false);
         for left in &lefts {
-            let alone = [None];
+            let no_operand = [None];
             let seconds: Vec<Option<&Jsonb>> = match &rights {
-                None => alone.to_vec(),
+                None => no_operand.to_vec(),
                 Some(rights) => rights.iter().map(|it| Some(&**it)).collect(),
             };
             for right in seconds {

@@ -221,8 +221,8 @@ impl Source {
 
     /// Returns the number of columns read: those in `columns`, followed by those needed for read tracking.
     pub(crate) fn read_width(&self, env: &Env<'_>) -> usize {
-        let told = self.tracking(env).map_or(0, |(tracked, _)| tracked.columns().len());
-        self.columns.len() + told
+        let tracked_columns = self.tracking(env).map_or(0, |(tracked, _)| tracked.columns().len());
+        self.columns.len() + tracked_columns
     }
 
     /// Records rows in the transaction's read set, if it tracks individual rows of this relation. The rows must still
@@ -230,9 +230,9 @@ impl Source {
     pub(crate) fn note(&self, rows: &[Datum], env: &Env<'_>) -> Result<()> {
         let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
         let (width, wanted) = (self.read_width(env), self.columns.len());
-        let told = rows.chunks_exact(width).map(|row| &row[wanted..]);
+        let tracked_columns = rows.chunks_exact(width).map(|row| &row[wanted..]);
         let counts = self.columns.iter().any(|column| tracked.is_derived_from_legs(*column));
-        tracked.note_rows(told, counts, &env.statement.context.snapshot, reads)
+        tracked.note_rows(tracked_columns, counts, &env.statement.context.snapshot, reads)
     }
 
     /// Records the rows of a batch as read, and removes the columns that were not requested.
