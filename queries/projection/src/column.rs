@@ -105,6 +105,7 @@ pub fn index(row: u32) -> usize {
 }
 
 /// Packs a short text into an integer. Returns `None` if the text is too long or contains a zero byte.
+#[inline]
 pub fn code(text: &str) -> Option<u32> {
     let mut bytes = [0; CODE_BYTES_MAX];
     bytes.get_mut(..text.len())?.copy_from_slice(text.as_bytes());
@@ -112,6 +113,7 @@ pub fn code(text: &str) -> Option<u32> {
 }
 
 /// Unpacks a text that [`code`] packed.
+#[inline]
 pub fn code_text(code: u32) -> Datum {
     let bytes = code.to_be_bytes();
     let length = bytes.iter().position(|byte| *byte == 0).unwrap_or(CODE_BYTES_MAX);
@@ -135,6 +137,7 @@ impl Column {
     }
 
     /// The number of rows.
+    #[inline]
     pub fn len(&self) -> usize {
         match &self.values {
             Values::Int4(values) => values.len(),
@@ -146,11 +149,13 @@ impl Column {
     }
 
     /// Whether the column has no rows.
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// Returns the approximate memory use in bytes, excluding a shared dictionary.
+    #[inline]
     pub fn bytes(&self) -> usize {
         let width = match &self.values {
             Values::Placed(..) if self.kind == ColumnKind::Any => 4 + size_of::<Datum>(),
@@ -162,6 +167,7 @@ impl Column {
     }
 
     /// Appends a value. Returns false and leaves the column unchanged if the value does not fit the column's kind.
+    #[inline]
     pub fn push(&mut self, value: &Datum) -> bool {
         let null = value.is_null();
         match (&mut self.values, self.kind, value) {

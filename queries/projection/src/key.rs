@@ -157,6 +157,7 @@ impl From<&[u8]> for Key {
 /// Methods that build a key field by field.
 impl Key {
     /// Returns the prefix of all keys in a table.
+    #[inline]
     pub fn table(table: u8) -> Self {
         let mut key = Self::default();
         key.0.push(table);
@@ -165,6 +166,7 @@ impl Key {
 
     /// Appends raw bytes.
     #[must_use]
+    #[inline]
     pub fn bytes(mut self, bytes: &[u8]) -> Self {
         self.0.extend_from_slice(bytes);
         self
@@ -172,6 +174,7 @@ impl Key {
 
     /// Appends a code, zero-padded to `width` bytes. The code must not be longer.
     #[must_use]
+    #[inline]
     pub fn code(mut self, code: &str, width: usize) -> Self {
         debug_assert!(code.len() <= width, "a code fits its key");
         let end = self.0.len() + width;
@@ -182,24 +185,28 @@ impl Key {
 
     /// Appends a UUID.
     #[must_use]
+    #[inline]
     pub fn uuid(self, id: Uuid) -> Self {
         self.bytes(id.as_bytes())
     }
 
     /// Appends an `i32` in order-preserving encoding.
     #[must_use]
+    #[inline]
     pub fn int4(self, number: i32) -> Self {
         self.bytes(&int4_bytes(number))
     }
 
     /// Appends an `i64` in order-preserving encoding.
     #[must_use]
+    #[inline]
     pub fn int8(self, number: i64) -> Self {
         self.bytes(&int8_bytes(number))
     }
 
     /// Appends an escaped and terminated string of any length.
     #[must_use]
+    #[inline]
     pub fn text(mut self, text: &str) -> Self {
         for byte in text.bytes() {
             self.0.push(byte);
@@ -212,6 +219,7 @@ impl Key {
 
     /// Appends a flight id.
     #[must_use]
+    #[inline]
     pub fn flight(self, flight: FlightId) -> Self {
         self.bytes(&flight_bytes(&flight))
     }
@@ -230,6 +238,7 @@ impl Key {
     }
 
     /// Returns the smallest key greater than all keys with this prefix, or `None` if there is none.
+    #[inline]
     pub fn successor(mut self) -> Option<Self> {
         while let Some(last) = self.0.pop() {
             if last < 0xFF {
@@ -301,6 +310,7 @@ impl Key {
         Self::rotations_named(name).uuid(id.0)
     }
 
+    #[inline]
     pub fn leg(id: LegId) -> Self {
         Self::table(table::LEGS).uuid(id.0)
     }
@@ -313,6 +323,7 @@ impl Key {
         Self::rivals(leg).owner(owner)
     }
 
+    #[inline]
     pub fn legs_of(rotation: RotationId) -> Self {
         Self::table(table::ROTATION_LEGS).uuid(rotation.0)
     }
@@ -321,6 +332,7 @@ impl Key {
         Self::legs_of(rotation).int8(departure.0).uuid(leg.0)
     }
 
+    #[inline]
     pub fn designator(designator: &FlightDesignator) -> Self {
         Self::table(table::DESIGNATORS).designated(designator)
     }

@@ -139,11 +139,13 @@ impl Reservation {
 
     /// Returns a new, empty reservation against the same budget.
     #[must_use]
+    #[inline]
     pub fn sibling(&self) -> Self {
         Self::new(&self.budget)
     }
 
     /// The size of the whole budget, in bytes.
+    #[inline]
     pub fn budget_bytes(&self) -> usize {
         self.budget.max
     }
@@ -163,6 +165,7 @@ impl Reservation {
     }
 
     /// Reserves `bytes` more if the budget allows it, and returns whether it did.
+    #[inline]
     pub fn try_grow(&mut self, bytes: usize) -> bool {
         self.try_add(bytes, self.budget.max, self.budget.pool.max_bytes())
     }
@@ -175,6 +178,7 @@ impl Reservation {
 
     /// Like [`Reservation::try_grow`], but limits this reservation to half of the memory that other reservations leave
     /// free. Operators that can spill use it to leave memory for the operators that consume their rows.
+    #[inline]
     pub fn try_grow_spillable(&mut self, bytes: usize) -> bool {
         let others = self.budget.used.load(Ordering::Relaxed).saturating_sub(self.bytes);
         let left = self.budget.max.saturating_sub(others);
@@ -186,12 +190,14 @@ impl Reservation {
 
     /// Reserves `bytes` even if that exceeds the statement's budget, because an operator needs at least one row to make
     /// progress. Fails with 53200 if the node's pool is exhausted.
+    #[inline]
     pub fn take(&mut self, bytes: usize) -> Result<()> {
         let fits = self.try_add(bytes, usize::MAX, self.budget.pool.max_bytes());
         if fits { Ok(()) } else { Err(self.budget.pool.exhausted()) }
     }
 
     /// Releases all reserved memory.
+    #[inline]
     pub fn clear(&mut self) {
         self.budget.release(self.bytes);
         self.bytes = 0;

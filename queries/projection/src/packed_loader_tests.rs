@@ -26,7 +26,7 @@ struct Numbers;
 
 impl LegDecoder for Numbers {
     fn kinds() -> impl Iterator<Item = Option<ColumnKind>> {
-        [Some(ColumnKind::Uuid), Some(ColumnKind::Int4), None].into_iter()
+        [Some(ColumnKind::Uuid), Some(ColumnKind::Int4), Some(ColumnKind::Int4), None].into_iter()
     }
 
     fn value(&mut self, _: usize, _: &[u8], value: &[u8]) -> rows::Result<Datum> {

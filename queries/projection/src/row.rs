@@ -74,6 +74,7 @@ pub enum LegOwner {
 
 impl LegOwner {
     /// Returns the owner's aggregate id.
+    #[inline]
     pub fn aggregate(self) -> AggregateId {
         match self {
             Self::Flight(flight) => AggregateId::Flight(flight),
@@ -82,6 +83,7 @@ impl LegOwner {
     }
 
     /// Returns the rotation, or `None` for an open leg.
+    #[inline]
     pub fn rotation(self) -> Option<RotationId> {
         match self {
             Self::Flight(_) => None,
@@ -196,6 +198,7 @@ pub fn corrupted(what: &str) -> StoreError {
 }
 
 /// Returns the corruption error for a log entry with an undecodable event.
+#[inline]
 pub fn undecoded(committed: &CommittedEntry, error: &DecodeError) -> StoreError {
     let LogIndex(index) = committed.index;
     StoreError::Corrupted(format!("entry {index} of shard {}: {error}", committed.shard))
@@ -203,6 +206,7 @@ pub fn undecoded(committed: &CommittedEntry, error: &DecodeError) -> StoreError 
 
 impl<'a> Fields<'a> {
     /// Returns a cursor that starts at byte offset `place`.
+    #[inline]
     pub fn at(bytes: &'a [u8], place: usize) -> Self {
         Self(bytes.get(place..).unwrap_or_default())
     }
@@ -218,27 +222,33 @@ impl<'a> Fields<'a> {
         Ok(bytes.try_into().expect("the slice has N bytes"))
     }
 
+    #[inline]
     pub fn byte(&mut self) -> Result<u8> {
         Ok(self.array::<1>()?[0])
     }
 
+    #[inline]
     pub fn int4(&mut self) -> Result<i32> {
         Ok(int4_at(self.array()?))
     }
 
+    #[inline]
     pub fn int8(&mut self) -> Result<i64> {
         Ok(int8_at(self.array()?))
     }
 
+    #[inline]
     pub fn uint8(&mut self) -> Result<u64> {
         Ok(u64::from_be_bytes(self.array()?))
     }
 
+    #[inline]
     pub fn uuid(&mut self) -> Result<Uuid> {
         Ok(Uuid::from_bytes(self.array()?))
     }
 
     /// Reads a code padded to `width` bytes as a string. An absent code is empty.
+    #[inline]
     pub fn code_text(&mut self, width: usize) -> Result<&'a str> {
         let bytes = self.bytes(width)?;
         let length = bytes.iter().position(|byte| *byte == 0).unwrap_or(width);
@@ -246,6 +256,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads all remaining bytes as a padded code.
+    #[inline]
     pub fn code_text_to_end(mut self) -> Result<&'a str> {
         self.code_text(self.0.len())
     }
@@ -261,6 +272,7 @@ impl<'a> Fields<'a> {
         }
     }
 
+    #[inline]
     pub fn flight(&mut self) -> Result<FlightId> {
         let carrier = self.code(3)?;
         let number = FlightNumber::new(self.int4()?.into())
@@ -277,6 +289,7 @@ impl<'a> Fields<'a> {
         })
     }
 
+    #[inline]
     pub fn owner(&mut self) -> Result<LegOwner> {
         match self.byte()? {
             0 => Ok(LegOwner::Flight(self.flight()?)),
@@ -285,6 +298,7 @@ impl<'a> Fields<'a> {
         }
     }
 
+    #[inline]
     pub fn minimum(&mut self) -> Result<MinimumGroundTime> {
         let (months, days, microseconds) = (self.int4()?, self.int4()?, self.int8()?);
         MinimumGroundTime::new(months, days, microseconds)
@@ -318,6 +332,7 @@ impl Key {
     }
 
     #[must_use]
+    #[inline]
     pub fn uint8(self, number: u64) -> Self {
         self.bytes(&number.to_be_bytes())
     }
@@ -449,6 +464,7 @@ impl RotationRow {
 }
 
 /// Decodes the name, which is the last field of a rotation row.
+#[inline]
 pub fn rotation_name(mut fields: Fields<'_>) -> Result<Option<&str>> {
     match fields.byte()? {
         0 => Ok(None),
@@ -488,6 +504,7 @@ fn put(row: &mut [u8], at: usize, field: &[u8]) {
 
 impl LegRow {
     /// Returns the leg's rotation, or `None` for an open leg.
+    #[inline]
     pub fn rotation(&self) -> Option<RotationId> {
         self.owner.rotation()
     }

@@ -4,6 +4,8 @@
 use std::sync::Arc;
 
 use openraft::StorageError;
+use openraft::storage::RaftLogStorageExt as _;
+use openraft::testing::blank_ent;
 use openraft::testing::log::{StoreBuilder, Suite};
 use rotabase_engine::env::Clock;
 use rotabase_engine::log::{Identity, LogOptions};
@@ -13,7 +15,7 @@ use crate::feed::NodeFeed;
 use crate::hybrid_clock::HybridClock;
 use crate::replica::log::ReplicaLog;
 use crate::replica::state_machine::StateMachine;
-use crate::replica::type_config::TypeConfig;
+use crate::replica::type_config::{ReplicaId, TypeConfig};
 use crate::storage::directory::DirectoryStore;
 use crate::storage::memory::MemoryLog;
 use crate::storage::shard_log::ShardLog;
@@ -104,12 +106,23 @@ macro_rules! suite {
     };
 }
 
-// These cases' logs start at index 1, which the on-disk log treats as corruption.
+/// A log that already has its first entry.
+struct Started;
+
+impl StoreBuilder<TypeConfig, ReplicaLog, StateMachine, ()> for Started {
+    async fn build(&self) -> Result<((), ReplicaLog, StateMachine), StorageError<TypeConfig>> {
+        let ((), mut log, state_machine) = Memory.build().await?;
+        log.blocking_append([blank_ent::<TypeConfig>(0, ReplicaId::default(), 0)]).await.unwrap();
+        Ok(((), log, state_machine))
+    }
+}
+
+// These cases append from index 1, and a log without entry 0 is corrupt.
 mod logs_from_one {
     use super::*;
 
     cases!(
-        Memory,
+        Started,
         (),
         last_membership_in_log,
         last_membership_in_log_multi_step,

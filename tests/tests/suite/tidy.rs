@@ -203,6 +203,8 @@ fn database_layers_import_downward() {
             path.strip_prefix(root().join("database/src")).expect("a source").iter().collect();
         let layer = DATABASE_LAYERS.iter().position(|layer| within[0] == *layer);
         let layer = layer.unwrap_or_else(|| panic!("{} is in no layer", path.display()));
+        // Unit tests may use any layer.
+        let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
         let code: String =
             text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
         for rest in code.split("crate::").skip(1).filter(|_| layer > 0) {

@@ -25,7 +25,7 @@ fn leg(day: i32, airports: &str, hour: i64, sequence: i32, variation: i32) -> Le
     };
     let departure = i64::from(day) * DAY + hour * HOUR;
     Leg {
-        id: crate::ssim::leg_id(&designator, sequence, variation),
+        id: rotabase_ssim::leg_id(&designator, sequence, variation),
         designator,
         arrival_airport: to.parse().unwrap(),
         block: BlockTime::new(UtcTime(departure), UtcTime(departure + HOUR)).unwrap(),
