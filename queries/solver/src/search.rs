@@ -1,0 +1,222 @@
+//! The search for prices at which the airplanes' cheapest routes share no flight.
+//!
+//! A flight's *price* is the reward for flying it. It rises while no airplane takes the flight, up to the cost of leaving
+//! it open, and falls while several do. A *penalty* for sharing a flight grows during each pass, until the airplanes agree.
+
+use crate::crossover::improve;
+use crate::problem::{Plan, Problem, count};
+use crate::route::{Network, Sweep, real};
+
+/// The maximum number of rounds in a pass. Each round reroutes every airplane.
+const ROUNDS_MAX: usize = 300;
+
+/// The number of rounds between two attempts to make a valid plan from the routes.
+const ROUNDS_PER_PLAN: usize = 8;
+
+/// The penalty per leg in the first round of a pass, and its growth per round.
+const FIRST_PENALTY: f64 = 0.2;
+const PENALTY_GROWTH: f64 = 1.015;
+
+/// The number of passes without improvement after which the search ends.
+const IDLE_PASSES_MAX: usize = 10;
+
+/// The number of sweep steps after which the search ends. Unlike a time limit, it keeps the result deterministic.
+const STEPS_MAX: usize = 1_000_000_000;
+
+/// Returns the cheapest plan that the search finds, or `None` once `stopped` returns true.
+///
+/// No route has a short ground time, overlaps a period, or breaks continuity before its end. The current plan can
+/// therefore be cheaper than the result.
+pub fn solve(problem: &Problem, stopped: &dyn Fn() -> bool) -> Option<Plan> {
+    assert!(problem.flights.is_sorted_by_key(|it| it.first().departure), "the flights are sorted");
+    let mut search = Search::new(problem);
+    let mut idle_passes = 0;
+    while idle_passes < IDLE_PASSES_MAX && search.sweep.steps < STEPS_MAX && !search.is_optimal() {
+        let before = search.cost;
+        search.pass(stopped)?;
+        idle_passes = if search.cost < before { 0 } else { idle_passes + 1 };
+    }
+    Some(search.best)
+}
+
+/// The `SplitMix64` generator. Its seed is fixed, so that a preview equals the outcome.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, end: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        usize::try_from((mixed ^ mixed >> 31) >> 32).expect("usize has 32 bits or more") % end
+    }
+}
+
+/// The state of one flight during the search.
+#[derive(Clone, Copy)]
+struct Market {
+    legs: f64,
+    open_cost: f64,
+    price: f64,
+    /// A random factor of the penalty, which breaks ties differently in each pass.
+    weight: f64,
+    /// The number of routes that have the flight.
+    users: i32,
+}
+
+impl Market {
+    /// Returns the flight's cost for one more airplane.
+    fn cost(&self, penalty: f64) -> f64 {
+        let sharing = penalty * self.legs * self.weight * (f64::from(self.users) - 0.5);
+        (sharing - self.price).max(-self.open_cost)
+    }
+}
+
+struct Search<'p> {
+    problem: &'p Problem,
+    networks: Vec<Network>,
+    sweep: Sweep,
+    markets: Vec<Market>,
+    random: Random,
+    /// The airplanes in the order of the current round.
+    order: Vec<usize>,
+    /// The best valid plan, and its cost in the networks.
+    best: Plan,
+    cost: i64,
+}
+
+impl<'p> Search<'p> {
+    /// Starts from the plan in which each airplane keeps as many of its own flights as it can.
+    fn new(problem: &'p Problem) -> Self {
+        let (mut sweep, order) = (Sweep::new(problem), (0..problem.airplanes.len()).collect());
+        let networks = (0..problem.airplanes.len()).map(|at| Network::new(problem, at, &sweep));
+        let networks: Vec<Network> = networks.collect();
+        let (mut best, mut route) = (vec![None; problem.flights.len()], Vec::new());
+        let mut cost = problem.flights.iter().map(|flight| flight.cost(None)).sum();
+        for (airplane, network) in networks.iter().enumerate() {
+            let own = problem.flights.iter().map(|flight| {
+                if flight.owner == Some(airplane) {
+                    -real(flight.cost(None))
+                } else {
+                    f64::INFINITY
+                }
+            });
+            network.cheapest(&own.collect::<Vec<_>>(), &mut sweep, &mut route);
+            cost += network.end_cost(route.last().map(|at| &problem.flights[*at]));
+            for at in &route {
+                best[*at] = Some(airplane);
+                cost += network.cost(*at) - problem.flights[*at].cost(None);
+            }
+        }
+        let markets = problem.flights.iter().map(|flight| {
+            let (legs, open_cost) = (real(count(flight.legs.len())), real(flight.cost(None)));
+            Market { legs, open_cost, price: 0.0, weight: 1.0, users: 0 }
+        });
+        let (markets, random) = (markets.collect(), Random(0));
+        Self { problem, networks, sweep, markets, random, order, best, cost }
+    }
+
+    /// Returns whether the prices prove that no plan is cheaper than the best one. They bound every plan's cost from below
+    /// by what the airplanes would pay if they could share flights.
+    fn is_optimal(&mut self) -> bool {
+        let rewards: Vec<f64> = self.markets.iter().map(|market| -market.price).collect();
+        let mut bound = -rewards.iter().sum::<f64>();
+        for network in &self.networks {
+            bound += network.cheapest(&rewards, &mut self.sweep, &mut Vec::new());
+        }
+        // Costs are integers. The margin covers rounding.
+        real(self.cost) < bound + 0.99
+    }
+
+    /// Runs rounds from the best plan until the airplanes agree. The prices carry over to the next pass.
+    fn pass(&mut self, stopped: &dyn Fn() -> bool) -> Option<()> {
+        let mut routes = vec![Vec::new(); self.networks.len()];
+        for (flight, (market, airplane)) in self.markets.iter_mut().zip(&self.best).enumerate() {
+            market.weight = 0.75 + real(count(self.random.below(1 << 20))) / f64::from(1 << 21);
+            market.users = i32::from(airplane.is_some());
+            if let Some(airplane) = airplane {
+                routes[*airplane].push(flight);
+            }
+        }
+        let mut penalty = FIRST_PENALTY;
+        for round in 1..=ROUNDS_MAX {
+            if stopped() {
+                return None;
+            }
+            let is_last = self.round(&mut routes, penalty)
+                || round == ROUNDS_MAX
+                || self.sweep.steps >= STEPS_MAX;
+            if is_last || round % ROUNDS_PER_PLAN == 0 {
+                let plan = self.valid_plan(routes.clone());
+                self.cost -= improve(self.problem, &self.networks, &mut self.best, &plan);
+            }
+            if is_last {
+                break;
+            }
+            penalty *= PENALTY_GROWTH;
+        }
+        Some(())
+    }
+
+    /// Reroutes the airplanes in a random order and updates the prices. Returns whether no flight is shared and every
+    /// unused one has its highest reward.
+    fn round(&mut self, routes: &mut [Vec<usize>], penalty: f64) -> bool {
+        for end in (1..self.order.len()).rev() {
+            self.order.swap(end, self.random.below(end + 1));
+        }
+        let markets = &mut self.markets;
+        let mut costs: Vec<f64> = markets.iter().map(|market| market.cost(penalty)).collect();
+        let mut count_users = |route: &[usize], change: i32, costs: &mut [f64]| {
+            for flight in route {
+                markets[*flight].users += change;
+                costs[*flight] = markets[*flight].cost(penalty);
+            }
+        };
+        for airplane in &self.order {
+            let route = &mut routes[*airplane];
+            count_users(route, -1, &mut costs);
+            self.networks[*airplane].cheapest(&costs, &mut self.sweep, route);
+            count_users(route, 1, &mut costs);
+        }
+        let mut is_settled = true;
+        for (market, cost) in markets.iter_mut().zip(costs) {
+            is_settled &= market.users == 1 || (market.users == 0 && cost <= -market.open_cost);
+            let change = 0.5 * penalty * market.legs * f64::from(1 - market.users);
+            market.price = (market.price + change).min(market.open_cost);
+        }
+        is_settled
+    }
+
+    /// Keeps the routes that share no flight with an earlier one, and reroutes the other airplanes over the remaining
+    /// flights. The first ones then get their turn too, because they may be able to take an open flight.
+    fn valid_plan(&mut self, mut routes: Vec<Vec<usize>>) -> Plan {
+        let mut plan = vec![None; self.markets.len()];
+        let (mut rerouted, mut kept) = (Vec::new(), Vec::new());
+        for airplane in &self.order {
+            let route = &mut routes[*airplane];
+            if route.iter().all(|flight| plan[*flight].is_none()) {
+                for flight in route {
+                    plan[*flight] = Some(*airplane);
+                }
+                kept.push(*airplane);
+            } else {
+                route.clear();
+                rerouted.push(*airplane);
+            }
+        }
+        let cost = |(market, airplane): (&Market, &Option<usize>)| {
+            if airplane.is_some() { f64::INFINITY } else { -market.open_cost }
+        };
+        let mut costs: Vec<f64> = self.markets.iter().zip(&plan).map(cost).collect();
+        for airplane in rerouted.into_iter().chain(kept) {
+            let route = &mut routes[airplane];
+            for flight in route.iter() {
+                (plan[*flight], costs[*flight]) = (None, -self.markets[*flight].open_cost);
+            }
+            self.networks[airplane].cheapest(&costs, &mut self.sweep, route);
+            for flight in route.iter() {
+                (plan[*flight], costs[*flight]) = (Some(airplane), f64::INFINITY);
+            }
+        }
+        plan
+    }
+}
