@@ -28,15 +28,16 @@ pub use rotabase_values::{self as types, error};
 /// The tables that are derived from the feed. Their storage layout is visible only to the crates of the read side.
 pub mod projection {
     pub use rotabase_projection::{
-        AirplaneRow, AirplaneViolation, AirportRow, AssignedRotation, CHANGES_MAX, Changes,
-        ContinuityViolation, Count, DesignatorLegs, DesignatorViolation, Ends, Estimates,
-        FoldCaches, Folded, GroundTimeViolation, HiddenLeg, HistoryChange, IdempotencyKey, KeyUse,
-        LegCommits, LegIdChanges, LegOwner, LegRow, NEW_VIOLATIONS_MAX, NewLegIds, OnFailure,
+        AirplaneLegs, AirplaneRow, AirplaneViolation, AirportMinimum, AirportMinimums, AirportRow,
+        AssignedRotation, CHANGES_MAX, Changes, ContinuityViolation, Count, DesignatorLegs,
+        DesignatorViolation, Ends, Estimates, FoldCaches, Folded, GroundTimeViolation, HiddenLeg,
+        HistoryChange, IdempotencyKey, KeyUse, LegCommits, LegIdChanges, LegOwner, LegRow,
+        MaintenanceProblem, MaintenanceViolation, NEW_VIOLATIONS_MAX, NewLegIds, OnFailure,
         OtherEnds, PACKED_BYTES_DEFAULT, PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION,
-        PastError, ProjectionOptions, ProjectionStatus, Projections, Ready, Report, RequiredBy,
-        Retention, Reversal, RotationLeg, RotationRow, Since, Snapshot, Stepped, TimeZones,
-        TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
-        check_continuity, check_ground_time, delete_projections, key_lock_aggregate, packed,
-        part_of, past_directory, recompute, verify, verify_rows,
+        PastError, Period, ProjectionOptions, ProjectionStatus, Projections, Ready, Report,
+        RequiredBy, Retention, Reversal, RotationLeg, RotationRow, Since, Snapshot, Stepped,
+        TimeZones, TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
+        check_continuity, check_ground_time, child_part, delete_projections, key_lock_aggregate,
+        packed, part_of, past_directory, recompute, recompute_with, verify, verify_rows,
     };
 }

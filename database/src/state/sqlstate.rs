@@ -1,9 +1,12 @@
 //! Converts write failures and domain refusals into client errors with SQLSTATE, message, detail and hint.
 //! `docs/reference/errors.md` documents them.
 
-use rotabase_engine::schedule::{AggregateId, Leg, Refusal, Registration, RotationId, Schedule};
+use rotabase_engine::schedule::{
+    AggregateId, ChildKey, Leg, Refusal, Registration, RotationId, Schedule,
+};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::Settings;
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::net::{Claim, Rollback};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
@@ -153,6 +156,7 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
         ),
         Refusal::LegMissing(_)
         | Refusal::LegChanged(_)
+        | Refusal::ChildMissing(..)
         | Refusal::RotationHasLegs(_)
         | Refusal::FilingChanged(_) => conflict().with_detail(sentence(&refusal.to_string())),
         Refusal::DesignatorChanged(_) => {
@@ -167,20 +171,33 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
             "Column \"rotation_id\" shows only one of them, so assigning it would be ambiguous.",
         )
         .with_hint("Change the airplane's assignments in airplane_rotations instead."),
+        Refusal::ChildExists(owner, key) => {
+            let target = Target::of_child(*key);
+            let (table, columns) = (target.table(), target.columns()[..2].join(", "));
+            let value = match key {
+                ChildKey::Period(id) => id.to_string(),
+                ChildKey::Rule(aircraft_type) => aircraft_type.to_string(),
+            };
+            let error = SqlError::new(SqlState::UNIQUE_VIOLATION, refusal.to_string())
+                .with_detail(format!("Key ({columns})=({owner}, {value}) already exists."));
+            with_names(error, table, &format!("{table}_pkey"))
+        }
         Refusal::WrongAggregate(_) => SqlError::internal(refusal.to_string()),
     }
 }
 
-/// Like [`refused`], but reports a missing rotation or airplane as a foreign key violation of `table`.
+/// Like [`refused`], but reports a missing rotation, airplane or airport as a foreign key violation of `table`.
 pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
     let (id, column) = match (refusal, table) {
         (
             Refusal::Missing(id @ AggregateId::Rotation(_)),
             "legs" | "airplanes" | "airplane_rotations",
         ) => (id, "rotation_id"),
-        (Refusal::Missing(id @ AggregateId::Airplane(_)), "airplane_rotations") => {
-            (id, "registration")
-        }
+        (
+            Refusal::Missing(id @ AggregateId::Airplane(_)),
+            "airplane_rotations" | "maintenance_periods",
+        ) => (id, "registration"),
+        (Refusal::Missing(id @ AggregateId::Airport(_)), "ground_time_rules") => (id, "airport"),
         _ => return refused(refusal),
     };
     let (referred, _) = key_of(id);

@@ -46,6 +46,7 @@ pub(crate) fn table_of_last(requests: &[Request<Schedule>]) -> &'static str {
         Command::RegisterAirport(_) => Some(Target::Airports),
         Command::RegisterAirplane { .. } => Some(Target::Airplanes),
         Command::AddRotation(_) => Some(Target::AirplaneRotations),
+        Command::AddChild(row) => Some(Target::of_child(row.key())),
         Command::CreateRotation(_) => Some(Target::Rotations),
         Command::AddLeg(_) | Command::ScheduleOpenLeg(_) => Some(Target::Legs),
         _ => None,

@@ -10,7 +10,8 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlState};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{Decided, Outcome, Request};
+use rotabase_queries::tables::Target;
+use rotabase_raft::{Decided, Feature, Outcome, Request};
 
 use super::open_write::{self, Attempt, AttemptResult};
 use crate::state::blocking::blocking;
@@ -114,6 +115,10 @@ impl Pipeline {
 /// legs must see.
 fn admit(access: &mut Access, requests: &[Request<Schedule>]) -> Result<bool> {
     let commands = || requests.iter().filter_map(|request| request.command.as_ref());
+    if let Some(key) = commands().find_map(Command::child_key) {
+        access
+            .require(Feature::Routing, &format!("writing to {}", Target::of_child(key).table()))?;
+    }
     if !commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
         return Ok(commands().any(|it| matches!(it, Command::RemoveAirport)));
     }

@@ -38,7 +38,7 @@ mod wal;
 mod walk;
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -190,8 +190,10 @@ pub struct Db {
     pub(crate) backend: Backend,
     /// The durable lengths of the write-ahead log files, as last recorded.
     pub(crate) noted: Mutex<DurableLengths>,
-    /// Whether the log has ever contained an idempotency key.
-    has_keys: AtomicBool,
+    /// The format version of the `DURABLE` file, which depends on the log's entries.
+    format: AtomicU8,
+    /// The format version that the `DURABLE` file is known to have.
+    recorded_format: AtomicU8,
     torn_tail: Option<TornTail>,
     reserve: Option<Arc<DiskReserve>>,
     /// The size of the rows that the caller buffers for a later ingestion, in bytes.
@@ -279,9 +281,10 @@ impl Db {
         if let Some(file) = corrupt.iter().find(|file| !stored.contains(&file.family)) {
             opened.corruption = format!("corrupt file {}", path.join(&file.name).display()).into();
         }
-        let reserve = options.reserve.clone();
+        let (reserve, format) = (options.reserve.clone(), wal::format(path)?);
         let opened = Arc::new(Self {
-            has_keys: AtomicBool::new(wal::has_keys(path)?),
+            format: AtomicU8::new(format),
+            recorded_format: AtomicU8::new(format),
             torn_tail,
             reserve,
             corrupt,
@@ -301,7 +304,8 @@ impl Db {
             tuned,
             backend,
             noted: Mutex::default(),
-            has_keys: AtomicBool::new(false),
+            format: AtomicU8::new(0),
+            recorded_format: AtomicU8::new(0),
             torn_tail: None,
             corruption: OnceLock::new(),
             recording: Mutex::default(),
@@ -457,6 +461,7 @@ impl Db {
         }
         match (&self.backend, batch.changes) {
             (Backend::Directory(raw), BatchBackend::Directory(changes)) => {
+                self.record_raised_format()?;
                 perf_counters::disable();
                 let mut options = WriteOptions::default();
                 options.disable_wal(durability == Durability::NoWal);

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use crate::db::{Backend, Db, StoreError};
-use crate::entry::has_idempotency_key;
+use crate::entry::{has_event_type_from, has_idempotency_key};
 use crate::record;
 
 /// The name of the file that records the durable WAL lengths.
@@ -35,6 +35,12 @@ const NOTE_FORMAT: u8 = 1;
 /// The format version once the log contains an idempotency key, which older releases would report as corruption. The file's
 /// layout is the same.
 const KEYED_NOTE_FORMAT: u8 = 2;
+
+/// The format version once the log contains an event type from [`ROUTING_EVENT_TYPES`]. The layout is again the same.
+const ROUTING_NOTE_FORMAT: u8 = 3;
+
+/// The first type number of the events of maintenance periods and ground time rules.
+const ROUTING_EVENT_TYPES: u16 = 96;
 
 /// The block size of RocksDB's WAL format. A record fragment never crosses a block boundary.
 const BLOCK_BYTES: usize = 32 << 10;
@@ -76,21 +82,33 @@ pub(crate) struct DurableLengths {
     /// Whether all WAL records had also been flushed to table files, as after a clean shutdown. Recovery can then skip
     /// reading the WAL.
     is_flushed: bool,
-    /// Whether the log has ever contained an idempotency key.
-    has_keys: bool,
+    /// The format version that the log's entries need. Zero stands for [`NOTE_FORMAT`].
+    format: u8,
 }
 
-/// Returns whether the directory's `DURABLE` file records that the log contains idempotency keys.
-pub(crate) fn has_keys(directory: &Path) -> Result<bool, StoreError> {
-    Ok(DurableLengths::read(directory)?.is_some_and(|note| note.has_keys))
+/// Returns the format version in the directory's `DURABLE` file.
+pub(crate) fn format(directory: &Path) -> Result<u8, StoreError> {
+    Ok(DurableLengths::read(directory)?.map_or(0, |note| note.format))
 }
 
 impl Db {
-    /// Raises the format of the next `DURABLE` file if an encoded log entry is the first with an idempotency key.
+    /// Raises the format of the next `DURABLE` file if an encoded log entry needs a higher one.
     pub(crate) fn note_entry_format(&self, entry: &[u8]) {
-        if !self.has_keys.load(Ordering::Relaxed) && has_idempotency_key(entry) {
-            self.has_keys.store(true, Ordering::Relaxed);
+        let format = self.format.load(Ordering::Relaxed);
+        if format < ROUTING_NOTE_FORMAT && has_event_type_from(entry, ROUTING_EVENT_TYPES) {
+            self.format.fetch_max(ROUTING_NOTE_FORMAT, Ordering::Relaxed);
+        } else if format < KEYED_NOTE_FORMAT && has_idempotency_key(entry) {
+            self.format.fetch_max(KEYED_NOTE_FORMAT, Ordering::Relaxed);
         }
+    }
+
+    /// Records a raised format before the entry that needs it is written. A crash must not leave that entry in a
+    /// directory that older versions open.
+    pub(super) fn record_raised_format(&self) -> Result<(), StoreError> {
+        if self.format.load(Ordering::Relaxed) > self.recorded_format.load(Ordering::Acquire) {
+            self.record_durable_lengths(false)?;
+        }
+        Ok(())
     }
 
     /// Syncs the WAL and records the lengths of its files in the `DURABLE` file, unless that file is up to date.
@@ -100,17 +118,16 @@ impl Db {
         let mut noted = self.noted.lock();
         // Measure before the sync, which may not cover concurrent writes.
         let lengths = lengths(raw.path())?;
-        let has_keys = self.has_keys.load(Ordering::Relaxed);
-        let note = DurableLengths { lengths, is_flushed, has_keys };
-        if noted.lengths == note.lengths
-            && noted.is_flushed >= is_flushed
-            && noted.has_keys == has_keys
+        let format = self.format.load(Ordering::Relaxed);
+        let note = DurableLengths { lengths, is_flushed, format };
+        if noted.lengths == note.lengths && noted.is_flushed >= is_flushed && noted.format == format
         {
             return Ok(());
         }
         raw.flush_wal(true)?;
         note.write(raw.path())?;
         *noted = note;
+        self.recorded_format.store(format, Ordering::Release);
         Ok(())
     }
 }
@@ -186,9 +203,9 @@ impl DurableLengths {
             Ok(bytes) => Self::decode(&bytes).map(Some).ok_or_else(|| {
                 let path = path.display();
                 match record::unseal(NOTE_FILE.as_bytes(), &bytes) {
-                    Some([format, ..]) if *format > KEYED_NOTE_FORMAT => StoreError::Incompatible(format!(
+                    Some([format, ..]) if *format > ROUTING_NOTE_FORMAT => StoreError::Incompatible(format!(
                         "the database was written by another version of Rotabase and must be opened with that \
-                         version: \"{path}\" has format {format}, and this version reads formats up to {KEYED_NOTE_FORMAT}"
+                         version: \"{path}\" has format {format}, and this version reads formats up to {ROUTING_NOTE_FORMAT}"
                     )),
                     _ => StoreError::Corrupted(format!(
                         "could not read \"{path}\", which records the length of the write-ahead log"
@@ -213,8 +230,7 @@ impl DurableLengths {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let format = if self.has_keys { KEYED_NOTE_FORMAT } else { NOTE_FORMAT };
-        let mut bytes = vec![format, u8::from(self.is_flushed)];
+        let mut bytes = vec![self.format.max(NOTE_FORMAT), u8::from(self.is_flushed)];
         for (number, length) in &self.lengths {
             bytes.extend(number.to_be_bytes());
             bytes.extend(length.to_be_bytes());
@@ -225,7 +241,7 @@ impl DurableLengths {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let content = record::unseal(NOTE_FILE.as_bytes(), bytes)?;
-        let [format @ (NOTE_FORMAT | KEYED_NOTE_FORMAT), is_flushed, pairs @ ..] = content else {
+        let [format @ NOTE_FORMAT..=ROUTING_NOTE_FORMAT, is_flushed, pairs @ ..] = content else {
             return None;
         };
         let (pairs, []) = pairs.as_chunks::<16>() else { return None };
@@ -234,7 +250,7 @@ impl DurableLengths {
         Some(Self {
             lengths: lengths.collect::<Option<_>>()?,
             is_flushed: *is_flushed == 1,
-            has_keys: *format == KEYED_NOTE_FORMAT,
+            format: *format,
         })
     }
 }

@@ -293,6 +293,35 @@ pub(crate) fn has_idempotency_key(entry: &[u8]) -> bool {
     scan().unwrap_or(false)
 }
 
+/// Returns whether an encoded entry has an event whose type number is `first` or higher. It neither verifies nor
+/// allocates.
+pub(crate) fn has_event_type_from(entry: &[u8], first: u16) -> bool {
+    let scan = || -> Result<bool, DecodeError> {
+        let mut header = Reader::new(WHAT, entry);
+        // The header ends with the lengths of the metadata table and of the event records, which end the entry.
+        header.take(HEADER_BYTES - size_of::<u32>())?;
+        let start = entry.len().saturating_sub(fixed(&mut header)?);
+        let mut reader = Reader::new(WHAT, &entry[start..]);
+        while reader.remaining() > 0 {
+            reader.take(CHECKSUM_BYTES)?;
+            // Skip the aggregate and the version.
+            if reader.unsigned()? == 0 {
+                reader.bytes()?;
+            }
+            reader.unsigned()?;
+            if reader.unsigned()? >= u64::from(first) {
+                return Ok(true);
+            }
+            // Skip the schema version, the metadata and the payload.
+            reader.unsigned()?;
+            reader.unsigned()?;
+            reader.bytes()?;
+        }
+        Ok(false)
+    };
+    scan().unwrap_or(false)
+}
+
 fn read_undoes(reader: &mut Reader<'_>) -> Result<Box<[Uuid]>, DecodeError> {
     let count: u16 = reader.unsigned_as()?;
     (0..count).map(|_| reader.array().map(Uuid::from_bytes)).collect()

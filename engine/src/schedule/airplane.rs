@@ -1,9 +1,9 @@
-//! The airplane aggregate: an airplane's type, minimum ground time and assigned rotations.
+//! The airplane aggregate: an airplane's type, minimum ground time, assigned rotations and maintenance periods.
 
 use smallvec::SmallVec;
 
 use super::domain::{Decision, revised};
-use super::{AggregateId, AircraftType, Event, MinimumGroundTime, Refusal, RotationId};
+use super::{AggregateId, AircraftType, Children, Event, MinimumGroundTime, Refusal, RotationId};
 
 /// The state of an airplane aggregate, which is empty unless the airplane is registered.
 ///
@@ -17,6 +17,7 @@ use super::{AggregateId, AircraftType, Event, MinimumGroundTime, Refusal, Rotati
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Airplane {
     registered: Option<RegisteredAirplane>,
+    pub(super) periods: Children,
 }
 
 /// The rotations of an airplane, by id. Most airplanes have one, or a few.
@@ -40,6 +41,11 @@ impl Airplane {
     /// Returns the airplane's attributes, or `None` if it is not registered.
     pub fn registered(&self) -> Option<&RegisteredAirplane> {
         self.registered.as_ref()
+    }
+
+    /// Returns the maintenance periods.
+    pub fn periods(&self) -> &Children {
+        &self.periods
     }
 
     fn existing(&self, id: AggregateId) -> Result<&RegisteredAirplane, Refusal> {
@@ -99,6 +105,7 @@ impl Airplane {
     pub(super) fn remove(&self, id: AggregateId) -> Result<Decision, Refusal> {
         let current = self.existing(id)?;
         let mut events: Decision = unassigned(current.rotations.iter());
+        events.extend(self.periods.remove_all());
         events.push(Event::AirplaneRemoved);
         Ok(events)
     }
@@ -220,6 +227,6 @@ impl Airplane {
 
     /// Creates the state from a decoded snapshot.
     pub(super) fn restored(registered: Option<RegisteredAirplane>) -> Self {
-        Self { registered }
+        Self { registered, periods: Children::default() }
     }
 }

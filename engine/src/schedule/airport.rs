@@ -1,7 +1,7 @@
-//! The airport aggregate: an airport's minimum ground time and time zone.
+//! The airport aggregate: an airport's minimum ground time, time zone and ground time rules.
 
 use super::domain::{Decision, revised};
-use super::{AggregateId, Event, MinimumGroundTime, Refusal, TimeZoneName};
+use super::{AggregateId, Children, Event, MinimumGroundTime, Refusal, TimeZoneName};
 
 /// The state of an airport aggregate, which is empty unless the airport is registered.
 ///
@@ -21,6 +21,7 @@ pub struct Airport {
     minimum_ground_time: Option<MinimumGroundTime>, // None: not registered.
     time_zone: Option<TimeZoneName>,
     revision: i64,
+    pub(super) rules: Children,
 }
 
 /// Accessors and command handlers.
@@ -38,6 +39,11 @@ impl Airport {
     /// Returns the change counter for optimistic locking. It starts at 1 unless the INSERT specifies a value.
     pub fn revision(&self) -> i64 {
         self.revision
+    }
+
+    /// Returns the ground time rules.
+    pub fn rules(&self) -> &Children {
+        &self.rules
     }
 
     pub(super) fn revise(&self, id: AggregateId, revision: i64) -> Result<Decision, Refusal> {
@@ -85,10 +91,10 @@ impl Airport {
     }
 
     pub(super) fn remove(&self, id: AggregateId) -> Result<Decision, Refusal> {
-        match self.minimum_ground_time {
-            None => Err(Refusal::Missing(id)),
-            Some(_) => Ok(Decision::from_buf([Event::AirportRemoved])),
-        }
+        self.minimum_ground_time.ok_or(Refusal::Missing(id))?;
+        let mut events = self.rules.remove_all();
+        events.push(Event::AirportRemoved);
+        Ok(events)
     }
 }
 
@@ -97,7 +103,7 @@ impl Airport {
     pub(super) fn registered(&mut self, minimum_ground_time: MinimumGroundTime) {
         assert!(self.minimum_ground_time.is_none(), "an airport is registered once");
         *self =
-            Self { minimum_ground_time: Some(minimum_ground_time), time_zone: None, revision: 1 };
+            Self { minimum_ground_time: Some(minimum_ground_time), revision: 1, ..Self::default() };
     }
 
     pub(super) fn changed(&mut self, minimum_ground_time: MinimumGroundTime) {

@@ -1,5 +1,6 @@
 //! Commands: requests to change one aggregate. An aggregate may refuse a command. Commands are not stored.
 
+use super::child::{ChildKey, ChildRow};
 use super::filing::Filing;
 use super::leg::Leg;
 use super::value::{AircraftType, LegId, MinimumGroundTime, RotationId, TimeZoneName};
@@ -13,7 +14,7 @@ pub enum Command {
     ChangeAirportMinimumGroundTime(MinimumGroundTime),
     /// Sets or clears an airport's time zone.
     SetAirportTimeZone(Option<TimeZoneName>),
-    /// Removes an airport.
+    /// Removes an airport and its ground time rules.
     RemoveAirport,
 
     /// Registers an airplane.
@@ -33,7 +34,7 @@ pub enum Command {
         /// assigned keeps all of the airplane's rotations.
         rotation: Option<Option<RotationId>>,
     },
-    /// Unassigns an airplane's rotations and removes the airplane.
+    /// Unassigns an airplane's rotations and removes the airplane and its maintenance periods.
     RemoveAirplane,
     /// Assigns a rotation to an airplane in place of its current one. Refused if it would have to replace one of
     /// several.
@@ -99,4 +100,22 @@ pub enum Command {
 
     /// Records the idempotency key of a write that has no other event.
     RecordKey,
+
+    /// Adds a maintenance period to an airplane, or a ground time rule to an airport.
+    AddChild(Box<ChildRow>),
+    /// Replaces such a row, and increments its revision.
+    ChangeChild(Box<ChildRow>),
+    /// Removes such a row.
+    RemoveChild(ChildKey),
+}
+
+impl Command {
+    /// Returns the key of the maintenance period or ground time rule that the command concerns, if any.
+    pub fn child_key(&self) -> Option<ChildKey> {
+        match self {
+            Self::AddChild(row) | Self::ChangeChild(row) => Some(row.key()),
+            Self::RemoveChild(key) => Some(*key),
+            _ => None,
+        }
+    }
 }

@@ -8,7 +8,7 @@ use super::codec;
 use super::flight::Flight;
 use super::leg::Leg;
 use super::rotation::Rotation;
-use super::{AggregateId, Command, Event, LegId, Refusal, RotationId, UtcTime};
+use super::{AggregateId, ChildKey, Children, Command, Event, LegId, Refusal, RotationId, UtcTime};
 use crate::domain::{DecodeError, Domain, EventKind, Events};
 
 /// The events of one command.
@@ -56,6 +56,25 @@ impl AggregateState {
     aggregate!(airplane, airplane_mut, Airplane);
     aggregate!(rotation, rotation_mut, Rotation);
     aggregate!(flight, flight_mut, Flight);
+
+    /// Returns the child rows among which `key` belongs. Refuses if their owner does not exist.
+    fn children(&self, id: AggregateId, key: ChildKey) -> Result<&Children, Refusal> {
+        match self {
+            _ if !key.belongs_to(id) => Err(Refusal::WrongAggregate(id)),
+            Self::Airport(it) if it.minimum_ground_time().is_some() => Ok(&it.rules),
+            Self::Airplane(it) if it.registered().is_some() => Ok(&it.periods),
+            _ => Err(Refusal::Missing(id)),
+        }
+    }
+
+    fn revise(&self, id: AggregateId, revision: i64) -> Result<Decision, Refusal> {
+        match self {
+            Self::Airport(airport) => airport.revise(id, revision),
+            Self::Airplane(airplane) => airplane.revise(id, revision),
+            Self::Rotation(rotation) => rotation.revise(id, revision),
+            Self::Flight(_) | Self::IdempotencyKey => Err(Refusal::WrongAggregate(id)),
+        }
+    }
 }
 
 /// Returns the events that set the revision to `revision`: none if it already has that value.
@@ -122,14 +141,7 @@ impl Domain for Schedule {
             Command::CreateRotation(name) => state.rotation(id)?.create(id, name.as_deref()),
             Command::RenameRotation(name) => state.rotation(id)?.rename(id, name.as_deref()),
             Command::RemoveRotation => state.rotation(id)?.remove(id),
-            Command::Revise(revision) => match state {
-                AggregateState::Airport(airport) => airport.revise(id, *revision),
-                AggregateState::Airplane(airplane) => airplane.revise(id, *revision),
-                AggregateState::Rotation(rotation) => rotation.revise(id, *revision),
-                AggregateState::Flight(_) | AggregateState::IdempotencyKey => {
-                    Err(Refusal::WrongAggregate(id))
-                }
-            },
+            Command::Revise(revision) => state.revise(id, *revision),
             Command::RequireRotation => state.rotation(id)?.require(id),
             Command::AddLeg(leg) => state.rotation(id)?.add_leg(id, leg),
             Command::RescheduleLeg { leg, expected } => {
@@ -151,6 +163,10 @@ impl Domain for Schedule {
                 state.flight(id)?.file(id, filing, *replaced)
             }
             Command::RecordKey => record_key(id),
+
+            Command::AddChild(row) => state.children(id, row.key())?.add(id, row),
+            Command::ChangeChild(row) => state.children(id, row.key())?.change(id, row),
+            Command::RemoveChild(key) => state.children(id, *key)?.remove(id, *key),
         }
     }
 
@@ -228,6 +244,13 @@ impl Domain for Schedule {
             Event::OpenLegCancelled { id } => state.flight_mut().cancelled(*id),
             Event::FlightFiled(filing) => state.flight_mut().filed(filing.clone()),
             Event::KeyRecorded => {}
+
+            Event::MaintenancePeriodAdded(_)
+            | Event::MaintenancePeriodChanged(_)
+            | Event::MaintenancePeriodRemoved { .. } => state.airplane_mut().periods.apply(event),
+            Event::GroundTimeRuleAdded(_)
+            | Event::GroundTimeRuleChanged(_)
+            | Event::GroundTimeRuleRemoved { .. } => state.airport_mut().rules.apply(event),
         }
     }
 
@@ -278,11 +301,13 @@ impl Domain for Schedule {
             (size_of::<(UtcTime, Leg)>() + size_of::<(LegId, UtcTime)>()) * 11 / 6;
         const FLIGHT_LEG_BYTES: usize = size_of::<Leg>() * 11 / 6;
         let owned = match state {
-            AggregateState::Airport(_) | AggregateState::IdempotencyKey => 0,
-            AggregateState::Airplane(airplane) => airplane
-                .registered()
-                .filter(|it| it.rotations.spilled())
-                .map_or(0, |it| it.rotations.capacity() * size_of::<RotationId>()),
+            AggregateState::IdempotencyKey => 0,
+            AggregateState::Airport(airport) => airport.rules.bytes(),
+            AggregateState::Airplane(airplane) => {
+                let spilled = airplane.registered().filter(|it| it.rotations.spilled());
+                spilled.map_or(0, |it| it.rotations.capacity() * size_of::<RotationId>())
+                    + airplane.periods.bytes()
+            }
             AggregateState::Rotation(rotation) => {
                 rotation.name().map_or(0, str::len) + rotation.leg_count() * ROTATION_LEG_BYTES
             }

@@ -1,9 +1,10 @@
 //! Events: immutable, self-contained facts about one aggregate. Changing an event's fields requires a new schema
 //! version and an upcaster.
 
+use super::child::{ChildKey, ChildRow, GroundTimeRule, MaintenancePeriod};
 use super::filing::Filing;
 use super::leg::Leg;
-use super::value::{AircraftType, LegId, MinimumGroundTime, RotationId, TimeZoneName};
+use super::value::{AircraftType, LegId, MinimumGroundTime, PeriodId, RotationId, TimeZoneName};
 
 /// An event of one schedule aggregate, in its latest schema version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,9 +101,50 @@ pub enum Event {
 
     /// A write with an idempotency key changed nothing. The key itself is in the event's metadata.
     KeyRecorded,
+
+    /// A maintenance period was added to an airplane.
+    MaintenancePeriodAdded(Box<MaintenancePeriod>),
+    /// A maintenance period changed. Holds the complete new period.
+    MaintenancePeriodChanged(Box<MaintenancePeriod>),
+    /// A maintenance period was removed.
+    MaintenancePeriodRemoved {
+        /// The id of the period.
+        id: PeriodId,
+    },
+    /// A ground time rule was added to an airport.
+    GroundTimeRuleAdded(Box<GroundTimeRule>),
+    /// A ground time rule changed. Holds the complete new rule.
+    GroundTimeRuleChanged(Box<GroundTimeRule>),
+    /// A ground time rule was removed.
+    GroundTimeRuleRemoved {
+        /// The aircraft type of the rule.
+        aircraft_type: AircraftType,
+    },
 }
 
 impl Event {
+    /// Returns the new value of a maintenance period or ground time rule, if the event holds one.
+    pub fn child(&self) -> Option<ChildRow> {
+        match self {
+            Self::MaintenancePeriodAdded(period) | Self::MaintenancePeriodChanged(period) => {
+                Some(ChildRow::Period((**period).clone()))
+            }
+            Self::GroundTimeRuleAdded(rule) | Self::GroundTimeRuleChanged(rule) => {
+                Some(ChildRow::Rule(**rule))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the key of the affected maintenance period or ground time rule, if any.
+    pub fn child_key(&self) -> Option<ChildKey> {
+        match self {
+            Self::MaintenancePeriodRemoved { id } => Some(ChildKey::Period(*id)),
+            Self::GroundTimeRuleRemoved { aircraft_type } => Some(ChildKey::Rule(*aircraft_type)),
+            event => event.child().map(|row| row.key()),
+        }
+    }
+
     /// Returns the new value of the leg, if the event holds a complete leg.
     pub fn leg(&self) -> Option<&Leg> {
         match self {

@@ -46,6 +46,23 @@ pub fn payload_json(event: &Event, out: &mut String) {
             let legs: Vec<String> = legs.iter().map(filed_legs).collect();
             object.fields.push(("legs", format!("[{}]", legs.join(", "))));
         }
+        Event::MaintenancePeriodAdded(period) | Event::MaintenancePeriodChanged(period) => {
+            object.text("id", &period.id);
+            object.optional("airport", period.airport);
+            object.text("starts_at", &period.time.departure());
+            object.text("ends_at", &period.time.arrival());
+            object.optional("description", period.description.as_ref());
+            object.number("revision", period.revision);
+        }
+        Event::MaintenancePeriodRemoved { id } => object.text("id", id),
+        Event::GroundTimeRuleAdded(rule) | Event::GroundTimeRuleChanged(rule) => {
+            object.text("aircraft_type", &rule.aircraft_type);
+            object.text("minimum_ground_time", &rule.minimum_ground_time);
+            object.number("revision", rule.revision);
+        }
+        Event::GroundTimeRuleRemoved { aircraft_type } => {
+            object.text("aircraft_type", aircraft_type);
+        }
     }
     object.write(out);
 }

@@ -9,6 +9,7 @@
 mod airplane;
 mod airport;
 mod calendar;
+mod child;
 mod codec;
 mod command;
 mod domain;
@@ -25,6 +26,7 @@ mod value;
 pub use airplane::{Airplane, RegisteredAirplane};
 pub use airport::Airport;
 pub use calendar::DAY_MINUTES;
+pub use child::{ChildKey, ChildRow, Children, GroundTimeRule, MaintenancePeriod};
 pub use codec::event::{EVENT_TYPES, EventType, event_name, leg_of_event};
 pub use command::Command;
 pub use domain::{AggregateState, Schedule};
@@ -38,8 +40,8 @@ pub use refusal::Refusal;
 pub use rotation::Rotation;
 pub use value::{
     AircraftType, AirportCode, BlockTime, Carrier, DayOfOrigin, FlightNumber, LegId,
-    MinimumGroundTime, Registration, RotationId, ServiceType, Suffix, TimeZoneName, UtcTime,
-    ValueError,
+    MinimumGroundTime, PeriodId, Registration, RotationId, ServiceType, Suffix, TimeZoneName,
+    UtcTime, ValueError,
 };
 
 use std::fmt;

@@ -1,6 +1,7 @@
 //! Refusals: the domain rules that can reject a command. A refusal is returned to the caller and is not stored.
 
 use super::AggregateId;
+use super::child::ChildKey;
 use super::leg::Leg;
 use super::value::LegId;
 
@@ -45,4 +46,10 @@ pub enum Refusal {
     /// The command is for another type of aggregate.
     #[error("{} {} does not accept this command", .0.type_name(), .0)]
     WrongAggregate(AggregateId),
+    /// The airplane or airport has a child row with this key already.
+    #[error("{1} of {0} already exists")]
+    ChildExists(AggregateId, ChildKey),
+    /// The child row is gone, because another command removed it after it was read.
+    #[error("{1} of {0} no longer exists")]
+    ChildMissing(AggregateId, ChildKey),
 }

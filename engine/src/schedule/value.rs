@@ -413,3 +413,7 @@ uuid_id!(
     /// ```
     RotationId
 );
+uuid_id!(
+    /// The id of a maintenance period.
+    PeriodId
+);

@@ -3,9 +3,10 @@
 use proptest::option;
 use proptest::prelude::*;
 use rotabase_engine::schedule::{
-    AggregateId, AircraftType, AirportCode, BlockTime, Carrier, Command, DayOfOrigin, Event,
-    FiledLegs, Filing, FlightDesignator, FlightId, FlightNumber, Leg, LegId, MinimumGroundTime,
-    Registration, RotationId, ServiceType, Suffix, TimeZoneName, UtcTime,
+    AggregateId, AircraftType, AirportCode, BlockTime, Carrier, ChildRow, Command, DayOfOrigin,
+    Event, FiledLegs, Filing, FlightDesignator, FlightId, FlightNumber, GroundTimeRule, Leg, LegId,
+    MaintenancePeriod, MinimumGroundTime, PeriodId, Registration, RotationId, ServiceType, Suffix,
+    TimeZoneName, UtcTime,
 };
 use uuid::Uuid;
 
@@ -136,6 +137,31 @@ pub(crate) fn event() -> impl Strategy<Value = Event> {
         leg().prop_map(Event::OpenLegRescheduled),
         leg_id().prop_map(|id| Event::OpenLegCancelled { id }),
         filing().prop_map(Event::FlightFiled),
+        child().prop_map(ChildRow::added),
+        uuid().prop_map(|id| Event::MaintenancePeriodRemoved { id: PeriodId(id) }),
+    ]
+}
+
+/// Generates a maintenance period or a ground time rule, with one of two keys each.
+fn child() -> impl Strategy<Value = ChildRow> {
+    let period = (0..2_u128, leg(), any::<bool>(), option::of(".{0,9}"), 0..3_i64);
+    let period = period.prop_map(|(id, leg, has_airport, description, revision)| {
+        let (id, airport) =
+            (PeriodId(Uuid::from_u128(id)), has_airport.then_some(leg.arrival_airport));
+        ChildRow::Period(MaintenancePeriod { id, airport, time: leg.block, description, revision })
+    });
+    let rule =
+        ("320|77W", ground_time(), 0..3_i64).prop_map(|(code, minimum_ground_time, revision)| {
+            GroundTimeRule { aircraft_type: code.parse().unwrap(), minimum_ground_time, revision }
+        });
+    prop_oneof![period, rule.prop_map(ChildRow::Rule)]
+}
+
+fn child_command() -> impl Strategy<Value = Command> {
+    prop_oneof![
+        3 => child().prop_map(|row| Command::AddChild(Box::new(row))),
+        2 => child().prop_map(|row| Command::ChangeChild(Box::new(row))),
+        1 => child().prop_map(|row| Command::RemoveChild(row.key())),
     ]
 }
 
@@ -216,6 +242,7 @@ pub(crate) fn command() -> impl Strategy<Value = (AggregateId, Command)> {
             }),
         (0..3_i64).prop_map(Command::Revise),
         Just(Command::RemoveAirplane),
+        child_command(),
         rotation().prop_map(Command::AssignRotation),
         rotation().prop_map(Command::AddRotation),
         option::of(rotation()).prop_map(Command::UnassignRotation),
@@ -225,6 +252,7 @@ pub(crate) fn command() -> impl Strategy<Value = (AggregateId, Command)> {
         ground().prop_map(Command::ChangeAirportMinimumGroundTime),
         time_zone().prop_map(Command::SetAirportTimeZone),
         Just(Command::RemoveAirport),
+        child_command(),
         (0..3_i64).prop_map(Command::Revise),
     ];
     let of_flight = prop_oneof![

@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use rotabase_engine::domain::{Domain, EventKind};
 use rotabase_engine::schedule::{
     BlockTime, DayOfOrigin, EVENT_TYPES, Event, EventType, FiledLegs, Filing, FlightDesignator,
-    FlightId, FlightNumber, Leg, LegId, MinimumGroundTime, RotationId, Schedule, UtcTime,
-    leg_of_event, payload_json,
+    FlightId, FlightNumber, GroundTimeRule, Leg, LegId, MaintenancePeriod, MinimumGroundTime,
+    PeriodId, RotationId, Schedule, UtcTime, leg_of_event, payload_json,
 };
 use uuid::Uuid;
 
@@ -48,6 +48,15 @@ fn newest(event_type: &EventType) -> Event {
     let minimum_ground_time = MinimumGroundTime::new(0, 1, 2_700_000_000).unwrap();
     let rotation = RotationId(Uuid::from_u128(0xfedc_ba98_7654_3210_fedc_ba98_7654_3210));
     let aircraft_type = Some("32N".parse().unwrap());
+    let period = MaintenancePeriod {
+        id: PeriodId(rotation.0),
+        airport: "FRA".parse().ok(),
+        time: leg().block,
+        description: Some("A check".to_owned()),
+        revision: 2,
+    };
+    let rule =
+        GroundTimeRule { aircraft_type: "32N".parse().unwrap(), minimum_ground_time, revision: 3 };
     match event_type.name {
         "AirportRegistered" => Event::AirportRegistered { minimum_ground_time },
         "AirportMinimumGroundTimeChanged" => {
@@ -83,6 +92,17 @@ fn newest(event_type: &EventType) -> Event {
                 attributes: [1, 0xff].into(),
                 days,
             }]))
+        }
+        "MaintenancePeriodAdded" => Event::MaintenancePeriodAdded(Box::new(period)),
+        "MaintenancePeriodChanged" => {
+            let period = MaintenancePeriod { airport: None, description: None, ..period };
+            Event::MaintenancePeriodChanged(Box::new(period))
+        }
+        "MaintenancePeriodRemoved" => Event::MaintenancePeriodRemoved { id: period.id },
+        "GroundTimeRuleAdded" => Event::GroundTimeRuleAdded(Box::new(rule)),
+        "GroundTimeRuleChanged" => Event::GroundTimeRuleChanged(Box::new(rule)),
+        "GroundTimeRuleRemoved" => {
+            Event::GroundTimeRuleRemoved { aircraft_type: rule.aircraft_type }
         }
         unknown => panic!("{unknown} has no golden event: add one"),
     }

@@ -2,7 +2,7 @@
 //!
 //! An airplane qualifies if it has the aircraft type of the rotation's legs, its minimum ground time allows every turn
 //! of the rotation, it is free for the whole rotation and the minimum ground times around it, and it connects at the
-//! right airports with its previous and next rotation.
+//! right airports with its previous and next rotation. It must also meet its maintenance periods.
 //!
 //! Rotations are processed in departure order. An airplane without an earlier rotation is the last choice. Otherwise
 //! the airplane with the largest minimum is chosen, which saves the faster ones for rotations with short turns, and
@@ -24,6 +24,7 @@ use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::ground::{GroundMinimums, all_rows};
+use super::maintenance::Maintenance;
 use super::open_rotations::{Equipment, OpenRotation, Span, open_rotations};
 
 /// The reason why a rotation remains unassigned.
@@ -38,6 +39,8 @@ pub enum LeftBecause {
     /// No free airplane of this type connects with the rotation's first and last airport. The code is that of the first
     /// airport.
     NoneThere(AircraftType, AirportCode),
+    /// Every airplane of this type that otherwise qualifies would miss a maintenance period.
+    Maintenance(AircraftType),
     /// A ground time within the rotation is below the minimum of the airplanes.
     ShortTurn {
         /// The aircraft type.
@@ -98,7 +101,8 @@ pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
         let minimum = row.minimum_ground_time.microseconds();
         fleet.entry(ty).or_default().push(Airplane::new(row.registration, minimum, flies));
     }
-    let mut assigned = match_up(open, &mut fleet);
+    let maintenance = Maintenance::read(snapshot, &open)?;
+    let mut assigned = match_up(open, &mut fleet, &maintenance);
     if !assigned.airplanes.is_empty() {
         // A rotation is assigned by a command to the airplane, so any airplane could take one of these rotations.
         assigned
@@ -184,14 +188,14 @@ impl Airplane {
     }
 }
 
-fn match_up(mut open: Vec<OpenRotation>, fleet: &mut Fleet) -> Assigned {
+fn match_up(mut open: Vec<OpenRotation>, fleet: &mut Fleet, maintenance: &Maintenance) -> Assigned {
     let count = open.len();
     open.retain(|rotation| rotation.equipment != Equipment::Surface);
     let mut assigned = Assigned { surface: count - open.len(), ..Assigned::default() };
     // The passes alternate in direction, so that one pass extends a sequence of rotations all the way.
     loop {
         let count = open.len();
-        open.retain(|rotation| !place(rotation, fleet, &mut assigned));
+        open.retain(|rotation| !place(rotation, fleet, maintenance, &mut assigned));
         if open.len() == count {
             break;
         }
@@ -206,10 +210,19 @@ fn match_up(mut open: Vec<OpenRotation>, fleet: &mut Fleet) -> Assigned {
 }
 
 /// Gives a rotation to the best airplane that qualifies. Returns whether there is one.
-fn place(rotation: &OpenRotation, fleet: &mut Fleet, assigned: &mut Assigned) -> bool {
+fn place(
+    rotation: &OpenRotation,
+    fleet: &mut Fleet,
+    maintenance: &Maintenance,
+    assigned: &mut Assigned,
+) -> bool {
     let (Equipment::Type(ty), span) = (rotation.equipment, rotation.span) else { return false };
     let airplanes = fleet.get_mut(&ty).into_iter().flatten().filter(|it| it.can_turn(rotation));
     let fits = airplanes.map(|it| (it.fit(&span), it)).filter(|(fit, _)| *fit < Fit::Elsewhere);
+    let fits = fits.filter(|(_, it)| {
+        let neighbours = <[_; 2]>::from(it.neighbours(&span)).map(|it| it.map(|it| it.rotation));
+        maintenance.allows(it.registration, neighbours, span.rotation)
+    });
     // The airplanes are ordered by registration, and the first of equal ones is chosen.
     let Some((_, airplane)) = fits.min_by_key(|(fit, _)| *fit) else { return false };
     let (before, after) = airplane.neighbours(&span);
@@ -228,6 +241,9 @@ fn explain(rotation: &OpenRotation, fleet: &Fleet) -> LeftBecause {
     let Some(best) = airplanes.iter().map(|it| it.fit(&rotation.span)).min() else {
         return LeftBecause::NoAirplane(ty);
     };
+    if airplanes.iter().any(|it| it.can_turn(rotation) && it.fit(&rotation.span) < Fit::Elsewhere) {
+        return LeftBecause::Maintenance(ty);
+    }
     let of_all = !airplanes.iter().any(|it| it.can_turn(rotation));
     match rotation.shortest_turn {
         Some((ground, airport)) if of_all || best < Fit::Elsewhere => {
@@ -268,7 +284,8 @@ mod tests {
         fleet: Vec<Airplane>,
     ) -> (Vec<(String, u128)>, Vec<String>) {
         let ty = "320".parse().unwrap();
-        let found = match_up(open, &mut FxHashMap::from_iter([(ty, fleet)]));
+        let found =
+            match_up(open, &mut FxHashMap::from_iter([(ty, fleet)]), &Maintenance::default());
         let airplanes = found.airplanes.iter().map(|(it, id)| (it.to_string(), id.0.as_u128()));
         let left = found.left.iter().map(|(name, why)| format!("{name} {why:?}"));
         (airplanes.collect(), left.collect())

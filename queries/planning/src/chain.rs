@@ -2,12 +2,15 @@
 //!
 //! A leg can follow another if it departs from that leg's arrival airport, has the same aircraft type, and departs at
 //! least the minimum ground time after that leg arrives. The legs of one flight are linked first, then the onward
-//! flights from SSIM files. The remaining legs are linked first in, first out at each airport. Because a ready airplane
-//! stays ready, this links as many of them as possible, and each link saves one rotation.
+//! flights from SSIM files. As many of the remaining legs as possible are linked at each airport ([`ready_queue`]), and
+//! each link saves one rotation.
+
+use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, FlightId, Leg, OnwardFlight};
 
 use super::proposals::{ChainInput, FiledLinks, Proposal, onward_proposals, through_proposals};
+use super::ready_queue::{self, Event};
 
 /// The reason why a leg is not followed by the next leg of its flight, or by its onward flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,14 +56,12 @@ pub struct ChainedLegs {
     pub onward: usize,
     /// The links that could not be kept.
     pub broken: Vec<BrokenLink>,
+    /// The turns to a return flight that are below the minimum ground time, and that cost an extra rotation.
+    pub short_turns: Vec<BrokenLink>,
 }
 
 /// The aircraft type and airport, which must both match for one leg to follow another.
 type TypeAndAirport = (Option<AircraftType>, AirportCode);
-
-/// An arrival or departure: its aircraft type and airport, its time, and the leg's index. The time of an arrival is its
-/// ready time, when the minimum ground time ends.
-type Event = (TypeAndAirport, i64, usize);
 
 /// Chains legs into rotations.
 pub fn chain_legs(input: &ChainInput<'_>) -> ChainedLegs {
@@ -71,9 +72,14 @@ pub fn chain_legs(input: &ChainInput<'_>) -> ChainedLegs {
     let onward = onward_proposals(input, &through);
     let through = links.link_proposed(input, through);
     let onward = links.link_proposed(input, onward);
-    let ready = |leg: &Leg| leg.block.arrival().0.saturating_add((input.minimum)(leg));
-    links.link_first_in_first_out(legs, &ready);
-    ChainedLegs { rotations: links.rotations(legs), through, onward, broken: links.broken }
+    let short_turns = links.link_remaining(legs, input.minimum);
+    ChainedLegs {
+        rotations: links.rotations(legs),
+        through,
+        onward,
+        broken: links.broken,
+        short_turns,
+    }
 }
 
 /// Chains legs into rotations. `minimum` returns an airport's minimum ground time in microseconds. `onward` returns the
@@ -150,29 +156,36 @@ impl Links {
         }
     }
 
-    /// Links the remaining legs: at each airport, a departure takes the arrival that was ready first.
-    fn link_first_in_first_out(&mut self, legs: &[Leg], ready: &dyn Fn(&Leg) -> i64) {
-        let (mut arrivals, mut departures): (Vec<Event>, Vec<Event>) = (Vec::new(), Vec::new());
+    /// Links the remaining legs at each airport, and returns the short turns that cost a rotation.
+    fn link_remaining(&mut self, legs: &[Leg], minimum: &dyn Fn(&Leg) -> i64) -> Vec<BrokenLink> {
+        let mut places: BTreeMap<TypeAndAirport, (Vec<Event>, Vec<Event>)> = BTreeMap::new();
         for (at, leg) in legs.iter().enumerate() {
             if self.next[at].is_none() {
-                arrivals.push(((leg.aircraft_type, leg.arrival_airport), ready(leg), at));
+                let (arrivals, _) =
+                    places.entry((leg.aircraft_type, leg.arrival_airport)).or_default();
+                arrivals.push((leg.block.arrival().0.saturating_add(minimum(leg)), at));
             }
             if !self.follows[at] {
                 let place = (leg.aircraft_type, leg.designator.departure_airport);
-                departures.push((place, leg.block.departure().0, at));
+                places.entry(place).or_default().1.push((leg.block.departure().0, at));
             }
         }
-        arrivals.sort_unstable();
-        departures.sort_unstable();
-        let mut arrivals = arrivals.into_iter().peekable();
-        for (place, departure, next) in departures {
-            // Skip arrivals whose aircraft type and airport have no departures left.
-            while arrivals.next_if(|(other, ..)| *other < place).is_some() {}
-            let is_ready = |(other, ready, _): &Event| *other == place && *ready <= departure;
-            if let Some((.., leg)) = arrivals.next_if(is_ready) {
+        let mut short_turns = Vec::new();
+        for (mut arrivals, mut departures) in places.into_values() {
+            arrivals.sort_unstable();
+            departures.sort_unstable();
+            let (links, short) = ready_queue::link(legs, &arrivals, &departures);
+            for (leg, next) in links {
                 self.link(leg, next);
             }
+            short_turns.extend(short.into_iter().map(|(leg, next)| {
+                let (arriving, next) = (&legs[leg], &legs[next]);
+                let ground = next.block.departure().0.saturating_sub(arriving.block.arrival().0);
+                let obstacle = LinkObstacle::GroundTime { ground, minimum: minimum(arriving) };
+                BrokenLink { leg, next: next.designator.flight, obstacle }
+            }));
         }
+        short_turns
     }
 
     fn rotations(&self, legs: &[Leg]) -> Vec<Vec<usize>> {
@@ -185,8 +198,6 @@ impl Links {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use proptest::prelude::*;
     use rotabase_engine::schedule::{
         BlockTime, DayOfOrigin, FlightDesignator, FlightNumber, LegId, Suffix, UtcTime,
@@ -326,6 +337,25 @@ mod tests {
             prop_assert!(chained.onward <= count);
             prop_assert_eq!(chained.rotations.len(), bound(&legs, &|at| (next[at], follows[at])));
         }
+    }
+
+    #[test]
+    fn a_short_turn_is_named_and_later_arrivals_keep_their_return_flights() {
+        // The first turn at JFK is one minute short, which leaves a spare airplane there.
+        let trip = |at, start, ground: i64| {
+            [leg(at, 0, [0, 1], start, 60), leg(at + 1, 0, [1, 0], start + 60 + ground, 60)]
+        };
+        let legs = [trip(0, 0, 4), trip(2, 200, 5), trip(4, 400, 5)].concat();
+        let chained = chain(&legs, minimum, |_| None);
+        assert_eq!(chained.rotations, [vec![0], vec![1, 2, 3, 4, 5]]);
+        let obstacle = LinkObstacle::GroundTime { ground: 4 * MINUTE, minimum: 5 * MINUTE };
+        assert_eq!(
+            chained.short_turns,
+            [BrokenLink { leg: 0, next: legs[1].designator.flight, obstacle }]
+        );
+        // With an earlier arrival that waits there anyway, the short turn costs nothing.
+        let legs = [legs, vec![leg(6, 0, [2, 1], -100, 60)]].concat();
+        assert_eq!(chain(&legs, minimum, |_| None).short_turns, []);
     }
 
     #[test]

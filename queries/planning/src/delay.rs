@@ -29,7 +29,7 @@ pub struct Delay {
 /// The legs that a delay moves: the delayed leg, then the following legs in departure order.
 #[derive(Clone, Debug)]
 pub struct Delayed {
-    legs: Vec<(LegRow, Leg)>,
+    pub(super) legs: Vec<(LegRow, Leg)>,
 }
 
 impl Delayed {
@@ -62,10 +62,20 @@ pub fn delay(snapshot: &Snapshot, delay: Delay) -> Result<Option<Delayed>> {
     let (rotations, first_legs) = Default::default();
     let mut push = Propagation { snapshot, time_zones, rotations, first_legs };
     if delay.by <= 0 {
-        let leg = push.departing(&row.leg, departure)?;
+        let leg = departing(&row.leg, departure, &push.time_zones)?;
         return Ok(Some(Delayed { legs: vec![(row, leg)] }));
     }
     push.run(row.leg.id, departure).map(|legs| Some(Delayed { legs }))
+}
+
+/// Returns the leg moved to a new departure time, with the same block time.
+pub(super) fn departing(leg: &Leg, departure: i64, time_zones: &TimeZones) -> Result<Leg> {
+    let length = leg.block.arrival().0.saturating_sub(leg.block.departure().0);
+    let arrival = departure.checked_add(length).ok_or_else(out_of_range)?;
+    let block = BlockTime::new(UtcTime(departure), UtcTime(arrival));
+    let mut moved = Leg { block: block.ok_or_else(out_of_range)?, ..*leg };
+    follow_clocks_of_leg(leg, &mut moved, time_zones)?;
+    Ok(moved)
 }
 
 fn out_of_range() -> SqlError {
@@ -102,7 +112,7 @@ impl Propagation<'_> {
             if row.leg.block.departure().0 >= earliest {
                 continue;
             }
-            let leg = self.departing(&row.leg, earliest)?;
+            let leg = departing(&row.leg, earliest, &self.time_zones)?;
             if let Some(rotation) = row.rotation() {
                 for (next, minimum) in self.successors(rotation, &row.leg)? {
                     let earliest = leg.block.arrival().0.saturating_add(minimum);
@@ -115,21 +125,11 @@ impl Propagation<'_> {
         Ok(moved)
     }
 
-    /// Returns the leg moved to a new departure time, with the same block time.
-    fn departing(&self, leg: &Leg, departure: i64) -> Result<Leg> {
-        let length = leg.block.arrival().0.saturating_sub(leg.block.departure().0);
-        let arrival = departure.checked_add(length).ok_or_else(out_of_range)?;
-        let block = BlockTime::new(UtcTime(departure), UtcTime(arrival));
-        let mut moved = Leg { block: block.ok_or_else(out_of_range)?, ..*leg };
-        follow_clocks_of_leg(leg, &mut moved, &self.time_zones)?;
-        Ok(moved)
-    }
-
     /// Returns the legs that directly follow `leg`, each with the required ground time in microseconds. That is the
     /// rotation's next leg or, after its last leg, the first leg of each airplane's next rotation.
     fn successors(&mut self, rotation: RotationId, leg: &Leg) -> Result<Vec<(RotationLeg, i64)>> {
-        let airport = self.snapshot.airport(leg.arrival_airport)?;
-        let airport = airport.map_or(0, |row| row.minimum_ground_time.microseconds());
+        let airport = self.snapshot.airport_minimums(leg.arrival_airport)?;
+        let airport = airport.after(leg.aircraft_type).microseconds();
         let snapshot = self.snapshot;
         let CachedRotation { legs, airplanes } = self.rotation(rotation)?;
         let departure = leg.block.departure();

@@ -3,17 +3,17 @@
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg};
-use rotabase_projection::Snapshot;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::{AirplaneRow, AirportRow};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
+use rotabase_projection::{AirportMinimums, Snapshot};
 use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
 
-/// The minimum ground time of each airport, and the smallest one among the airplanes of each type, in microseconds.
+/// The minimum ground times of each airport, and the smallest one among the airplanes of each type, in microseconds.
 #[derive(Clone, Debug, Default)]
 pub struct GroundMinimums {
-    airports: FxHashMap<AirportCode, i64>,
+    airports: FxHashMap<AirportCode, AirportMinimums>,
     types: FxHashMap<AircraftType, i64>,
 }
 
@@ -22,7 +22,7 @@ impl GroundMinimums {
     pub fn read(snapshot: &Snapshot) -> Result<Self> {
         let mut minimums = Self::default();
         for row in all_rows(snapshot, table::AIRPORTS, AirportRow::decode)? {
-            minimums.airports.insert(row.code, row.minimum_ground_time.microseconds());
+            minimums.airports.insert(row.code, snapshot.airport_minimums(row.code)?);
         }
         for row in all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)? {
             let Some(ty) = row.aircraft_type else { continue };
@@ -35,12 +35,12 @@ impl GroundMinimums {
     /// Returns the shortest ground time after a leg that its arrival airport and any airplane of its type allow.
     pub fn after(&self, leg: &Leg) -> i64 {
         let fleet = leg.aircraft_type.and_then(|ty| self.types.get(&ty).copied());
-        self.at(leg.arrival_airport).max(fleet.unwrap_or_default())
+        self.at(leg.arrival_airport, leg.aircraft_type).max(fleet.unwrap_or_default())
     }
 
-    /// Returns an airport's minimum, which is zero if the airport is not registered.
-    pub(super) fn at(&self, airport: AirportCode) -> i64 {
-        self.airports.get(&airport).copied().unwrap_or_default()
+    /// Returns an airport's minimum after a leg of this type, which is zero if the airport is not registered.
+    pub(super) fn at(&self, airport: AirportCode, aircraft_type: Option<AircraftType>) -> i64 {
+        self.airports.get(&airport).map_or(0, |it| it.after(aircraft_type).microseconds())
     }
 }
 

@@ -1,5 +1,5 @@
-//! The algorithms behind the planning procedures: propagating a delay, chaining open legs into rotations, and assigning
-//! airplanes to rotations. [`undo`] reverses earlier changes.
+//! The algorithms behind the planning procedures: propagating a delay, chaining open legs into rotations, assigning
+//! airplanes to rotations, and ending violations (`routing`). [`undo`] reverses earlier changes.
 //!
 //! Each one reads a snapshot and returns the proposed changes. The caller stores them.
 
@@ -7,9 +7,12 @@ mod assign;
 mod chain;
 mod delay;
 mod ground;
+mod maintenance;
 mod open_legs;
 mod open_rotations;
 mod proposals;
+mod ready_queue;
+mod routing;
 pub mod undo;
 
 pub use assign::{Assigned, LeftBecause, assign};
@@ -21,3 +24,7 @@ pub use ground::GroundMinimums;
 pub use open_legs::{LegSelection, OpenLegs, needs_airplane};
 pub use proposals::{ChainInput, FiledLinks};
 pub use rotabase_engine::schedule::OnwardFlight;
+pub use routing::{
+    FUNCTIONS, Fix, MAX_DELAY_DEFAULT, REPAIR_SIZE_MAX, Repair, Repaired, Rerouting,
+    fixes_relation, repair, rotation_name,
+};

@@ -40,7 +40,7 @@ impl Span {
             arrival: last.arrival.0,
             origin: first.departure_airport,
             destination: last.arrival_airport,
-            airport_minimum: minimums.at(last.arrival_airport),
+            airport_minimum: minimums.at(last.arrival_airport, last.aircraft_type),
         }
     }
 }
@@ -90,7 +90,7 @@ impl Turns {
         let leg = std::mem::replace(&mut self.ends.last, next);
         let ground = next.departure.0.saturating_sub(leg.arrival.0);
         if self.shortest.is_none_or(|(shortest, _)| ground < shortest)
-            && ground >= minimums.at(leg.arrival_airport)
+            && ground >= minimums.at(leg.arrival_airport, leg.aircraft_type)
         {
             self.shortest = Some((ground, leg.arrival_airport));
         }

@@ -6,16 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{
-    AirportCode, Leg, LegId, MinimumGroundTime, Registration, RotationId, UtcTime,
-};
+use rotabase_engine::schedule::{Leg, LegId, MinimumGroundTime, Registration, RotationId, UtcTime};
 
 use super::finding::{Finding, Subject};
 use super::key::{Key, REGISTRATION_BYTES};
 use super::row::{Fields, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
-use super::violation::{AirplaneViolation, check_continuity, check_ground_time};
+use super::violation::{AirplaneViolation, AirportMinimum, check_continuity, check_ground_time};
 
 /// The maximum number of rotation overlaps reported per airplane. An airplane assigned to a whole schedule by mistake
 /// would otherwise have millions.
@@ -44,7 +42,7 @@ pub struct AssignedRotation {
 }
 
 /// The encoded size of the first or last leg, in bytes.
-const END_BYTES: usize = 38;
+const END_BYTES: usize = 42;
 
 /// Appends a leg to `key`. The rotation id is omitted because the row's key contains it.
 fn end(key: Key, leg: &RotationLeg) -> Key {
@@ -127,7 +125,7 @@ pub(crate) fn check_rotations(
     registration: Registration,
     minimum: MinimumGroundTime,
     mut assigned: Vec<AssignedRotation>,
-    airport: &mut dyn FnMut(AirportCode) -> Result<Option<MinimumGroundTime>>,
+    airport: &mut dyn FnMut(&RotationLeg) -> Result<AirportMinimum>,
 ) -> Result<ViolationRows> {
     let (mut rows, mut overlaps_max) = (ViolationRows::new(), OVERLAPS_REPORTED_MAX);
     assigned.sort_by_key(AssignedRotation::order);
@@ -143,8 +141,8 @@ pub(crate) fn check_rotations(
 pub(crate) struct StepCheck<'a> {
     pub(crate) registration: Registration,
     pub(crate) minimum: MinimumGroundTime,
-    /// Returns an airport's minimum, or `None` if it is not registered.
-    pub(crate) airport: &'a mut dyn FnMut(AirportCode) -> Result<Option<MinimumGroundTime>>,
+    /// Returns the minimum of the arrival airport after a leg.
+    pub(crate) airport: &'a mut dyn FnMut(&RotationLeg) -> Result<AirportMinimum>,
 }
 
 impl StepCheck<'_> {
@@ -178,7 +176,7 @@ impl StepCheck<'_> {
             let key = Key::continuity(rotation, last.departure, last.id, Some(registration));
             rows.push((key, violation.encode()));
         }
-        let airport = (self.airport)(last.arrival_airport)?;
+        let airport = (self.airport)(last)?;
         let airplane = Some((registration, self.minimum));
         if let Some(violation) = check_ground_time(last, &next, airport, airplane) {
             let key = Key::step_ground_time(rotation, last.departure, last.id, registration);
@@ -213,8 +211,9 @@ impl Snapshot {
                 });
             }
             let subjects = |assigned| -> Result<BTreeSet<Subject>> {
-                let mut airport =
-                    |code| Ok(self.airport(code)?.map(|airport| airport.minimum_ground_time));
+                let mut airport = |leg: &RotationLeg| {
+                    Ok(self.airport_minimums(leg.arrival_airport)?.after(leg.aircraft_type))
+                };
                 let rows = check_rotations(registration, minimum, assigned, &mut airport)?;
                 rows.iter().map(|(key, value)| Ok(Finding::decode(key, value)?.subject())).collect()
             };

@@ -8,7 +8,7 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, ShardId, Version};
-use rotabase_engine::schedule::{AggregateId, Event, LegId, Schedule, leg_of_event};
+use rotabase_engine::schedule::{AggregateId, ChildKey, Event, LegId, Schedule, leg_of_event};
 use rotabase_values::context::Cancel;
 use uuid::Uuid;
 
@@ -72,8 +72,8 @@ pub struct Since {
     pub all: bool,
     /// The version of the latest change to the aggregate's own row, if it changed.
     pub itself: Option<Version>,
-    /// The added, changed and removed legs, each with the version of its latest change. For an airplane, the keys are
-    /// rotation ids (see [`part_of`]).
+    /// The added, changed and removed legs, each with the version of its latest change. For an airplane or airport,
+    /// the keys stand for other rows (see [`part_of`]).
     pub legs: BTreeMap<LegId, Version>,
 }
 
@@ -94,22 +94,30 @@ impl Since {
         if let Some(part) = part {
             self.legs.entry(part).or_insert(record.version);
         }
-        // An airplane's own row shows its rotation, so an assignment changes that row too.
-        if part.is_none() || matches!(record.aggregate, AggregateId::Airplane(_)) {
+        // An airplane's own row shows its rotation, and its lock also covers its periods, as an airport's covers its rules.
+        if record.event.leg_id().is_none() {
             self.itself = self.itself.or(Some(record.version));
         }
     }
 }
 
-/// Returns the id of the child row that an event changes: a leg, or the rotation assigned to or unassigned from an
-/// airplane (wrapped in a `LegId`). Returns `None` if the event changes only the aggregate's own row.
+/// Returns the id of the child row that an event changes: a leg, an airplane's rotation, a maintenance period or a
+/// ground time rule (all wrapped in a `LegId`). Returns `None` if the event changes only the aggregate's own row.
 pub fn part_of(event: &Event) -> Option<LegId> {
     match event {
         Event::RotationAssigned { rotation, .. } | Event::RotationUnassigned { rotation } => {
             Some(LegId(rotation.0))
         }
-        event => event.leg_id(),
+        event => event.leg_id().or_else(|| event.child_key().map(child_part)),
     }
+}
+
+/// Returns the result of [`part_of`] for the events of a maintenance period or ground time rule.
+pub fn child_part(key: ChildKey) -> LegId {
+    LegId(match key {
+        ChildKey::Period(id) => id.0,
+        ChildKey::Rule(ty) => Uuid::from_u128(u32::from_be_bytes(ty.stored()).into()),
+    })
 }
 
 impl Snapshot {

@@ -9,7 +9,7 @@ use super::row::Fields;
 use super::rows::{ReadRows, Result};
 
 /// The number of [`Count`] variants.
-pub(crate) const COUNTS: usize = 11;
+pub(crate) const COUNTS: usize = 14;
 
 /// A relation, or a subset of one, whose row count is maintained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +28,9 @@ pub enum Count {
     NamedLegs,
     AirplaneRotations,
     AirplaneViolations,
+    MaintenancePeriods,
+    GroundTimeRules,
+    MaintenanceViolations,
 }
 
 impl Count {
@@ -44,6 +47,9 @@ impl Count {
         Self::NamedLegs,
         Self::AirplaneRotations,
         Self::AirplaneViolations,
+        Self::MaintenancePeriods,
+        Self::GroundTimeRules,
+        Self::MaintenanceViolations,
     ];
 
     /// Returns the leg's contribution to [`Count::NamedLegs`]: 1 for a name-based (version 5) UUID, otherwise 0.

@@ -3,13 +3,14 @@
 use std::fmt::Write as _;
 
 use rotabase_engine::schedule::{
-    FlightDesignator, LegId, LegLabel, MinimumGroundTime, Registration, RotationId,
+    FlightDesignator, LegId, LegLabel, MinimumGroundTime, PeriodId, Registration, RotationId,
 };
 use rotabase_values::Datum;
 use serde_json::Value;
 
 use super::fold::designators::Sharing;
 use super::key::{Key, table};
+use super::maintenance::{MaintenanceProblem, MaintenanceViolation};
 use super::row::{Fields, corrupted};
 use super::rows::{self, Range, ReadRows};
 use super::snapshot::Snapshot;
@@ -27,6 +28,7 @@ pub enum Subject {
     GroundTime(RotationId, Option<Registration>, LegId, LegId),
     Designator(FlightDesignator, LegId),
     Airplane(AirplaneViolation),
+    Maintenance(Registration, PeriodId, LegId),
 }
 
 /// A violation of any kind.
@@ -36,6 +38,7 @@ pub enum Finding {
     GroundTime(GroundTimeViolation),
     Designator(DesignatorViolation),
     Airplane(AirplaneViolation),
+    Maintenance(MaintenanceViolation),
 }
 
 /// The legs that share a designator.
@@ -85,6 +88,25 @@ impl Finding {
     pub const COLUMNS: [&str; 6] =
         ["kind", "rotation_id", "leg_id", "other_leg_id", "detail", "registration"];
 
+    /// Returns the key range of the stored violations of all kinds.
+    pub fn stored() -> Range {
+        Range {
+            from: Key::table(table::CONTINUITY),
+            to: Key::table(table::MAINTENANCE).successor(),
+        }
+    }
+
+    /// Returns the value of the column `kind`.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Continuity(_) => "continuity",
+            Self::GroundTime(_) => "ground_time",
+            Self::Designator(_) => "designator",
+            Self::Airplane(_) => "airplane",
+            Self::Maintenance(_) => "maintenance",
+        }
+    }
+
     pub(crate) fn subject(&self) -> Subject {
         match self {
             Self::Continuity(it) => {
@@ -95,6 +117,9 @@ impl Finding {
             }
             Self::Designator(it) => Subject::Designator(it.designator, it.leg),
             Self::Airplane(it) => Subject::Airplane(*it),
+            Self::Maintenance(it) => {
+                Subject::Maintenance(it.period.registration, it.period.id, it.leg)
+            }
         }
     }
 
@@ -125,6 +150,9 @@ impl Finding {
             }
             Some(&table::DESIGNATOR) => DesignatorViolation::decode(key).map(Self::Designator),
             Some(&table::AIRPLANE) => AirplaneViolation::decode(key, value).map(Self::Airplane),
+            Some(&table::MAINTENANCE) => {
+                MaintenanceViolation::decode(key, value).map(Self::Maintenance)
+            }
             Some(_) | None => Err(corrupted("invalid violation key")),
         }
     }
@@ -132,12 +160,7 @@ impl Finding {
     /// Returns the value of the column with this index in [`Self::COLUMNS`].
     pub fn value(&self, column: usize, context: &impl FindingContext) -> rows::Result<Datum> {
         Ok(match column {
-            0 => Datum::text(match self {
-                Self::Continuity(_) => "continuity",
-                Self::GroundTime(_) => "ground_time",
-                Self::Designator(_) => "designator",
-                Self::Airplane(_) => "airplane",
-            }),
+            0 => Datum::text(self.kind()),
             1 => self.rotation(context)?.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)),
             2 => Datum::Uuid(self.leg().0),
             3 => self.other_leg(context)?.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
@@ -153,6 +176,7 @@ impl Finding {
             Self::GroundTime(violation) => Ok(Some(violation.rotation)),
             Self::Designator(violation) => Ok(context.placement(violation.leg)?.1),
             Self::Airplane(violation) => Ok(Some(violation.rotation)),
+            Self::Maintenance(violation) => Ok(Some(violation.rotation)),
         }
     }
 
@@ -164,6 +188,7 @@ impl Finding {
             Self::GroundTime(violation) => return Ok(violation.registration),
             Self::Designator(_) => None,
             Self::Airplane(violation) => Some(violation.registration),
+            Self::Maintenance(violation) => Some(violation.period.registration),
         };
         match (stored, self.rotation(context)?) {
             (None, Some(rotation)) => context.first_airplane(rotation),
@@ -171,12 +196,14 @@ impl Finding {
         }
     }
 
-    fn leg(&self) -> LegId {
+    /// Returns the value of the column `leg_id`.
+    pub fn leg(&self) -> LegId {
         match self {
             Self::Continuity(violation) => violation.leg,
             Self::GroundTime(violation) => violation.leg,
             Self::Designator(violation) => violation.leg,
             Self::Airplane(violation) => violation.leg,
+            Self::Maintenance(violation) => violation.leg,
         }
     }
 
@@ -187,6 +214,7 @@ impl Finding {
             Self::Continuity(violation) => Ok(Some(violation.next_leg)),
             Self::GroundTime(violation) => Ok(Some(violation.next_leg)),
             Self::Airplane(violation) => Ok(violation.other_leg),
+            Self::Maintenance(_) => Ok(None),
             Self::Designator(violation) => {
                 let first_two = shared(context, &violation.designator)?.first_two;
                 Ok(first_two.into_iter().find(|leg| *leg != violation.leg))
@@ -194,7 +222,8 @@ impl Finding {
         }
     }
 
-    pub(crate) fn detail(&self, context: &impl FindingContext) -> rows::Result<String> {
+    /// Returns the value of the column `detail`.
+    pub fn detail(&self, context: &impl FindingContext) -> rows::Result<String> {
         Ok(match self {
             Self::Continuity(violation) => {
                 let (leg, next) =
@@ -215,11 +244,17 @@ impl Finding {
                     (RequiredBy::Airplane, Some(registration)) => {
                         format!("airplane {registration}")
                     }
+                    (RequiredBy::AircraftType, _) => {
+                        format!("the rule of {airport} for this aircraft type")
+                    }
                     (RequiredBy::Airport | RequiredBy::Airplane, _) => format!("airport {airport}"),
                 };
                 format!(
                     "ground time at {airport} between {leg} and {next} is {ground_time}, but {by} requires {required}"
                 )
+            }
+            Self::Maintenance(violation) => {
+                maintenance_detail(violation, label(context, violation.leg)?)
             }
             Self::Designator(violation) => {
                 let legs = shared(context, &violation.designator)?.legs;
@@ -246,6 +281,24 @@ impl Finding {
                 }
             }
         })
+    }
+}
+
+fn maintenance_detail(violation: &MaintenanceViolation, leg: LegLabel) -> String {
+    let MaintenanceViolation { period, departure, problem, .. } = violation;
+    let airplane = period.registration;
+    let place = period.airport.map(|airport| format!(" at {airport}")).unwrap_or_default();
+    let maintenance = format!("maintenance{place} from {} to {}", period.starts(), period.ends());
+    match problem {
+        MaintenanceProblem::Overlap => {
+            format!("leg {leg} overlaps airplane {airplane}'s {maintenance}")
+        }
+        MaintenanceProblem::Location(airport) if *departure < period.starts() => {
+            format!("airplane {airplane} has {maintenance}, but leg {leg} leaves it at {airport}")
+        }
+        MaintenanceProblem::Location(airport) => format!(
+            "airplane {airplane} has {maintenance}, but its first leg, {leg}, departs from {airport}"
+        ),
     }
 }
 

@@ -25,10 +25,12 @@
 //! | `12` airplanes of rotations | rotation, registration | minimum ground time of the airplane |
 //! | `13` rotations | id | number of legs, first departure, last arrival, revision, name |
 //! | `14` rotations by name | name, id | — |
-//! | `15` rotations of airplanes | registration, rotation | whether an airplane with a lower registration is also assigned; for the first and last leg: departure, leg, arrival, departure and arrival airport |
+//! | `15` rotations of airplanes | registration, rotation | whether an airplane with a lower registration is also assigned; for the first and last leg: departure, leg, arrival, both airports, aircraft type |
+//! | `16` maintenance periods | registration, id | start, end, airport or zeros, revision, description |
+//! | `17` ground time rules | airport, aircraft type | minimum ground time, revision |
 //! | `20` legs | id | owner, claim, designator, remaining fields |
 //! | `21` rival claims | leg, owner | claim, leg |
-//! | `22` legs of rotations | rotation, departure, leg | arrival, departure and arrival airport |
+//! | `22` legs of rotations | rotation, departure, leg | arrival, both airports, aircraft type |
 //! | `23` designators | designator | `01` and the only leg, or `02` and the number of legs that share it |
 //! | `24` departures | departure airport, departure, leg | — |
 //! | `25` filings | flight | the filing |
@@ -36,7 +38,8 @@
 //! | `31` ground time violations | rotation, departure, leg, registration or zeros, `01` for a step | next leg, airport, ground time, required, required by |
 //! | `32` designator violations | designator, leg | — |
 //! | `33` airplane violations | rotation, registration, first leg of another rotation or zeros | first leg |
-//! | `34` steps of airplanes | registration | length-prefixed keys of the rows in `30`, `31` and `33` for violations between the airplane's rotations |
+//! | `34` maintenance violations | registration, period, leg | rotation, departure, problem; start, end and airport of the period |
+//! | `38` steps of airplanes | registration | length-prefixed keys of the rows in `30`, `31` and `33` for violations between the airplane's rotations |
 //! | `40` to `44` history of legs, airports, airplanes, rotations, filings | id, timestamp, shard, event position | empty; for leg events in a rotation's history, the number of consecutive events, `u32` |
 //! | `45` former designators | designator, leg whose claim with that designator has ended | — |
 //! | `46` past assignments | rotation, registration of an airplane that was ever assigned to it | — |
@@ -66,6 +69,8 @@ pub(crate) fn tables_of(relation: &str) -> Option<(&'static [u8], &'static [u8])
         "airports" => (&[table::AIRPORTS], &[]),
         "airplanes" => (&[table::AIRPLANES], &[]),
         "airplane_rotations" => (&[table::ASSIGNMENTS], &[table::ROTATION_AIRPLANES]),
+        "maintenance_periods" => (&[table::PERIODS], &[]),
+        "ground_time_rules" => (&[table::RULES], &[]),
         "rotations" => (&[table::ROTATIONS], &[table::ROTATION_NAMES]),
         "legs" => (
             &[table::LEGS],
@@ -93,6 +98,8 @@ pub mod table {
     pub const ROTATIONS: u8 = 0x13;
     pub const ROTATION_NAMES: u8 = 0x14;
     pub const ASSIGNMENTS: u8 = 0x15;
+    pub const PERIODS: u8 = 0x16;
+    pub const RULES: u8 = 0x17;
     pub const LEGS: u8 = 0x20;
     pub(crate) const RIVALS: u8 = 0x21;
     pub const ROTATION_LEGS: u8 = 0x22;
@@ -103,7 +110,8 @@ pub mod table {
     pub const GROUND_TIME: u8 = 0x31;
     pub const DESIGNATOR: u8 = 0x32;
     pub const AIRPLANE: u8 = 0x33;
-    pub(crate) const STEPS: u8 = 0x34;
+    pub const MAINTENANCE: u8 = 0x34;
+    pub(crate) const STEPS: u8 = 0x38;
     pub const LEG_HISTORY: u8 = 0x40;
     pub const AIRPORT_HISTORY: u8 = 0x41;
     pub const AIRPLANE_HISTORY: u8 = 0x42;
@@ -395,6 +403,11 @@ impl Key {
         let key = Self::table(table::AIRPLANE).uuid(rotation.0);
         let key = key.code(registration.as_str(), REGISTRATION_BYTES);
         key.uuid(other_leg.map_or(Uuid::nil(), |leg| leg.0))
+    }
+
+    /// Returns the prefix of an airplane's maintenance violations.
+    pub fn maintenance_of(registration: Registration) -> Self {
+        Self::table(table::MAINTENANCE).code(registration.as_str(), REGISTRATION_BYTES)
     }
 
     pub(crate) fn designator_violations(designator: &FlightDesignator) -> Self {

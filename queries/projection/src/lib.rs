@@ -72,6 +72,8 @@ mod zone_table;
 #[doc(hidden)]
 pub mod assignment;
 #[doc(hidden)]
+pub mod children;
+#[doc(hidden)]
 pub mod count;
 #[doc(hidden)]
 pub mod finding;
@@ -83,6 +85,8 @@ pub mod fold;
 pub mod history;
 #[doc(hidden)]
 pub mod key;
+#[doc(hidden)]
+pub mod maintenance;
 #[doc(hidden)]
 pub mod memory;
 #[doc(hidden)]
@@ -96,6 +100,8 @@ pub mod rows;
 #[doc(hidden)]
 pub mod snapshot;
 #[doc(hidden)]
+pub mod trial;
+#[doc(hidden)]
 pub mod verdict;
 #[doc(hidden)]
 pub mod violation;
@@ -103,13 +109,15 @@ pub mod violation;
 pub mod waiting_entries;
 
 pub use assignment::{AssignedRotation, Ends, OtherEnds};
-pub use changes::{CHANGES_MAX, Changes, Since, part_of};
+pub use changes::{CHANGES_MAX, Changes, Since, child_part, part_of};
+pub use children::AirportMinimums;
 pub use count::{Count, Estimates};
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};
 pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds, key_lock_aggregate};
 pub use lookup::DesignatorLegs;
+pub use maintenance::{AirplaneLegs, MaintenanceProblem, MaintenanceViolation, Period};
 pub use new_violations::{NEW_VIOLATIONS_MAX, ViolationListener};
 pub use packed_cache::PACKED_BYTES_DEFAULT;
 pub use past::{PAST_BYTES_DEFAULT, PAST_STORES_MAX, PastError};
@@ -117,7 +125,7 @@ pub use projections::{
     OnFailure, ProjectionOptions, ProjectionStatus, Projections, Stepped, delete_projections,
     past_directory,
 };
-pub use recompute::{Violations, recompute};
+pub use recompute::{Violations, recompute, recompute_with};
 pub use row::{AirplaneRow, AirportRow, LegOwner, LegRow, RotationLeg, RotationRow};
 pub use snapshot::Snapshot;
 pub use store::PROJECTION_VERSION;
@@ -126,7 +134,7 @@ pub use uncommitted::{LegCommits, Reversal};
 pub use verdict::Verdict;
 pub use verify::{Report, verify, verify_rows};
 pub use violation::{
-    AirplaneViolation, ContinuityViolation, DesignatorViolation, GroundTimeViolation, RequiredBy,
-    check_continuity, check_ground_time,
+    AirplaneViolation, AirportMinimum, ContinuityViolation, DesignatorViolation,
+    GroundTimeViolation, RequiredBy, check_continuity, check_ground_time,
 };
 pub use waiters::{Ready, TooManyWaiters, WaitGuard};

@@ -33,7 +33,7 @@ pub(super) fn new_violations<B: ReadRows>(
 ) -> Result<Vec<Finding>> {
     let (mut before, mut after) = (BTreeSet::new(), Vec::new());
     let violations =
-        tables.iter().filter(|it| (table::CONTINUITY..=table::AIRPLANE).contains(&it.table()));
+        tables.iter().filter(|it| (table::CONTINUITY..=table::MAINTENANCE).contains(&it.table()));
     for (key, value) in violations.flat_map(SortedChanges::iter) {
         if let Some(was) = base.get(key, |value| Finding::decode(key, value))? {
             before.insert(was.subject());
@@ -72,15 +72,13 @@ mod tests {
 
     use super::super::finding::Subject;
     use super::super::follower::Follower;
-    use super::super::key::Key;
-    use super::super::rows::{Direction, Range};
+    use super::super::rows::Direction;
     use super::super::store::Store;
     use super::*;
 
     fn subjects(rows: &impl ReadRows) -> BTreeSet<Subject> {
-        let (from, to) = (Key::table(table::CONTINUITY), Key::table(table::AIRPLANE).successor());
         let mut subjects = BTreeSet::new();
-        rows.visit(&Range { from, to }, Direction::Forward, &mut |key, value| {
+        rows.visit(&Finding::stored(), Direction::Forward, &mut |key, value| {
             subjects.insert(Finding::decode(key, value)?.subject());
             Ok(ControlFlow::Continue(()))
         })

@@ -5,12 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{
-    AirportCode, FlightDesignator, LegId, MinimumGroundTime, Registration, RotationId, UtcTime,
+    AirportCode, FlightDesignator, GroundTimeRule, LegId, MinimumGroundTime, Registration,
+    RotationId, UtcTime,
 };
 
 use super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX};
+use super::children::{AirportMinimums, decode_rule};
 use super::key::{Key, table};
-use super::row::{AirplaneRow, AirportRow, LegRow, RotationLeg};
+use super::maintenance::{MaintenanceProblem, MaintenanceViolation, Period};
+use super::row::{AirplaneRow, AirportRow, Fields, LegRow, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::violation::{
     AirplaneViolation, ContinuityViolation, DesignatorViolation, GroundTimeViolation,
@@ -28,6 +31,8 @@ pub struct Violations {
     pub designator: Vec<DesignatorViolation>,
     /// Rotations that overlap on one airplane, or that are assigned to several airplanes.
     pub airplane: Vec<AirplaneViolation>,
+    /// Legs that overlap a maintenance period or leave the airplane elsewhere, sorted by airplane and period.
+    pub maintenance: Vec<MaintenanceViolation>,
 }
 
 /// The sort key of a violation between two legs: the first leg's rotation, departure and id, then the airplane.
@@ -42,18 +47,34 @@ struct PairViolations {
 
 /// The minimum ground times of all airports and airplanes.
 struct Minimums {
-    airports: BTreeMap<AirportCode, MinimumGroundTime>,
+    airports: BTreeMap<AirportCode, AirportMinimums>,
     airplanes: BTreeMap<Registration, MinimumGroundTime>,
 }
 
-/// Computes all violations from the airports, airplanes, rotation assignments (`assigned`) and legs.
+/// Computes all violations of a schedule without ground time rules and maintenance periods.
 pub fn recompute(
     airports: &[AirportRow],
     airplanes: &[AirplaneRow],
     assigned: &[(Registration, RotationId)],
     legs: &[LegRow],
 ) -> Violations {
-    let airports = airports.iter().map(|airport| (airport.code, airport.minimum_ground_time));
+    recompute_with(airports, airplanes, assigned, legs, (&[], &[]))
+}
+
+/// Computes all violations from the airports, airplanes, rotation assignments (`assigned`), legs, ground time rules and
+/// maintenance periods.
+pub fn recompute_with(
+    airports: &[AirportRow],
+    airplanes: &[AirplaneRow],
+    assigned: &[(Registration, RotationId)],
+    legs: &[LegRow],
+    (rules, periods): (&[(AirportCode, GroundTimeRule)], &[Period]),
+) -> Violations {
+    let airports = airports.iter().map(|airport| {
+        let own = rules.iter().filter(|(code, _)| *code == airport.code);
+        let rules = own.map(|(_, rule)| (rule.aircraft_type, rule.minimum_ground_time)).collect();
+        (airport.code, AirportMinimums { own: airport.minimum_ground_time, rules })
+    });
     let airplanes = airplanes.iter().map(|it| (it.registration, it.minimum_ground_time));
     let minimums = Minimums { airports: airports.collect(), airplanes: airplanes.collect() };
     let mut assigned_to: BTreeMap<RotationId, BTreeSet<Registration>> = BTreeMap::new();
@@ -94,6 +115,15 @@ pub fn recompute(
         let own = rotations.iter().filter_map(own).collect();
         check_airplane(*registration, own, &minimums, &mut found, &mut violations.airplane);
     }
+    for periods in periods.chunk_by(|a, b| a.registration == b.registration) {
+        let own = assigned.iter().filter(|(it, _)| *it == periods[0].registration);
+        let legs: Vec<&RotationLeg> =
+            own.filter_map(|(_, id)| rotations.get(id)).flatten().collect();
+        violations
+            .maintenance
+            .extend(periods.iter().flat_map(|period| check_period(period, &legs)));
+    }
+    violations.maintenance.sort_by_key(MaintenanceViolation::key);
     violations.airplane.sort();
     violations.continuity = found.continuity.into_values().collect();
     violations.ground_time = found.ground_time.into_values().collect();
@@ -129,7 +159,8 @@ impl PairViolations {
         registration: Option<Registration>,
         minimums: &Minimums,
     ) {
-        let airport = minimums.airports.get(&leg.arrival_airport).copied();
+        let airport = minimums.airports.get(&leg.arrival_airport);
+        let airport = airport.map_or(None.into(), |it| it.after(leg.aircraft_type));
         let airplane = registration.map(|it| (it, minimums.airplanes[&it]));
         let place = (leg.rotation, leg.departure, leg.id, registration);
         let violation = check_ground_time(leg, next, airport, airplane);
@@ -171,14 +202,41 @@ fn check_airplane(
     }
 }
 
-/// Computes all violations from the stored airports, airplanes, assignments and legs.
+/// Checks a period against all legs of its airplane.
+fn check_period(period: &Period, legs: &[&RotationLeg]) -> Vec<MaintenanceViolation> {
+    let violation = |leg: &RotationLeg, problem| {
+        let RotationLeg { rotation, id: leg, departure, .. } = *leg;
+        MaintenanceViolation { period: *period, rotation, leg, departure, problem }
+    };
+    let overlaps =
+        |leg: &&&RotationLeg| leg.departure < period.ends() && period.starts() < leg.arrival;
+    if legs.iter().any(|leg| overlaps(&leg)) {
+        let overlapping = legs.iter().filter(overlaps);
+        return overlapping.map(|leg| violation(leg, MaintenanceProblem::Overlap)).collect();
+    }
+    let order = |leg: &&&RotationLeg| (leg.departure, leg.id);
+    let last = legs.iter().filter(|leg| leg.arrival <= period.starts()).max_by_key(order);
+    let first = || legs.iter().min_by_key(order).map(|leg| (leg, leg.departure_airport));
+    let position = last.map(|leg| (leg, leg.arrival_airport)).or_else(first);
+    let wrong = position.filter(|(_, airport)| period.airport.is_some_and(|it| it != *airport));
+    wrong
+        .map(|(leg, airport)| violation(leg, MaintenanceProblem::Location(airport)))
+        .into_iter()
+        .collect()
+}
+
+/// Computes all violations from the stored rows.
 pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
     let airports = all(rows, table::AIRPORTS, AirportRow::decode)?;
     let airplanes = all(rows, table::AIRPLANES, AirplaneRow::decode)?;
     let assigned = all(rows, table::ASSIGNMENTS, AssignedRotation::decode)?;
     let assigned: Vec<_> = assigned.into_iter().map(|it| (it.registration, it.rotation)).collect();
     let legs = all(rows, table::LEGS, LegRow::decode)?;
-    Ok(recompute(&airports, &airplanes, &assigned, &legs))
+    let rule =
+        |key: &[u8], value: &[u8]| Ok((Fields(&key[1..]).code(3)?, decode_rule(key, value)?));
+    let (rules, periods) =
+        (all(rows, table::RULES, rule)?, all(rows, table::PERIODS, Period::decode)?);
+    Ok(recompute_with(&airports, &airplanes, &assigned, &legs, (&rules, &periods)))
 }
 
 /// Reads all stored, incrementally maintained violations.
@@ -188,6 +246,7 @@ pub(crate) fn maintained(rows: &impl ReadRows) -> Result<Violations> {
         ground_time: all(rows, table::GROUND_TIME, GroundTimeViolation::decode)?,
         designator: all(rows, table::DESIGNATOR, |key, _| DesignatorViolation::decode(key))?,
         airplane: all(rows, table::AIRPLANE, AirplaneViolation::decode)?,
+        maintenance: all(rows, table::MAINTENANCE, MaintenanceViolation::decode)?,
     })
 }
 

@@ -124,11 +124,13 @@ pub struct RotationLeg {
     pub departure_airport: AirportCode,
     /// The arrival airport.
     pub arrival_airport: AirportCode,
+    /// The planned aircraft type, which selects the ground time rule after the leg.
+    pub aircraft_type: Option<AircraftType>,
 }
 
 impl RotationLeg {
     /// Returns the index entry for `leg` in `rotation`.
-    pub(crate) fn of(rotation: RotationId, leg: &Leg) -> Self {
+    pub fn of(rotation: RotationId, leg: &Leg) -> Self {
         Self {
             rotation,
             id: leg.id,
@@ -136,6 +138,7 @@ impl RotationLeg {
             arrival: leg.block.arrival(),
             departure_airport: leg.designator.departure_airport,
             arrival_airport: leg.arrival_airport,
+            aircraft_type: leg.aircraft_type,
         }
     }
 
@@ -148,6 +151,7 @@ impl RotationLeg {
             .int8(self.arrival.0)
             .code(self.departure_airport.as_str(), 3)
             .code(self.arrival_airport.as_str(), 3)
+            .bytes(&self.aircraft_type.map_or([0; 4], |it| it.stored()))
     }
 
     pub fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
@@ -160,6 +164,7 @@ impl RotationLeg {
             arrival: UtcTime(value.int8()?),
             departure_airport: value.code(3)?,
             arrival_airport: value.code(3)?,
+            aircraft_type: value.optional_code(4)?,
         })
     }
 }

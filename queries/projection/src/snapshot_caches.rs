@@ -12,8 +12,9 @@ use super::packed::{View, gallop};
 use super::rows::{Direction, Range, ReadRows, Result, Visitor};
 
 /// The tables that are usually small enough to copy.
-const SMALL_TABLES: [u8; 6] = [
+const SMALL_TABLES: [u8; 7] = [
     table::AIRPORTS,
+    table::RULES,
     table::AIRPLANES,
     table::ROTATIONS,
     table::ROTATION_NAMES,

@@ -221,6 +221,9 @@ fn check_counts(source: &impl ReadRows, report: &mut Report) -> Result<()> {
         (Count::DesignatorViolations, table::DESIGNATOR),
         (Count::AirplaneRotations, table::ASSIGNMENTS),
         (Count::AirplaneViolations, table::AIRPLANE),
+        (Count::MaintenancePeriods, table::PERIODS),
+        (Count::GroundTimeRules, table::RULES),
+        (Count::MaintenanceViolations, table::MAINTENANCE),
     ];
     for (count, table) in counted {
         let mut rows = 0;

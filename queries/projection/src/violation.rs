@@ -55,6 +55,32 @@ pub enum RequiredBy {
     Airport,
     /// The airplane's minimum ground time, which applies if it is longer than the airport's.
     Airplane,
+    /// The airport's rule for the arriving leg's aircraft type, which replaces the airport's minimum.
+    AircraftType,
+}
+
+/// The minimum ground time that an airport requires after a leg.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AirportMinimum {
+    /// The airport's own minimum, which is zero if it is not registered.
+    Airport(MinimumGroundTime),
+    /// The minimum of its rule for the leg's aircraft type.
+    Rule(MinimumGroundTime),
+}
+
+impl AirportMinimum {
+    /// Returns the minimum in microseconds.
+    #[inline]
+    pub fn microseconds(self) -> i64 {
+        let (Self::Airport(minimum) | Self::Rule(minimum)) = self;
+        minimum.microseconds()
+    }
+}
+
+impl From<Option<MinimumGroundTime>> for AirportMinimum {
+    fn from(own: Option<MinimumGroundTime>) -> Self {
+        Self::Airport(own.unwrap_or_default())
+    }
 }
 
 impl fmt::Display for RequiredBy {
@@ -62,6 +88,7 @@ impl fmt::Display for RequiredBy {
         f.write_str(match self {
             Self::Airport => "airport",
             Self::Airplane => "airplane",
+            Self::AircraftType => "aircraft_type",
         })
     }
 }
@@ -107,10 +134,10 @@ pub fn check_continuity(leg: &RotationLeg, next: &RotationLeg) -> Option<Continu
 pub fn check_ground_time(
     leg: &RotationLeg,
     next: &RotationLeg,
-    airport: Option<MinimumGroundTime>,
+    airport: impl Into<AirportMinimum>,
     airplane: Option<(Registration, MinimumGroundTime)>,
 ) -> Option<GroundTimeViolation> {
-    let (required, required_by) = required_ground_time(airport, airplane);
+    let (required, required_by) = required_ground_time(airport.into(), airplane);
     let ground_time_microseconds = next.departure.0.saturating_sub(leg.arrival.0);
     (ground_time_microseconds < required.microseconds()).then_some(GroundTimeViolation {
         rotation: leg.rotation,
@@ -126,15 +153,15 @@ pub fn check_ground_time(
 
 /// Returns the larger of the airport's and the airplane's minimum, and its source.
 fn required_ground_time(
-    airport: Option<MinimumGroundTime>,
+    airport: AirportMinimum,
     airplane: Option<(Registration, MinimumGroundTime)>,
 ) -> (MinimumGroundTime, RequiredBy) {
-    let airport = airport.unwrap_or_default();
-    match airplane {
-        Some((_, minimum)) if minimum.microseconds() > airport.microseconds() => {
+    match (airplane, airport) {
+        (Some((_, minimum)), _) if minimum.microseconds() > airport.microseconds() => {
             (minimum, RequiredBy::Airplane)
         }
-        Some(_) | None => (airport, RequiredBy::Airport),
+        (_, AirportMinimum::Airport(minimum)) => (minimum, RequiredBy::Airport),
+        (_, AirportMinimum::Rule(minimum)) => (minimum, RequiredBy::AircraftType),
     }
 }
 
@@ -163,7 +190,7 @@ impl GroundTimeViolation {
     /// Returns the result of [`check_ground_time`] for the same legs and airplane with these minimums.
     pub(crate) fn rechecked(
         &self,
-        airport: Option<MinimumGroundTime>,
+        airport: AirportMinimum,
         airplane: Option<(Registration, MinimumGroundTime)>,
     ) -> Option<Self> {
         let (required, required_by) = required_ground_time(airport, airplane);
@@ -176,6 +203,7 @@ impl GroundTimeViolation {
         let by = match self.required_by {
             RequiredBy::Airport => 1,
             RequiredBy::Airplane => 2,
+            RequiredBy::AircraftType => 3,
         };
         key.int8(self.ground_time_microseconds).minimum(self.required).bytes(&[by])
     }
@@ -195,6 +223,7 @@ impl GroundTimeViolation {
             required_by: match value.byte()? {
                 1 => RequiredBy::Airport,
                 2 => RequiredBy::Airplane,
+                3 => RequiredBy::AircraftType,
                 _ => return Err(corrupted("invalid source of a minimum ground time")),
             },
         })

@@ -12,7 +12,17 @@ fn relkind_distinguishes_tables_from_views() {
     };
     assert_eq!(
         of_kind('r'),
-        ["airplane_rotations", "airplanes", "airports", "changes", "events", "legs", "rotations"]
+        [
+            "airplane_rotations",
+            "airplanes",
+            "airports",
+            "changes",
+            "events",
+            "ground_time_rules",
+            "legs",
+            "maintenance_periods",
+            "rotations"
+        ]
     );
     assert_eq!(
         of_kind('v'),
@@ -27,6 +37,7 @@ fn relkind_distinguishes_tables_from_views() {
             "ground_time_violations",
             "ground_times",
             "leg_history",
+            "maintenance_violations",
             "open_legs",
             "planned",
             "rotation_history",

@@ -22,6 +22,8 @@ pub enum Feature {
     RecordedKeys,
     /// The TRUNCATE privilege in the catalog.
     TruncatePrivilege,
+    /// Maintenance periods and ground time rules.
+    Routing,
 }
 
 impl Feature {
@@ -30,7 +32,7 @@ impl Feature {
         match self {
             Self::Planning => 5,
             Self::IdempotencyKeys | Self::AdHocFilings | Self::Pacing | Self::WriteNodes => 6,
-            Self::StoredLevel | Self::RecordedKeys | Self::TruncatePrivilege => 7,
+            Self::StoredLevel | Self::RecordedKeys | Self::TruncatePrivilege | Self::Routing => 7,
         }
     }
 }

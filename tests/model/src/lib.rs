@@ -16,9 +16,10 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::schedule::{
-    AggregateId, AggregateState as State, AirportCode, BlockTime, Command, DayOfOrigin, Event,
-    FlightDesignator, FlightId, FlightNumber, Leg, LegId, MinimumGroundTime, Registration,
-    RotationId, Schedule, Suffix, UtcTime,
+    AggregateId, AggregateState as State, AircraftType, AirportCode, BlockTime, ChildKey, ChildRow,
+    Command, DayOfOrigin, Event, FlightDesignator, FlightId, FlightNumber, GroundTimeRule, Leg,
+    LegId, MaintenancePeriod, MinimumGroundTime, PeriodId, Registration, RotationId, Schedule,
+    Suffix, UtcTime,
 };
 use uuid::Uuid;
 
@@ -56,6 +57,12 @@ pub enum Action {
     // Moves a leg twice in one statement. `None` makes it an open leg.
     Move(u8, [Option<u8>; 2]),
     Delete(u8),
+    // Adds or changes a period. Airport 3 means none.
+    SetPeriod { airplane: u8, id: u8, airport: u8, start: u8, minutes: u8 },
+    RemovePeriod(u8, u8),
+    // Adds or changes the rule of an airport for an aircraft type.
+    SetRule(u8, u8, u8),
+    RemoveRule(u8, u8),
 }
 
 pub fn actions(count: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Action>> {
@@ -80,9 +87,14 @@ pub fn actions(count: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Actio
         ),
         3 => (0u8..8, three.clone(), 0u8..40, 1u8..40)
             .prop_map(|(leg, to, departure, minutes)| A::Reschedule { leg, to, departure, minutes }),
-        8 => (0u8..8, prop::option::weighted(0.8, three.clone()), prop::option::weighted(0.8, three))
+        8 => (0u8..8, prop::option::weighted(0.8, three.clone()), prop::option::weighted(0.8, three.clone()))
             .prop_map(|(leg, first, second)| A::Move(leg, [first, second])),
         1 => (0u8..8).prop_map(A::Delete),
+        4 => (three.clone(), 0u8..3, 0u8..4, 0u8..45, 1u8..30)
+            .prop_map(|(airplane, id, airport, start, minutes)| A::SetPeriod { airplane, id, airport, start, minutes }),
+        1 => (three.clone(), 0u8..3).prop_map(|(airplane, id)| A::RemovePeriod(airplane, id)),
+        2 => (three.clone(), 0u8..2, 0u8..8).prop_map(|(airport, ty, minimum)| A::SetRule(airport, ty, minimum)),
+        1 => (three, 0u8..2).prop_map(|(airport, ty)| A::RemoveRule(airport, ty)),
     ];
     prop::collection::vec(action, count)
 }
@@ -101,6 +113,14 @@ pub fn rotation(number: u8) -> RotationId {
 
 pub fn leg_id(number: u8) -> LegId {
     LegId(Uuid::from_u128(u128::from(number) + 1))
+}
+
+pub fn aircraft_type(number: u8) -> AircraftType {
+    ["32N", "744"][usize::from(number % 2)].parse().unwrap()
+}
+
+fn period_id(number: u8) -> PeriodId {
+    PeriodId(Uuid::from_u128(u128::from(number) + 200))
 }
 
 pub fn minimum(number: u8) -> MinimumGroundTime {
@@ -234,8 +254,59 @@ impl Model {
                 let Some((owner, leg)) = self.find(leg_id(leg)) else { return Vec::new() };
                 leave(owner, leg)
             }
+            Action::SetPeriod { .. }
+            | Action::RemovePeriod(..)
+            | Action::SetRule(..)
+            | Action::RemoveRule(..) => {
+                return self.child_command(action).into_iter().collect();
+            }
         };
         vec![one]
+    }
+
+    /// Returns the command of an action on a period or a rule.
+    fn child_command(&self, action: Action) -> Option<(AggregateId, Command)> {
+        let airplane = |number| AggregateId::Airplane(registration(number));
+        let (owner, row) = match action {
+            Action::SetPeriod { airplane: owner, id, airport: at, start, minutes } => {
+                let (id, airport, time) =
+                    (period_id(id), (at < 3).then(|| airport(at)), block(start, minutes));
+                let description = minutes.is_multiple_of(2).then(|| "A check".to_owned());
+                (
+                    airplane(owner),
+                    ChildRow::Period(MaintenancePeriod {
+                        id,
+                        airport,
+                        time,
+                        description,
+                        revision: 1,
+                    }),
+                )
+            }
+            Action::SetRule(code, ty, floor) => {
+                let (aircraft_type, minimum_ground_time) = (aircraft_type(ty), minimum(floor));
+                let rule = GroundTimeRule { aircraft_type, minimum_ground_time, revision: 1 };
+                (AggregateId::Airport(airport(code)), ChildRow::Rule(rule))
+            }
+            Action::RemovePeriod(owner, id) => {
+                return Some((
+                    airplane(owner),
+                    Command::RemoveChild(ChildKey::Period(period_id(id))),
+                ));
+            }
+            Action::RemoveRule(code, ty) => {
+                let key = ChildKey::Rule(aircraft_type(ty));
+                return Some((AggregateId::Airport(airport(code)), Command::RemoveChild(key)));
+            }
+            _ => return None,
+        };
+        let exists = match &self.aggregates.get(&owner)?.0 {
+            State::Airplane(it) => it.periods().get(row.key()).is_some(),
+            State::Airport(it) => it.rules().get(row.key()).is_some(),
+            _ => false,
+        };
+        let command = if exists { Command::ChangeChild } else { Command::AddChild };
+        Some((owner, command(Box::new(row))))
     }
 
     fn reschedule(
@@ -248,6 +319,7 @@ impl Model {
         let Some((owner, mut leg)) = self.find(leg_id(leg)) else { return Vec::new() };
         leg.arrival_airport = airport(to);
         leg.block = block(departure, minutes);
+        leg.aircraft_type = Some(aircraft_type(minutes / 4));
         if minutes.is_multiple_of(4) {
             leg.designator.departure_airport = airport(minutes % 3);
         }

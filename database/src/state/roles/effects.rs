@@ -63,6 +63,9 @@ impl Effects {
             }
             Command::FileFlight { .. } => return self.changes_filings = true,
             Command::RequireRotation | Command::RecordKey => return,
+            Command::AddChild(row) => return self.require(Target::of_child(row.key()), Insert),
+            Command::ChangeChild(row) => return self.require(Target::of_child(row.key()), Update),
+            Command::RemoveChild(key) => return self.require(Target::of_child(*key), Delete),
             Command::RegisterAirport(_)
             | Command::RegisterAirplane { .. }
             | Command::CreateRotation(_) => {

@@ -109,6 +109,6 @@ fn reason_to_refuse_insert(insert: &Insert) -> Option<&'static str> {
                 "The name and the times of an assigned rotation are stored in \"rotations\".",
             )
         }
-        Target::Airports | Target::Airplanes | Target::Rotations | Target::Legs => None,
+        _ => None,
     }
 }

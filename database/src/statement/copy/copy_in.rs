@@ -223,8 +223,8 @@ fn kinds_read(copy: &CopyFrom) -> &'static [AggregateKind] {
         (_, "airplane_rotations") => &[Airplane, Rotation],
         (CopyTarget::Table { .. }, _) if copy.options.on_conflict == CopyConflict::Refuse => &[],
         (CopyTarget::Messages, _) => &[Airport, Rotation, Flight],
-        (_, "airports") => &[Airport],
-        (_, "airplanes") => &[Airplane],
+        (_, "airports" | "ground_time_rules") => &[Airport],
+        (_, "airplanes" | "maintenance_periods") => &[Airplane],
         (_, "rotations") => &[Rotation],
         _ => &[Rotation, Flight],
     }
@@ -248,7 +248,9 @@ pub(super) fn with_line(error: WriteError<Schedule>, table: &str, lines: &[u64])
     let line = lines.get(*request).copied().filter(|line| *line > 0);
     let mut error = sqlstate::refused_row(refusal, table);
     error.context = line.map(|line| format!("COPY, line {line}"));
-    if error.state == SqlState::UNIQUE_VIOLATION && matches!(table, "airports" | "airplanes") {
+    if error.state == SqlState::UNIQUE_VIOLATION
+        && matches!(table, "airports" | "airplanes" | "maintenance_periods" | "ground_time_rules")
+    {
         return error.with_hint(
             "Add WITH (ON_CONFLICT update) to update existing rows, or ON_CONFLICT ignore to skip them.",
         );

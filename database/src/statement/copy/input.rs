@@ -75,8 +75,8 @@ pub(crate) struct CopyConverter {
     random: Arc<dyn Random>,
     /// The compiled WHERE clause, and the default values of the columns that the input omits.
     filter: Option<(Evaluator, Vec<Datum>)>,
-    /// The context for looking up existing rows, if the statement has `ON_CONFLICT`.
-    pub(crate) existing: Option<ExecContext>,
+    /// The context for looking up existing rows, if the statement has `ON_CONFLICT`, and whether it runs in a transaction.
+    pub(crate) existing: Option<(ExecContext, bool)>,
     /// `Ok` if all nodes support airplanes with several rotations, and otherwise the error to report.
     pub(crate) several_rotations: Result<()>,
     /// `Ok` if all nodes can read the ad hoc layer of filings, and otherwise the error to report.
@@ -261,7 +261,7 @@ impl CopyConverter {
             clock: Arc::clone(&shared.config.clock),
             random: Arc::clone(&shared.config.random),
             filter,
-            existing,
+            existing: existing.map(|context| (context, access.transaction.open().is_some())),
             several_rotations: access.require_planning(SEVERAL_ROTATIONS_FEATURE),
             ad_hoc_layer: super::messages::require_ad_hoc_layer(access),
             dates: RefCell::default(),

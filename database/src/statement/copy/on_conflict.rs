@@ -14,13 +14,14 @@ use rustc_hash::FxHashMap;
 
 use super::leg_warnings::LegList;
 use crate::state::session::api::{Notice, Severity};
-use crate::statement::write::keep_existing_assignment;
+use crate::statement::write::{keep_existing_assignment, read_version, row_key};
 
 /// Compares input rows with the existing rows of the target table.
 pub(super) struct ExistingRows {
     table: Arc<dyn Relation>,
     target: Target,
     context: ExecContext,
+    in_transaction: bool,
     action: CopyConflict,
     /// The keys seen in the input so far, each with its line.
     lines: FxHashMap<String, u64>,
@@ -35,13 +36,14 @@ impl ExistingRows {
     pub(super) fn new(
         table: Arc<dyn Relation>,
         target: Target,
-        context: ExecContext,
+        (context, in_transaction): (ExecContext, bool),
         action: CopyConflict,
     ) -> Self {
         Self {
             table,
             target,
             context,
+            in_transaction,
             action,
             lines: FxHashMap::default(),
             kept: 0,
@@ -72,17 +74,14 @@ impl ExistingRows {
                 }
             }
         }
-        let key = inserted.row[0].clone();
-        let text = match &key {
-            Datum::Text(text) => text.to_string(),
-            Datum::Uuid(id) => id.to_string(),
-            _ => return Err(SqlError::internal("primary key is neither text nor uuid")),
-        };
+        let key = inserted.row[..self.target.key_columns()].to_vec();
+        let (_, text) = row_key(self.target, &key);
         if let Some(before) = self.lines.get(&text) {
             if self.action == CopyConflict::Ignore {
                 return Ok(None);
             }
-            let (table, column) = (self.target.table(), self.target.columns()[0]);
+            let (table, column) =
+                (self.target.table(), self.target.columns()[..key.len()].join(" and "));
             let message =
                 format!("{column} \"{text}\" of \"{table}\" already appears in line {before}");
             return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
@@ -90,7 +89,7 @@ impl ExistingRows {
         }
         self.lines.insert(text, line);
         let (columns, mut old) = (0..self.target.columns().len(), Vec::new());
-        if !self.table.find(&self.context, 0, &[key], &columns.collect::<Vec<_>>(), &mut old)? {
+        if !self.table.find(&self.context, 0, &key, &columns.collect::<Vec<_>>(), &mut old)? {
             return Ok(Some(inserted));
         }
         if self.action == CopyConflict::Ignore {
@@ -114,7 +113,11 @@ impl ExistingRows {
         }
         let time_zones = self.context.snapshot.time_zones()?;
         follow_clocks(self.target, &old, &mut new, &[], &time_zones)?;
-        let change = command::update(self.target, &old, &new, None)?;
+        // The commands also write the columns that the input lacks, so the row must not change meanwhile. A leg's command
+        // carries the leg as it was read, and COMMIT checks the rows of a transaction.
+        let is_versioned = !self.in_transaction && self.target != Target::Legs;
+        let version = is_versioned.then(|| read_version(self.target, &old, &self.context.snapshot));
+        let change = command::update(self.target, &old, &new, version.transpose()?)?;
         let is_changed = new.iter().zip(&old).any(|(new, old)| !compare::any(new, old).is_eq());
         *if is_changed { &mut self.changed } else { &mut self.kept } += 1;
         Ok(Some(change))

@@ -230,7 +230,10 @@ impl TableRows {
             self.moved.push((record.line, change.requests));
             return Ok(true);
         }
-        let requests = change.requests.into_iter().map(|it| Request::new(it.id, it.command));
+        let requests = change
+            .requests
+            .into_iter()
+            .map(|it| Request::new(it.id, it.command).expecting(it.expected_version));
         converter.send(record.line, requests)?;
         Ok(true)
     }

@@ -1,7 +1,7 @@
 //! Warnings and notices about valid but suspicious input: ground times without a unit, ambiguous dates and unregistered
 //! airports.
 
-use rotabase_engine::schedule::{AirportCode, Command, Leg};
+use rotabase_engine::schedule::{AirportCode, ChildRow, Command, Leg};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::interval;
@@ -66,6 +66,10 @@ pub(crate) fn ground_times_given<'a>(
         | Command::ChangeAirportMinimumGroundTime(time)
         | Command::RegisterAirplane { minimum_ground_time: time, .. }
         | Command::ChangeAirplane { minimum_ground_time: Some(time), .. } => Some(interval(*time)),
+        Command::AddChild(row) | Command::ChangeChild(row) => match &**row {
+            ChildRow::Rule(rule) => Some(interval(rule.minimum_ground_time)),
+            ChildRow::Period(_) => None,
+        },
         _ => None,
     });
     let mut doubtful = given.filter(is_suspicious);

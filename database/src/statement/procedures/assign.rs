@@ -3,43 +3,29 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::Part;
 use rotabase_queries::planning::{LeftBecause, assign};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::Request;
 
 use super::{
-    EXPLANATIONS_MAX, add_notice, append_count, check_privileges, counted, first_lines,
+    EXPLANATIONS_MAX, PlanSender, add_notice, append_count, check_privileges, counted, first_lines,
     hours_and_minutes,
 };
 use crate::state::roles::Privilege::{Insert, Select};
 use crate::state::session::access::Access;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::statement::copy::{CommandSink, store_planned};
 
 /// Assigns each rotation without an airplane to a suitable airplane that is free at that time.
-///
-/// If a concurrent write changes an aggregate that the choice depends on, the call is recomputed. In a transaction,
-/// COMMIT fails instead.
 pub(super) async fn assign_open_rotations(
     access: &mut Access,
     statement: &running::Statement,
 ) -> Result<()> {
     check_privileges(access, &[(Select, "legs"), (Insert, "airplane_rotations")])?;
     access.require_planning("assigning several rotations to an airplane")?;
-    let reads = access.transaction.open().and_then(OpenTransaction::reads);
+    let sender = PlanSender::of(access);
     let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
         let assigned = assign(snapshot)?;
-        // The checks precede the commands, which raise the airplanes' versions.
-        for id in &assigned.depends_on {
-            let version = snapshot.version(id)?;
-            match &reads {
-                Some(reads) => reads.note([(*id, version, Part::Whole)]),
-                None => output.send(0, [Request::check(*id, version)])?,
-            }
-        }
-        output.send(0, assigned.commands().map(|it| Request::new(it.id, it.command)))?;
+        sender.send(snapshot, &assigned.depends_on, assigned.commands(), output)?;
         let left = assigned.left.len();
         let rotations = counted(assigned.airplanes.len(), "rotation");
         let mut message = format!("{rotations} assigned to airplanes");
@@ -60,6 +46,9 @@ fn reason(why: LeftBecause) -> String {
         LeftBecause::NoType => "its legs have no aircraft type in common".to_owned(),
         LeftBecause::NoAirplane(ty) => format!("there is no airplane of type {ty}"),
         LeftBecause::NoneFree(ty) => format!("no airplane of type {ty} is available at that time"),
+        LeftBecause::Maintenance(ty) => {
+            format!("every available airplane of type {ty} would miss a maintenance period")
+        }
         LeftBecause::ShortTurn { ty, airport, ground, of_all } => {
             let airplanes = if of_all { "every airplane" } else { "every available airplane" };
             let ground = hours_and_minutes(ground);

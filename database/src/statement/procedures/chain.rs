@@ -1,15 +1,15 @@
 //! `CALL chain_open_legs(carrier, from_day, to_day)`.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{
-    AggregateId, AirportCode, Carrier, Command, DayOfOrigin, FlightId, Leg, RotationId, ValueError,
+    AggregateId, AirportCode, Carrier, Command, DayOfOrigin, FlightId, Leg, RotationId,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::planning::{
     BrokenLink, ChainInput, ChainedLegs, FiledLinks, GroundMinimums, LinkObstacle, OpenLegs,
-    chain_legs,
+    chain_legs, rotation_name,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::legs::move_leg;
@@ -20,7 +20,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{
     EXPLANATIONS_MAX, add_notice, append_count, check_privileges, counted, first_lines,
-    hours_and_minutes,
+    hours_and_minutes, parse_code, rotation_ids,
 };
 use crate::state::roles::Privilege::{Insert, Select, Update};
 use crate::state::session::access::Access;
@@ -36,8 +36,7 @@ pub(super) async fn chain_open_legs(
 ) -> Result<()> {
     check_privileges(access, &[(Select, "legs"), (Update, "legs"), (Insert, "rotations")])?;
     let open = open_legs(arguments)?;
-    let (cancel, config) = (statement.cancel(), &access.database.shared().config);
-    let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
+    let (cancel, new_id) = (statement.cancel(), rotation_ids(access));
     let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
         let mut selection = open.select(snapshot, &|| cancel.check())?;
         let minimums = GroundMinimums::read(snapshot)?;
@@ -49,15 +48,20 @@ pub(super) async fn chain_open_legs(
         let (minimum, filed) = (|leg: &Leg| minimums.after(leg), |leg: &Leg| filings.of(leg));
         let chained = chain_legs(&ChainInput { legs, selected, minimum: &minimum, filed: &filed });
         cancel.check()?;
-        let mut new_id = || RotationId(random.uuid_v7(clock.now_microseconds()));
-        send(snapshot, legs, &chained, &mut new_id, output)?;
+        send(snapshot, legs, &chained, &new_id, output)?;
         let rotations = counted(chained.rotations.len(), "rotation");
         let mut message = format!("{} chained into {rotations}", counted(selected, "leg"));
         append_count(&mut message, chained.through, "stop", "of through flights linked");
         append_count(&mut message, chained.onward, "onward flight", "linked as filed");
         append_count(&mut message, chained.broken.len(), "link", "not kept");
         append_count(&mut message, selection.surface, "surface leg", "skipped");
-        add_notice(output, message, &broken_links(legs, &chained.broken));
+        let short = &chained.short_turns;
+        let costs =
+            if short.len() == 1 { "costs an extra airplane" } else { "cost extra airplanes" };
+        append_count(&mut message, short.len(), "short turn", costs);
+        let mut lines = broken_links(legs, &chained.broken);
+        lines.extend(broken_links(legs, short).iter().map(|line| format!("short turn: {line}")));
+        add_notice(output, message, &lines);
         Ok(())
     };
     store_planned(access, "legs", Arc::new(plan), statement).await
@@ -69,10 +73,7 @@ fn open_legs(arguments: &[Datum]) -> Result<OpenLegs> {
         _ => open,
     };
     let carrier: Option<Carrier> = match arguments.first() {
-        Some(Datum::Text(code)) => Some(code.trim().parse().map_err(|error: ValueError| {
-            let message = format!("invalid {}: \"{}\"", error.what, error.text);
-            SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
-        })?),
+        Some(Datum::Text(code)) => Some(parse_code(code)?),
         _ => None,
     };
     Ok(OpenLegs { carrier, days: day(1, i32::MIN)..=day(2, i32::MAX) })
@@ -176,14 +177,14 @@ fn send(
     snapshot: &Snapshot,
     legs: &[Leg],
     chained: &ChainedLegs,
-    new_id: &mut dyn FnMut() -> RotationId,
+    new_id: &dyn Fn() -> RotationId,
     output: &mut CommandSink,
 ) -> Result<()> {
-    let mut names = HashSet::new();
+    let mut names = BTreeSet::new();
     for rotation in &chained.rotations {
         let Some(first) = rotation.first() else { continue };
         let id = new_id();
-        let name = name(snapshot, &legs[*first], &mut names)?;
+        let name = rotation_name(snapshot, &legs[*first], &mut names)?;
         output.send(
             0,
             [Request::new(AggregateId::Rotation(id), Command::CreateRotation(Some(name)))],
@@ -194,19 +195,4 @@ fn send(
         }
     }
     Ok(())
-}
-
-/// Names a rotation after its first leg, as in `LH400 FRA 2026-03-29`. Appends a number if that name is taken.
-fn name(snapshot: &Snapshot, first: &Leg, given: &mut HashSet<String>) -> Result<String> {
-    let day = sqlstate::date(first.designator.day_of_origin.0);
-    let name = format!("{} {day}", first.designator);
-    let mut numbered = name.clone();
-    for number in 2.. {
-        if !given.contains(&numbered) && snapshot.rotations_named(&numbered, 1)?.is_empty() {
-            break;
-        }
-        numbered = format!("{name} ({number})");
-    }
-    given.insert(numbered.clone());
-    Ok(numbered)
 }

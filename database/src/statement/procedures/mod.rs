@@ -7,18 +7,28 @@
 mod assign;
 mod chain;
 mod delay;
+mod routing;
 mod store;
 mod undo;
 
+use std::collections::BTreeSet;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{AggregateId, RotationId, ValueError};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{AggregateKind, Evaluator};
+use rotabase_queries::exec::{AggregateKind, Evaluator, Part, Reads};
+use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::CallProcedure;
+use rotabase_queries::tables::CommandRequest;
 use rotabase_queries::types::Datum;
+use rotabase_raft::Request;
 
 use crate::state::roles::Privilege;
 use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, Severity};
+use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::statement::copy::CommandSink;
 use crate::statement::read::{exec_context, wait_until_latest};
@@ -44,6 +54,8 @@ pub(crate) async fn call(
         "delay_leg" => delay::delay_leg(access, &arguments, statement).await?,
         "chain_open_legs" => chain::chain_open_legs(access, &arguments, statement).await?,
         "assign_open_rotations" => assign::assign_open_rotations(access, statement).await?,
+        "apply_fix" => routing::apply_fix(access, &arguments, statement).await?,
+        "repair_routing" => routing::repair_routing(access, &arguments, statement).await?,
         name => return Err(SqlError::internal(format!("procedure {name} has no implementation"))),
     }
     Ok(Execution::Done("CALL".to_owned()))
@@ -55,9 +67,54 @@ fn kinds_read(procedure: &str) -> &'static [AggregateKind] {
     match procedure {
         // `Rotation` is omitted, because `delay_leg` records each rotation that it reads.
         "delay_leg" => &[Airport, Airplane],
+        // `apply_fix` records every aggregate that its result depends on.
+        "apply_fix" => &[],
         "assign_open_rotations" => &[Airport, Airplane, Rotation],
         _ => &[Airport, Airplane, Rotation, Flight],
     }
+}
+
+/// Sends commands together with the versions of the aggregates that they were computed from. If a concurrent write
+/// changes one of these, the call is recomputed. In a transaction, COMMIT fails instead.
+struct PlanSender(Option<Arc<Reads>>);
+
+impl PlanSender {
+    fn of(access: &Access) -> Self {
+        Self(access.transaction.open().and_then(OpenTransaction::reads))
+    }
+
+    fn send(
+        &self,
+        snapshot: &Snapshot,
+        depends_on: &BTreeSet<AggregateId>,
+        commands: impl Iterator<Item = CommandRequest>,
+        output: &mut CommandSink,
+    ) -> Result<()> {
+        // The checks precede the commands, which raise the versions.
+        for id in depends_on {
+            let version = snapshot.version(id)?;
+            match &self.0 {
+                Some(reads) => reads.note([(*id, version, Part::Whole)]),
+                None => output.send(0, [Request::check(*id, version)])?,
+            }
+        }
+        commands.into_iter().try_for_each(|it| output.send(0, [Request::new(it.id, it.command)]))
+    }
+}
+
+/// Returns a generator of ids for new rotations.
+fn rotation_ids(access: &Access) -> impl Fn() -> RotationId + Send + Sync + use<> {
+    let config = &access.database.shared().config;
+    let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
+    move || RotationId(random.uuid_v7(clock.now_microseconds()))
+}
+
+/// Parses an argument that is a code, such as a carrier.
+fn parse_code<T: FromStr<Err = ValueError>>(code: &str) -> Result<T> {
+    code.trim().parse().map_err(|error: ValueError| {
+        let message = format!("invalid {}: \"{}\"", error.what, error.text);
+        SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
+    })
 }
 
 /// Fails with 42501 unless the current role has each of the `needed` table privileges.

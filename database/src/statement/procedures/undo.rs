@@ -61,13 +61,7 @@ struct UndoPrivileges {
 impl UndoPrivileges {
     /// Collects the privileges of the current role. Fails with 42501 if the role can change none of the tables.
     fn of(access: &Access) -> Result<Self> {
-        let tables = [
-            Target::Airports,
-            Target::Airplanes,
-            Target::AirplaneRotations,
-            Target::Rotations,
-            Target::Legs,
-        ];
+        let tables = Target::ALL;
         let statements = [
             (Statement::Insert, Privilege::Insert),
             (Statement::Update, Privilege::Update),

@@ -26,8 +26,9 @@ mod messages;
 mod rotation;
 #[cfg(test)]
 mod tests;
+mod violations;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::Arc;
 
@@ -37,23 +38,19 @@ use counts::ImportCounts;
 use flight::{FileLeg, FlightMerge, LegChange, MergeOptions, Period, compare};
 pub(crate) use message_input::{missing_zones, read_messages};
 pub(crate) use messages::{apply_messages, with_offsets};
-use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
-    AggregateId, AirportCode, Carrier, Command, DayOfOrigin, Filing, FlightId, Leg, LegId,
-    RotationId,
+    AggregateId, Carrier, Command, DayOfOrigin, Filing, FlightId, Leg, LegId, RotationId,
 };
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::projection::{
-    AirplaneRow, AirportRow, Count, LegOwner, LegRow, OtherEnds, Snapshot, recompute,
-};
+use rotabase_queries::projection::{Count, Snapshot};
 use rotabase_raft::Request;
 use rotabase_ssim::{
     SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary,
     is_schedule_message, leg_id_bounds,
 };
 use rotation::{RotationLegChange, replan};
-use rustc_hash::FxHashMap;
+use violations::ViolationCounter;
 
 use crate::state::node::copy_progress::Entry;
 use crate::state::node::leg_ids::LegIdSource;
@@ -370,64 +367,19 @@ impl Import<'_> {
     /// Applies the changes to legs in rotations and counts their effect on violations. This needs the changes of all
     /// flights.
     fn rotations(&self, loaded: &mut ImportState, output: &mut CommandSink) -> Result<()> {
-        let mut minimums = FxHashMap::default();
-        let mut ends = OtherEnds::new();
+        let mut violations = ViolationCounter::new(self.snapshot);
         for (rotation, changes) in std::mem::take(&mut loaded.in_rotations) {
             self.cancel.check()?;
             let legs = self.snapshot.legs_of_rotation(rotation)?;
             let legs: Vec<Leg> = legs.iter().map(|row| row.leg).collect();
             let replanned = replan(rotation, &legs, changes);
-            let airplanes = self.snapshot.airplanes_of_rotation(rotation)?;
-            let before = self.violations(rotation, &legs, &airplanes, &mut minimums)?;
-            let after = self.violations(rotation, &replanned.legs, &airplanes, &mut minimums)?;
-            loaded.tally.count_violations(&before, &after);
-            if !airplanes.is_empty() {
-                let by_departure = |leg: &&Leg| (leg.block.departure(), leg.id);
-                let first = replanned.legs.iter().min_by_key(by_departure).copied();
-                let last = replanned.legs.iter().max_by_key(by_departure).copied();
-                ends.insert(rotation, first.zip(last));
-            }
+            violations.replanned(rotation, [&legs, &replanned.legs], &mut loaded.tally)?;
             for (record, request) in replanned.requests {
                 output.send(record, [request])?;
             }
             replanned.released.into_iter().for_each(|leg| loaded.tally.released(leg));
         }
-        let (appeared, ended) = self.snapshot.steps_changed(&ends)?;
-        loaded.tally.appeared += appeared;
-        loaded.tally.ended += ended;
-        Ok(())
-    }
-
-    /// Computes the violations that a rotation would have with `legs`. Each is a flag (`true` for continuity, `false`
-    /// for ground time) and the two legs.
-    fn violations(
-        &self,
-        rotation: RotationId,
-        legs: &[Leg],
-        airplanes: &[AirplaneRow],
-        minimums: &mut FxHashMap<AirportCode, Option<AirportRow>>,
-    ) -> Result<BTreeSet<(bool, LegId, LegId)>> {
-        let mut airports = BTreeMap::new();
-        for leg in legs {
-            let code = leg.arrival_airport;
-            if let std::collections::hash_map::Entry::Vacant(unknown) = minimums.entry(code) {
-                unknown.insert(self.snapshot.airport(code)?);
-            }
-            airports.insert(code, minimums[&code]);
-        }
-        let airports: Vec<AirportRow> = airports.into_values().flatten().collect();
-        let row = |leg: &Leg| LegRow {
-            leg: *leg,
-            owner: LegOwner::Rotation(rotation),
-            claimed: Timestamp::default(),
-            rivals: 0,
-        };
-        let legs: Vec<LegRow> = legs.iter().map(row).collect();
-        let assigned: Vec<_> = airplanes.iter().map(|it| (it.registration, rotation)).collect();
-        let found = recompute(&airports, airplanes, &assigned, &legs);
-        let continuity = found.continuity.iter().map(|it| (true, it.leg, it.next_leg));
-        let ground_time = found.ground_time.iter().map(|it| (false, it.leg, it.next_leg));
-        Ok(continuity.chain(ground_time).collect())
+        violations.finish(&mut loaded.tally)
     }
 }
 

@@ -1,9 +1,11 @@
 use proptest::prelude::*;
 use rotabase_engine::domain::Domain as _;
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
     AggregateState, BlockTime, DayOfOrigin, FlightDesignator, FlightNumber, Schedule, Suffix,
     UtcTime,
 };
+use rotabase_queries::projection::{LegOwner, LegRow};
 
 use super::*;
 

@@ -19,9 +19,11 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
     access.names.require_superuser("create views")?;
     let view = StoredView::of(&create.view, access.names.user());
     let (catalog, _) = access.names.catalog();
-    // A view may shadow a built-in view, but not a table.
+    // A view may shadow a built-in view, and the relations whose names earlier releases left free.
     let is_built_in =
-        matches!(catalog.find(Some(&view.schema), &view.name, &[]), Some(Entry::Relation(_)));
+        matches!(catalog.find(Some(&view.schema), &view.name, &[]), Some(Entry::Relation(_)))
+            && !["maintenance_periods", "maintenance_violations", "ground_time_rules"]
+                .contains(&&*view.name);
     let replace = create.replace;
     access.define(move |objects| {
         let name = &view.name;

@@ -1,7 +1,7 @@
-//! ON CONFLICT DO NOTHING for airports, airplanes and rotations. A shard refuses only the first existing key of a
+//! ON CONFLICT DO NOTHING for all tables except legs and assignments. A shard refuses only the first existing key of a
 //! statement, so retrying without that row alone would take one attempt per existing key.
 
-use rotabase_engine::schedule::AggregateId;
+use rotabase_engine::schedule::{AggregateId, ChildKey};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Part;
 use rotabase_queries::projection::Snapshot;
@@ -14,7 +14,7 @@ use crate::state::session::running;
 use crate::statement::read::newest_snapshot;
 use crate::transaction::row_locks::read_newest;
 
-/// Omits the rows whose key exists or occurs in an earlier row. Each row must create the aggregate of its first command.
+/// Omits the rows whose key exists or occurs in an earlier row. The first command of each row must create it.
 pub(super) async fn drop_existing_keys(
     access: &mut Access,
     changes: &mut StatementCommands,
@@ -32,12 +32,13 @@ pub(super) async fn drop_existing_keys(
     let reads = access.transaction.open().and_then(OpenTransaction::reads);
     let (mut given, mut kept) = (FxHashSet::default(), Vec::new());
     for row in changes.rows.drain(..) {
-        let Some(id) = row.change.requests.first().map(|request| request.id) else { continue };
-        if !given.insert(id) {
+        let Some(first) = row.change.requests.first() else { continue };
+        let (id, child) = (first.id, first.command.child_key());
+        if !given.insert((id, child)) {
             continue;
         }
         match &snapshot {
-            Some(snapshot) if exists(&id, snapshot)? => {
+            Some(snapshot) if exists(&id, child, snapshot)? => {
                 // A refusal counts as the same read.
                 if let Some(reads) = &reads {
                     reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
@@ -50,7 +51,10 @@ pub(super) async fn drop_existing_keys(
     Ok(())
 }
 
-fn exists(id: &AggregateId, snapshot: &Snapshot) -> Result<bool> {
+fn exists(id: &AggregateId, child: Option<ChildKey>, snapshot: &Snapshot) -> Result<bool> {
+    if let Some(key) = child {
+        return Ok(snapshot.has_child(*id, key)?);
+    }
     Ok(match id {
         AggregateId::Airport(code) => snapshot.airport(*code)?.is_some(),
         AggregateId::Airplane(registration) => snapshot.airplane(*registration)?.is_some(),

@@ -244,7 +244,7 @@ fn upserted_rows(
         {
             return Err(changed_twice(target));
         }
-        let Some(old) = find_row(access, target, key, context)? else {
+        let Some(old) = find_row(access, target, &inserted.change.row, context)? else {
             changes.rows.push(inserted);
             continue;
         };
@@ -346,7 +346,7 @@ fn drop_known_keys(
     }
     let mut kept = Vec::with_capacity(changes.rows.len());
     for row in changes.rows.drain(..) {
-        if find_row(access, target, &row.change.row[0], context)?.is_none() {
+        if find_row(access, target, &row.change.row, context)?.is_none() {
             kept.push(row);
         }
     }
@@ -364,21 +364,21 @@ pub(super) async fn submit_inserts(
     statement: &running::Statement,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
-    let creates_aggregates =
-        matches!(target, Target::Airports | Target::Airplanes | Target::Rotations);
+    let has_own_keys = !matches!(target, Target::AirplaneRotations | Target::Legs);
     loop {
         match try_submit(access, changes, statement).await {
             Ok(decided) => return Ok(decided),
             Err(SubmitError::Write(WriteError::Refused {
                 request,
-                refusal: Refusal::AlreadyExists(_) | Refusal::LegExists(_),
+                refusal:
+                    Refusal::AlreadyExists(_) | Refusal::LegExists(_) | Refusal::ChildExists(..),
             })) if skips => {
                 let row = changes.row_of(request);
                 changes.rows.remove(row);
                 if changes.leg_ids.needs_check() {
                     // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
                     drop_known_ids(access, changes, skips).await?;
-                } else if creates_aggregates && changes.rows.len() > 1 {
+                } else if has_own_keys && changes.rows.len() > 1 {
                     Box::pin(drop_existing_keys(access, changes, statement)).await?;
                 }
                 access.visibility.note_concurrent_write();

@@ -21,6 +21,7 @@ pub(crate) use airplane_rotations::{SEVERAL_ROTATIONS_FEATURE, keep_existing_ass
 pub(crate) use insert::insert;
 pub(crate) use pipeline::{can_pipeline, insert_pipelined};
 pub(crate) use recompute::{in_one_write, recompute_if_stale};
+pub(crate) use rows::{read_version, row_key};
 pub(crate) use target::target_of;
 pub(crate) use truncate::truncate;
 pub(crate) use update_delete::update_or_delete;

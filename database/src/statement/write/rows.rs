@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, LegId, Refusal, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Batch, Evaluator, ExecContext, Part, Reads, evaluate};
 use rotabase_queries::plan::Expr;
@@ -179,14 +179,16 @@ impl StatementCommands {
             | Refusal::LegChanged(_)
             | Refusal::RotationHasLegs(_)
             | Refusal::AlreadyExists(_)
+            | Refusal::ChildExists(..)
+            | Refusal::ChildMissing(..)
             | Refusal::LegExists(_) => true,
-            // The read is stale only if the row's own aggregate is missing, not one that the row refers to.
+            // The read is stale only if the row's own aggregate is missing, not one that the row refers to. A
+            // new child row refers to its owner.
             Refusal::Missing(id) => {
                 let row = self.row_of(request);
-                self.rows
-                    .get(row)
-                    .and_then(|row| row.change.requests.first())
-                    .is_some_and(|first| first.id == *id)
+                self.rows.get(row).and_then(|row| row.change.requests.first()).is_some_and(
+                    |first| first.id == *id && !matches!(first.command, Command::AddChild(_)),
+                )
             }
             _ => false,
         }
@@ -225,20 +227,16 @@ pub(super) fn wanted_version(
 }
 
 /// Returns the version at which a row was read: its version column or, in a table without one, the version of its
-/// airplane.
-pub(super) fn read_version(target: Target, row: &[Datum], snapshot: &Snapshot) -> Result<Version> {
-    match (target.version_column().and_then(|column| row.get(column)), row.first()) {
-        (Some(Datum::Int8(version)), _) => Ok(Version(u64::try_from(*version).unwrap_or_default())),
-        (None, Some(Datum::Text(registration))) => match registration.parse() {
-            Ok(registration) => Ok(snapshot.version(&AggregateId::Airplane(registration))?),
-            Err(_) => Ok(Version::default()),
-        },
-        _ => Ok(Version::default()),
+/// airplane or airport.
+pub(crate) fn read_version(target: Target, row: &[Datum], snapshot: &Snapshot) -> Result<Version> {
+    match target.version_column().and_then(|column| row.get(column)) {
+        Some(Datum::Int8(version)) => Ok(Version(u64::try_from(*version).unwrap_or_default())),
+        _ => Ok(target.owner(row).map(|id| snapshot.version(&id)).transpose()?.unwrap_or_default()),
     }
 }
 
 /// Returns the table name and the primary key of a row.
-pub(super) fn row_key(target: Target, row: &[Datum]) -> (&'static str, String) {
+pub(crate) fn row_key(target: Target, row: &[Datum]) -> (&'static str, String) {
     let key = row[..target.key_columns()].iter().map(|key| match key {
         Datum::Uuid(id) => id.to_string(),
         Datum::Text(key) => key.to_string(),
@@ -300,12 +298,12 @@ fn insert_row(target: Target, columns: &[usize], values: Vec<Datum>) -> Result<V
 pub(super) fn refuse_repeated_keys(target: Target, rows: &[Vec<Option<Datum>>]) -> Result<()> {
     let mut keys = BTreeSet::new();
     for row in rows {
-        let key = match &row[0] {
-            Some(Datum::Text(key)) => key.to_ascii_uppercase(),
-            Some(Datum::Uuid(id)) => id.to_string(),
-            _ => continue,
-        };
-        if !keys.insert(key) {
+        let key = row[..target.key_columns()].iter().map(|value| match value {
+            Some(Datum::Text(key)) => Some(key.trim().to_ascii_uppercase()),
+            Some(Datum::Uuid(id)) => Some(id.to_string()),
+            _ => None,
+        });
+        if key.collect::<Option<Vec<_>>>().is_some_and(|key| !keys.insert(key)) {
             return Err(changed_twice(target));
         }
     }
@@ -321,18 +319,19 @@ pub(super) fn changed_twice(target: Target) -> SqlError {
     ))
 }
 
-/// Looks a row up by its primary key.
+/// Looks up the stored row with the primary key of `row`.
 pub(super) fn find_row(
     access: &Access,
     target: Target,
-    key: &Datum,
+    row: &[Datum],
     context: &ExecContext,
 ) -> Result<Option<Vec<Datum>>> {
+    let key = &row[..target.key_columns()];
     let table = access.database.shared().relation(target.table())?;
     let columns: Vec<usize> = (0..target.columns().len()).collect();
     let by_key = relation::AccessPath::Index {
         index: 0,
-        prefix: vec![key.clone()],
+        prefix: key.to_vec(),
         lower: relation::Bound::Open,
         upper: relation::Bound::Open,
         backward: false,
@@ -350,22 +349,16 @@ pub(super) fn find_row(
 
 /// Records the read of a row that `ON CONFLICT` has found, for COMMIT to check. If the row stays unchanged, no command
 /// would detect a concurrent change to it.
-fn note_found(reads: &Reads, target: Target, key: &Datum, snapshot: &Snapshot) -> Result<()> {
+fn note_found(reads: &Reads, target: Target, key: &[Datum], snapshot: &Snapshot) -> Result<()> {
     let itself = |id: AggregateId| (id, Part::Itself);
-    let read = match (target, key) {
-        (Target::Airports, Datum::Text(code)) => {
-            code.parse().ok().map(AggregateId::Airport).map(itself)
-        }
-        (Target::Airplanes, Datum::Text(it)) => {
-            it.parse().ok().map(AggregateId::Airplane).map(itself)
-        }
+    let read = match (target, &key[0]) {
         (Target::Rotations, Datum::Uuid(id)) => {
             Some(itself(AggregateId::Rotation(RotationId(*id))))
         }
         (Target::Legs, Datum::Uuid(id)) => {
             snapshot.leg(LegId(*id))?.map(|row| (row.owner.aggregate(), Part::Leg(row.leg.id)))
         }
-        _ => None,
+        _ => target.owner(key).map(itself),
     };
     if let Some((id, part)) = read {
         reads.note([(id, snapshot.version(&id)?, part)]);

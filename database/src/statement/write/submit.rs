@@ -91,7 +91,7 @@ pub(super) fn warn_of_suspicious_values(
     target: Target,
     changes: &StatementCommands,
 ) {
-    if matches!(target, Target::Airports | Target::Airplanes) {
+    if matches!(target, Target::Airports | Target::Airplanes | Target::GroundTimeRules) {
         let requests = changes.rows.iter().flat_map(|row| &row.change.requests);
         if let Some(notice) = ground_times_given(requests.map(|it| &it.command)) {
             access.notices.add(notice.severity, notice.error);

@@ -4,7 +4,7 @@
 use uuid::Uuid;
 
 use super::{
-    id, leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
+    child, id, leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
     write_ground_time, write_time_zone,
 };
 use crate::domain::DecodeError;
@@ -56,6 +56,8 @@ pub(in crate::schedule) fn encode(command: &Command, out: &mut Vec<u8>) {
                 out.extend_from_slice(&it.to_be_bytes());
             });
         }
+        Command::AddChild(row) | Command::ChangeChild(row) => child::write_row(row, out),
+        Command::RemoveChild(key) => child::write_key(*key, out),
     }
 }
 
@@ -84,6 +86,9 @@ fn tag_of(command: &Command) -> u8 {
         Command::FileFlight { .. } => 51,
         Command::Revise(_) => 64,
         Command::RecordKey => 80,
+        Command::AddChild(_) => 96,
+        Command::ChangeChild(_) => 97,
+        Command::RemoveChild(_) => 98,
     }
 }
 
@@ -132,6 +137,9 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<Command, DecodeError> 
         },
         64 => Command::Revise(from.signed()?),
         80 => Command::RecordKey,
+        96 => Command::AddChild(Box::new(child::read_row(from)?)),
+        97 => Command::ChangeChild(Box::new(child::read_row(from)?)),
+        98 => Command::RemoveChild(child::read_key(from)?),
         tag => return Err(from.error(format!("unknown command tag {tag}"))),
     };
     reader.finish()?;
@@ -163,6 +171,11 @@ pub(in crate::schedule) fn encode_refusal(refusal: &Refusal, out: &mut Vec<u8>) 
         Refusal::WrongAggregate(it) => aggregate(9, it, out),
         Refusal::FilingChanged(it) => aggregate(10, it, out),
         Refusal::SeveralRotations(it) => aggregate(11, it, out),
+        Refusal::ChildExists(owner, key) | Refusal::ChildMissing(owner, key) => {
+            out.push(if matches!(refusal, Refusal::ChildExists(..)) { 12 } else { 13 });
+            child::write_key(*key, out);
+            id::encode(owner, out);
+        }
     }
 }
 
@@ -181,6 +194,14 @@ pub(in crate::schedule) fn decode_refusal(bytes: &[u8]) -> Result<Refusal, Decod
         9 => Refusal::WrongAggregate(read_aggregate(from)?),
         10 => Refusal::FilingChanged(read_aggregate(from)?),
         11 => Refusal::SeveralRotations(read_aggregate(from)?),
+        tag @ (12 | 13) => {
+            let (key, owner) = (child::read_key(from)?, read_aggregate(from)?);
+            if tag == 12 {
+                Refusal::ChildExists(owner, key)
+            } else {
+                Refusal::ChildMissing(owner, key)
+            }
+        }
         tag => return Err(from.error(format!("unknown refusal tag {tag}"))),
     };
     reader.finish()?;
@@ -234,8 +255,8 @@ fn read_aggregate(reader: &mut Reader<'_>) -> Result<AggregateId, DecodeError> {
 mod tests {
     use super::*;
     use crate::schedule::{
-        BlockTime, DayOfOrigin, FiledLegs, FlightDesignator, FlightId, FlightNumber,
-        MinimumGroundTime, UtcTime,
+        BlockTime, ChildKey, ChildRow, DayOfOrigin, FiledLegs, FlightDesignator, FlightId,
+        FlightNumber, GroundTimeRule, MaintenancePeriod, MinimumGroundTime, PeriodId, UtcTime,
     };
 
     fn a_leg() -> Leg {
@@ -274,7 +295,24 @@ mod tests {
         let time = MinimumGroundTime::new(0, 1, 60_000_000).unwrap();
         let rotation = RotationId(Uuid::from_u128(9));
         let id = LegId(Uuid::from_u128(8));
+        let period = ChildRow::Period(MaintenancePeriod {
+            id: PeriodId(id.0),
+            airport: "FRA".parse().ok(),
+            time: a_leg().block,
+            description: Some("A check".to_owned()),
+            revision: 2,
+        });
+        let aircraft_type = "744".parse().unwrap();
+        let rule = ChildRow::Rule(GroundTimeRule {
+            aircraft_type,
+            minimum_ground_time: time,
+            revision: 1,
+        });
         vec![
+            Command::RemoveChild(period.key()),
+            Command::RemoveChild(rule.key()),
+            Command::AddChild(Box::new(period)),
+            Command::ChangeChild(Box::new(rule)),
             Command::RegisterAirport(time),
             Command::ChangeAirportMinimumGroundTime(time),
             Command::SetAirportTimeZone("Europe/Berlin".parse().ok()),
@@ -338,6 +376,8 @@ mod tests {
             Refusal::DesignatorChanged(id),
             Refusal::WrongAggregate(airport),
             Refusal::FilingChanged(airport),
+            Refusal::ChildExists(airport, ChildKey::Rule("744".parse().unwrap())),
+            Refusal::ChildMissing(airport, ChildKey::Period(PeriodId(id.0))),
         ];
         for refusal in refusals {
             let mut bytes = Vec::new();

@@ -4,11 +4,11 @@
 use uuid::Uuid;
 
 use super::{
-    leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
+    child, leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
     write_ground_time, write_time_zone,
 };
 use crate::domain::{DecodeError, EventKind};
-use crate::schedule::value::{LegId, RotationId};
+use crate::schedule::value::{LegId, PeriodId, RotationId};
 use crate::schedule::{Event, Filing, Leg};
 use crate::varint::{Reader, write_signed};
 
@@ -64,6 +64,13 @@ event_types! {
     OpenLegRedesignated = 52 version 1;
     Revised = 64 version 1;
     KeyRecorded = 80 version 1;
+    // The first event with a number from 96 raises the format of the data directory.
+    MaintenancePeriodAdded = 96 version 1;
+    MaintenancePeriodChanged = 97 version 1;
+    MaintenancePeriodRemoved = 98 version 1;
+    GroundTimeRuleAdded = 99 version 1;
+    GroundTimeRuleChanged = 100 version 1;
+    GroundTimeRuleRemoved = 101 version 1;
 }
 
 /// Returns the name of an event type, as shown in `events.event_type`.
@@ -110,6 +117,16 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
             out.extend_from_slice(id.0.as_bytes());
         }
         Event::FlightFiled(filing) => out.extend_from_slice(filing.stored()),
+        Event::MaintenancePeriodAdded(period) | Event::MaintenancePeriodChanged(period) => {
+            child::write_period(period, out);
+        }
+        Event::MaintenancePeriodRemoved { id } => out.extend_from_slice(id.0.as_bytes()),
+        Event::GroundTimeRuleAdded(rule) | Event::GroundTimeRuleChanged(rule) => {
+            child::write_rule(rule, out);
+        }
+        Event::GroundTimeRuleRemoved { aircraft_type } => {
+            write_aircraft_type(Some(*aircraft_type), out);
+        }
     }
     kind_of(event)
 }
@@ -153,6 +170,14 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
         (64, 1) => Event::Revised { revision: reader.signed()? },
         (50, 1) => Event::OpenLegCancelled { id: LegId(read_uuid(&mut reader)?) },
         (51, 1) => Event::FlightFiled(Filing::from_stored(reader.take(reader.remaining())?)?),
+        (96, 1) => Event::MaintenancePeriodAdded(Box::new(child::read_period(&mut reader)?)),
+        (97, 1) => Event::MaintenancePeriodChanged(Box::new(child::read_period(&mut reader)?)),
+        (98, 1) => Event::MaintenancePeriodRemoved { id: PeriodId(read_uuid(&mut reader)?) },
+        (99, 1) => Event::GroundTimeRuleAdded(Box::new(child::read_rule(&mut reader)?)),
+        (100, 1) => Event::GroundTimeRuleChanged(Box::new(child::read_rule(&mut reader)?)),
+        (101, 1) => {
+            Event::GroundTimeRuleRemoved { aircraft_type: child::read_rule_type(&mut reader)? }
+        }
         _ => {
             return Err(
                 reader.error(format!("unknown event type {event_type} version {schema_version}"))

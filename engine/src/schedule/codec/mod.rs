@@ -4,6 +4,7 @@
 //! `docs/internals/format.md` specifies them, and `tests/golden/` keeps a sample of every version of every event.
 //! Decoders validate their input: arbitrary bytes yield a value or an error, never a panic.
 
+mod child;
 pub(super) mod command;
 pub(super) mod event;
 pub(super) mod filing;

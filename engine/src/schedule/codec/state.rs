@@ -2,7 +2,7 @@
 //! together with its version byte. Only the latest format of each aggregate type is read.
 
 use super::{
-    leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
+    child, leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
     write_ground_time, write_time_zone,
 };
 use crate::domain::{DecodeError, Domain};
@@ -10,7 +10,7 @@ use crate::schedule::airplane::{Airplane, RegisteredAirplane, Rotations};
 use crate::schedule::domain::AggregateState;
 use crate::schedule::flight::Flight;
 use crate::schedule::rotation::Rotation;
-use crate::schedule::{AggregateId, Filing, Leg, RotationId, Schedule};
+use crate::schedule::{AggregateId, Command, Filing, Leg, RotationId, Schedule};
 use crate::varint::{Reader, write_bytes, write_signed, write_unsigned};
 
 /// The format version of a flight without a filing.
@@ -25,6 +25,9 @@ const VERSION: u8 = 3;
 /// The format version of airplanes.
 const VERSION_AIRPLANE: u8 = 4;
 
+/// The format version of an airport or airplane whose fields are followed by a count and that many child rows.
+const VERSION_CHILDREN: u8 = 5;
+
 /// The aggregate does not exist.
 const ABSENT: u8 = 0;
 /// The aggregate exists without its optional field (an airport's time zone or a rotation's name).
@@ -33,7 +36,14 @@ const PRESENT: u8 = 1;
 const PRESENT_WITH_OPTION: u8 = 2;
 
 pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
+    let children = match state {
+        AggregateState::Airport(airport) => Some(airport.rules()),
+        AggregateState::Airplane(airplane) => Some(airplane.periods()),
+        _ => None,
+    };
+    let children = children.filter(|it| it.rows().len() > 0);
     out.push(match state {
+        _ if children.is_some() => VERSION_CHILDREN,
         AggregateState::Flight(flight) if !flight.filing().is_empty() => VERSION_FILED,
         AggregateState::Flight(_) => VERSION_FLIGHT,
         AggregateState::Airplane(_) => VERSION_AIRPLANE,
@@ -88,6 +98,10 @@ pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
         }
         AggregateState::IdempotencyKey => {}
     }
+    if let Some(children) = children {
+        write_unsigned(u64::try_from(children.rows().len()).expect("usize fits in u64"), out);
+        children.rows().for_each(|row| child::write_row(row, out));
+    }
 }
 
 pub(in crate::schedule) fn decode(
@@ -99,13 +113,14 @@ pub(in crate::schedule) fn decode(
     let is_filed = version == VERSION_FILED;
     let is_known = match id {
         AggregateId::Flight(_) => is_filed || version == VERSION_FLIGHT,
-        AggregateId::Airplane(_) => version == VERSION_AIRPLANE,
+        AggregateId::Airplane(_) => matches!(version, VERSION_AIRPLANE | VERSION_CHILDREN),
+        AggregateId::Airport(_) => matches!(version, VERSION | VERSION_CHILDREN),
         _ => version == VERSION,
     };
     if !is_known {
         return Err(reader.error(format!("unknown version {version}")));
     }
-    let state = match Schedule::initial(id) {
+    let mut state = match Schedule::initial(id) {
         AggregateState::Airport(mut airport) => {
             let presence = presence(&mut reader)?;
             if presence != ABSENT {
@@ -127,6 +142,13 @@ pub(in crate::schedule) fn decode(
         }
         AggregateState::IdempotencyKey => AggregateState::IdempotencyKey,
     };
+    for _ in 0..if version == VERSION_CHILDREN { reader.unsigned()? } else { 0 } {
+        let command = Command::AddChild(Box::new(child::read_row(&mut reader)?));
+        let events = Schedule::decide(id, &state, &command);
+        for event in events.map_err(|refusal| reader.error(refusal.to_string()))? {
+            Schedule::evolve(&mut state, &event);
+        }
+    }
     reader.finish()?;
     Ok(state)
 }

@@ -3,12 +3,13 @@
 
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, FlightId, FlightNumber, LegId, RotationId};
-use rotabase_projection::Snapshot;
+use rotabase_projection::{Snapshot, child_part};
 use rotabase_values::Datum;
 use rotabase_values::error::Result;
 
 use super::reads::{Part, Reads};
 use crate::relation::{AccessPath, RelationSchema};
+use crate::tables::{Target, child_key};
 
 /// A relation whose reads a transaction tracks, because its rows derive from aggregates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub(crate) enum Tracked {
     AirplaneRotations,
     Rotations,
     Legs,
+    /// `maintenance_periods` or `ground_time_rules`.
+    Children(Target),
     ContinuityViolations,
     GroundTimeViolations,
     DesignatorViolations,
@@ -51,6 +54,8 @@ impl Tracked {
             "airplane_rotations" => Self::AirplaneRotations,
             "rotations" => Self::Rotations,
             "legs" => Self::Legs,
+            "maintenance_periods" => Self::Children(Target::MaintenancePeriods),
+            "ground_time_rules" => Self::Children(Target::GroundTimeRules),
             "continuity_violations" => Self::ContinuityViolations,
             "ground_time_violations" => Self::GroundTimeViolations,
             "designator_violations" => Self::DesignatorViolations,
@@ -67,7 +72,7 @@ impl Tracked {
         match self {
             Self::Airports => &[0, 2],
             Self::Airplanes => &[0, 4],
-            Self::AirplaneRotations => &[0, 1],
+            Self::AirplaneRotations | Self::Children(_) => &[0, 1],
             // `id`, `legs` (the number of legs) and `version`.
             Self::Rotations => &[0, 2, 5],
             // `id`, `rotation_id`, `carrier`, `flight_number`, `suffix` and `version`.
@@ -81,7 +86,7 @@ impl Tracked {
         }
     }
 
-    /// Returns whether this is one of the five writable tables, whose changed rows can be compared by primary key.
+    /// Returns whether the changed rows of this table are compared by primary key.
     pub(crate) fn has_own_rows(self) -> bool {
         matches!(
             self,
@@ -126,6 +131,7 @@ impl Tracked {
         let id = match (self, *index) {
             (Self::Airports, 0) => airport(first),
             (Self::Airplanes, 0) if !columns.contains(&AIRPLANE_ROTATION) => airplane(first),
+            (Self::Children(target), 0) => target.owner(prefix),
             (Self::Rotations, 0) | (Self::Legs, 1) => rotation(first),
             (Self::Legs, 0) => holder(first, snapshot)?,
             _ => None,
@@ -149,6 +155,12 @@ impl Tracked {
             && let Some(id) = airplane(registration)
         {
             reads.note([(id, snapshot.version(&id)?, Part::Leg(LegId(*rotation)))]);
+            return Ok(());
+        }
+        if let (Self::Children(target), AccessPath::Index { prefix, .. }) = (self, access)
+            && let Some((id, key)) = child_key(target, prefix)
+        {
+            reads.note([(id, snapshot.version(&id)?, Part::Leg(child_part(key)))]);
             return Ok(());
         }
         let key = match access {
@@ -222,6 +234,8 @@ impl Tracked {
                 let part = Part::Leg(LegId(*rotation));
                 airplane(registration).map_or(Ok(()), |id| note(id, None, part))
             }
+            (Self::Children(target), key) => child_key(target, key)
+                .map_or(Ok(()), |(id, key)| note(id, None, Part::Leg(child_part(key)))),
             (Self::Rotations, [id, legs, v]) => {
                 itself(rotation(id), v)?;
                 match (rotation(id), legs) {

@@ -8,7 +8,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{LegId, RotationId, Schedule, leg_of_event};
+use rotabase_engine::schedule::{Children, LegId, RotationId, Schedule, leg_of_event};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::read::states;
 use rotabase_projection::history::state::HistoricalState;
@@ -19,7 +19,8 @@ use rotabase_values::error::Result;
 use rotabase_values::json;
 use uuid::Uuid;
 
-use super::history::shown;
+use super::command::Target;
+use super::history::{SubjectState, shown};
 
 /// The number of affected rows after which no further log entry of a change is read.
 const SCANNED_MAX: usize = 20_000;
@@ -27,9 +28,9 @@ const SCANNED_MAX: usize = 20_000;
 /// A row that a change affected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangedRow {
-    /// The row's table: `legs`, `rotations`, `airplanes` or `airports`.
+    /// The row's table: any writable one except `airplane_rotations`.
     pub table: &'static str,
-    /// The row's primary key.
+    /// The first column of the row's primary key.
     pub key: String,
     /// The row before the change as JSON, in the form of the history relations. `None` if it did not exist.
     pub before: Option<String>,
@@ -61,14 +62,30 @@ pub fn sample_change(snapshot: &Snapshot, id: Uuid, rows_max: usize) -> Result<V
             Subject::Airport(code) => ("airports", code.to_string()),
             Subject::Filing(_) => continue,
         };
-        let (before, after) = (as_json(before.get(subject))?, as_json(after.get(subject))?);
-        changed.push(ChangedRow { table, key, before, after });
+        let states = [before.get(subject), after.get(subject)];
+        let none = Children::default();
+        let [was, is] = states.map(|it| it.and_then(HistoricalState::children).unwrap_or(&none));
+        let [before, after] = states.map(|it| it.and_then(shown));
+        for (child, was, is) in was.differences(is).take(rows_max) {
+            let [before, after] =
+                [was, is].map(|row| as_json(row.cloned().map(SubjectState::Child)));
+            let (table, key) = (Target::of_child(child).table(), key.clone());
+            changed.push(ChangedRow { table, key, before: before?, after: after? });
+        }
+        if before != after || was == is {
+            changed.push(ChangedRow {
+                table,
+                key,
+                before: as_json(before)?,
+                after: as_json(after)?,
+            });
+        }
     }
     Ok(changed)
 }
 
-fn as_json(state: Option<&HistoricalState>) -> rows::Result<Option<String>> {
-    let Some(state) = state.and_then(shown) else { return Ok(None) };
+fn as_json(state: Option<SubjectState>) -> rows::Result<Option<String>> {
+    let Some(state) = state else { return Ok(None) };
     Ok(Some(json::object(state.fields()?).to_string()))
 }
 

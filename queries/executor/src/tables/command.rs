@@ -5,7 +5,7 @@
 //! caller passes in any state that they need. Each table's own module contains its translation.
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Command, Leg, Registration};
+use rotabase_engine::schedule::{AggregateId, ChildKey, Command, Leg, Registration};
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::{Datum, compare};
 use smallvec::SmallVec;
@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 pub(crate) use super::column::Written;
 use super::column::{Definition, names};
-use super::{InsertRow, airplane_rotations, airplanes, airports, legs, rotations};
+use super::{InsertRow, airplane_rotations, airplanes, airports, children, legs, rotations};
 
 /// A command addressed to one aggregate, as submitted to the write path.
 #[derive(Clone, Debug)]
@@ -65,18 +65,46 @@ pub enum Target {
     Rotations,
     /// `legs`.
     Legs,
+    /// `maintenance_periods`.
+    MaintenancePeriods,
+    /// `ground_time_rules`.
+    GroundTimeRules,
 }
 
 impl Target {
+    /// All writable tables.
+    pub const ALL: [Self; 7] = [
+        Self::Airports,
+        Self::Airplanes,
+        Self::AirplaneRotations,
+        Self::Rotations,
+        Self::Legs,
+        Self::MaintenancePeriods,
+        Self::GroundTimeRules,
+    ];
+
     /// Returns the writable table with this name, if any.
     pub fn of_table(name: &str) -> Option<Self> {
-        match name {
-            "airports" => Some(Self::Airports),
-            "airplanes" => Some(Self::Airplanes),
-            "airplane_rotations" => Some(Self::AirplaneRotations),
-            "rotations" => Some(Self::Rotations),
-            "legs" => Some(Self::Legs),
-            _ => None,
+        Self::ALL.into_iter().find(|target| target.table() == name)
+    }
+
+    /// Returns the table of a child row.
+    pub fn of_child(key: ChildKey) -> Self {
+        match key {
+            ChildKey::Period(_) => Self::MaintenancePeriods,
+            ChildKey::Rule(_) => Self::GroundTimeRules,
+        }
+    }
+
+    /// Returns the aggregate of a stored row, if its first column names an airplane or an airport.
+    pub fn owner(self, row: &[Datum]) -> Option<AggregateId> {
+        let Some(Datum::Text(code)) = row.first() else { return None };
+        match self {
+            Self::Airports | Self::GroundTimeRules => code.parse().ok().map(AggregateId::Airport),
+            Self::Airplanes | Self::AirplaneRotations | Self::MaintenancePeriods => {
+                code.parse().ok().map(AggregateId::Airplane)
+            }
+            Self::Rotations | Self::Legs => None,
         }
     }
 
@@ -88,6 +116,8 @@ impl Target {
             Self::AirplaneRotations => "airplane_rotations",
             Self::Rotations => "rotations",
             Self::Legs => "legs",
+            Self::MaintenancePeriods => "maintenance_periods",
+            Self::GroundTimeRules => "ground_time_rules",
         }
     }
 
@@ -99,6 +129,8 @@ impl Target {
             Self::AirplaneRotations => &const { names(&airplane_rotations::COLUMNS) },
             Self::Rotations => &const { names(&rotations::COLUMNS) },
             Self::Legs => &const { names(&legs::COLUMNS) },
+            Self::MaintenancePeriods => &const { names(&children::PERIOD_COLUMNS) },
+            Self::GroundTimeRules => &const { names(&children::RULE_COLUMNS) },
         }
     }
 
@@ -109,6 +141,8 @@ impl Target {
             Self::AirplaneRotations => &airplane_rotations::COLUMNS[place].definition,
             Self::Rotations => &rotations::COLUMNS[place].definition,
             Self::Legs => &legs::COLUMNS[place].definition,
+            Self::MaintenancePeriods => &children::PERIOD_COLUMNS[place].definition,
+            Self::GroundTimeRules => &children::RULE_COLUMNS[place].definition,
         }
     }
 
@@ -117,7 +151,7 @@ impl Target {
         match self {
             Self::Airports => Some(airports::VERSION),
             Self::Airplanes => Some(airplanes::VERSION),
-            Self::AirplaneRotations => None,
+            Self::AirplaneRotations | Self::MaintenancePeriods | Self::GroundTimeRules => None,
             Self::Rotations => Some(rotations::VERSION),
             Self::Legs => Some(legs::VERSION),
         }
@@ -129,13 +163,16 @@ impl Target {
         match self {
             Self::Airports => Some(airports::REVISION),
             Self::AirplaneRotations => None,
-            Self::Airplanes | Self::Rotations | Self::Legs => Some(self.columns().len() - 1),
+            _ => Some(self.columns().len() - 1),
         }
     }
 
     /// Returns the number of leading columns that form the primary key.
     pub fn key_columns(self) -> usize {
-        if self == Self::AirplaneRotations { 2 } else { 1 }
+        match self {
+            Self::AirplaneRotations | Self::MaintenancePeriods | Self::GroundTimeRules => 2,
+            Self::Airports | Self::Airplanes | Self::Rotations | Self::Legs => 1,
+        }
     }
 
     /// Returns whether an INSERT may specify `value` for a maintained column: null, or the column's initial value (1
@@ -156,7 +193,7 @@ impl Target {
     }
 }
 
-/// Translates an inserted row into commands. `new_id` generates the id of a rotation or leg that has none.
+/// Translates an inserted row into commands. `new_id` generates the id of a row that has none.
 /// `is_looked_at` is whether the caller reads [`RowChange::row`]. If it is false, that row is left empty for legs.
 pub fn insert(
     target: Target,
@@ -170,6 +207,9 @@ pub fn insert(
         Target::AirplaneRotations => airplane_rotations::insert(row),
         Target::Rotations => rotations::insert(row, new_id),
         Target::Legs => legs::insert(row, is_looked_at, new_id),
+        Target::MaintenancePeriods | Target::GroundTimeRules => {
+            children::insert(target, row, new_id)
+        }
     }
 }
 
@@ -188,6 +228,7 @@ pub fn update(
         Target::AirplaneRotations => airplane_rotations::update(old),
         Target::Rotations => rotations::update(old, new)?,
         Target::Legs => legs::update(old, new)?,
+        Target::MaintenancePeriods | Target::GroundTimeRules => children::update(target, old, new)?,
     };
     // The version applies to the aggregate that held the old row, which is the target of the first command.
     if let (Some(expected), Some(first)) = (expected, change.requests.first_mut()) {
@@ -240,6 +281,7 @@ pub fn delete(
         Target::AirplaneRotations => airplane_rotations::delete(old)?,
         Target::Rotations => rotations::delete(old, rotation_legs, rotation_airplanes)?,
         Target::Legs => legs::delete(old)?,
+        Target::MaintenancePeriods | Target::GroundTimeRules => children::delete(target, old)?,
     };
     let is_owner = |request: &&mut CommandRequest| {
         target != Target::Rotations || matches!(request.id, AggregateId::Rotation(_))

@@ -1,7 +1,7 @@
 //! Table functions over the schedule's history: `violations_of_change`, `violation_causes`, `changes_since` and
 //! `overruled_edits`.
 //!
-//! A call in FROM is planned as a scan of a relation whose first column is the argument. The function therefore reads
+//! A call in FROM is planned as a scan of a relation whose first columns are the arguments. The function therefore reads
 //! the statement's snapshot, supports time travel and requires table privileges.
 
 use std::collections::BTreeSet;
@@ -15,9 +15,8 @@ use rotabase_projection::finding::{Finding, FindingContext};
 use rotabase_projection::history::read::{records, states};
 use rotabase_projection::history::state::{HistoricalState, newest, until};
 use rotabase_projection::history::{Record, Row, Subject, between};
-use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::corrupted;
-use rotabase_projection::rows::{self, Direction, Range, ReadRows};
+use rotabase_projection::rows::{self, Direction, ReadRows};
 use rotabase_projection::snapshot::Snapshot;
 use rotabase_projection::verdict::{Causes, Effect, Effects, Limits};
 use rotabase_values::Datum;
@@ -82,18 +81,19 @@ static SETS: &[SetFunction] = &[
     rows(16909, "overruled_edits", &[Uuid], overruled_edits::COLUMNS, |_, _| only_in_from()),
 ];
 
-fn only_in_from() -> Result<RowIterator> {
+/// The implementation in the function registry of a function that is planned as a relation.
+pub fn only_in_from() -> Result<RowIterator> {
     Err(SqlError::unsupported("a schedule function can only be called in FROM"))
 }
 
-/// Computes a function's rows from its optional argument.
-type Read = fn(&ExecContext, Option<&Datum>, Limits) -> Result<RowIterator>;
+/// Computes a function's rows from its arguments, none of which is null.
+type Read = fn(&ExecContext, &[Datum], Limits) -> Result<RowIterator>;
 
 /// Returns the relation that implements `function`, if it is one of these table functions.
 pub fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
     static RELATIONS: LazyLock<[(&str, Arc<FunctionRelation>); 4]> = LazyLock::new(|| {
         let of = |name, argument, columns, read| {
-            (name, FunctionRelation::of(name, argument, columns, read))
+            (name, FunctionRelation::of(name, &[argument], columns, read))
         };
         [
             of("violations_of_change", Uuid, EFFECTS, effects),
@@ -109,18 +109,20 @@ pub fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
 
 /// A table function exposed as a relation.
 #[derive(Debug)]
-struct FunctionRelation {
+pub struct FunctionRelation {
     schema: Arc<RelationSchema>,
     read: Read,
 }
 
 impl FunctionRelation {
-    fn of(name: &'static str, argument: PgType, columns: Columns, read: Read) -> Arc<Self> {
-        let mut all = vec![Column::nullable("argument", argument)];
+    /// Creates the relation of a function. A call may omit trailing `arguments`.
+    pub fn of(name: &'static str, arguments: &[PgType], columns: Columns, read: Read) -> Arc<Self> {
+        let mut all: Vec<Column> =
+            arguments.iter().map(|ty| Column::nullable("argument", *ty)).collect();
         all.extend(columns.iter().map(|(name, ty)| Column::nullable(name, *ty)));
         let schema = RelationSchema {
             schema: "pg_catalog",
-            indexes: vec![Index::plain(0, name, &[0])],
+            indexes: vec![Index::plain(0, name, &(0..arguments.len()).collect::<Vec<_>>())],
             read_as: Some("legs"),
             ..RelationSchema::view(0, name, all)
         };
@@ -150,12 +152,17 @@ impl Relation for FunctionRelation {
         columns: &[usize],
         reserve: &dyn Fn() -> Reservation,
     ) -> Result<Box<dyn RowScan>> {
-        let argument = match access {
-            AccessPath::Full => None,
-            AccessPath::Index { prefix, .. } => prefix.first(),
+        let arguments = match access {
+            AccessPath::Full => &[][..],
+            AccessPath::Index { prefix, .. } => prefix,
         };
-        let rows = (self.read)(context, argument, Limits::new(&context.eval.cancel, reserve()))?;
-        Ok(Box::new(Scan { rows, columns: columns.to_vec() }))
+        let rows = (self.read)(context, arguments, Limits::new(&context.eval.cancel, reserve()))?;
+        // The rows do not contain the columns of the arguments.
+        let skipped = self.schema.indexes[0].columns.len();
+        Ok(Box::new(Scan {
+            rows,
+            columns: columns.iter().map(|it| it.wrapping_sub(skipped)).collect(),
+        }))
     }
 
     fn is_expensive(&self) -> bool {
@@ -185,8 +192,7 @@ impl RowScan for Scan {
         for _ in 0..rows_max.max(1) {
             let Some(row) = self.rows.next() else { return Ok(false) };
             let row = row?;
-            // Column 0 is the argument, which `row` does not contain.
-            let value = |column: &usize| row.get(column.wrapping_sub(1)).cloned();
+            let value = |column: &usize| row.get(*column).cloned();
             out.extend(self.columns.iter().map(|column| value(column).unwrap_or(Datum::Null)));
         }
         Ok(true)
@@ -204,8 +210,8 @@ fn violation(finding: &Finding, context: &impl FindingContext) -> rows::Result<V
     (0..Finding::COLUMNS.len()).map(|column| finding.value(column, context)).collect()
 }
 
-fn effects(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<RowIterator> {
-    let Some(Datum::Uuid(id)) = id else { return Ok(Box::new(std::iter::empty())) };
+fn effects(context: &ExecContext, id: &[Datum], limits: Limits) -> Result<RowIterator> {
+    let [Datum::Uuid(id)] = id else { return Ok(Box::new(std::iter::empty())) };
     let Some(change) = context.snapshot.change(*id)? else {
         return Ok(Box::new(std::iter::empty()));
     };
@@ -225,14 +231,10 @@ fn effects(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<
     }))
 }
 
-fn causes_of(
-    context: &ExecContext,
-    rotation: Option<&Datum>,
-    limits: Limits,
-) -> Result<RowIterator> {
+fn causes_of(context: &ExecContext, rotation: &[Datum], limits: Limits) -> Result<RowIterator> {
     let snapshot = context.snapshot.clone();
     let size = Causes::batch_size(&limits);
-    match rotation {
+    match rotation.first() {
         Some(Datum::Uuid(id)) => {
             let mut findings = findings_of(&snapshot, RotationId(*id))?.into_iter();
             Ok(batches(move || {
@@ -241,8 +243,7 @@ fn causes_of(
         }
         Some(_) => Ok(Box::new(std::iter::empty())),
         None => {
-            let to = Key::table(table::AIRPLANE).successor();
-            let mut left = Range { from: Key::table(table::CONTINUITY), to };
+            let mut left = Finding::stored();
             Ok(batches(move || {
                 let findings = snapshot.chunk(&mut left, size, Finding::decode)?;
                 with_causes(&snapshot, by_rotation(&snapshot, findings, &limits)?, &limits)
@@ -291,8 +292,8 @@ fn with_causes(
     }))))
 }
 
-fn overruled(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<RowIterator> {
-    let Some(Datum::Uuid(id)) = id else { return Ok(Box::new(std::iter::empty())) };
+fn overruled(context: &ExecContext, id: &[Datum], limits: Limits) -> Result<RowIterator> {
+    let [Datum::Uuid(id)] = id else { return Ok(Box::new(std::iter::empty())) };
     let mut scan = overruled_edits::OverruledScan::new(context, *id, limits.reservation())?;
     Ok(batches(move || {
         let rows = scan.next_batch()?;
@@ -300,8 +301,8 @@ fn overruled(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Resul
     }))
 }
 
-fn since(context: &ExecContext, instant: Option<&Datum>, limits: Limits) -> Result<RowIterator> {
-    let Some(Datum::TimestampTz(instant)) = instant else {
+fn since(context: &ExecContext, instant: &[Datum], limits: Limits) -> Result<RowIterator> {
+    let [Datum::TimestampTz(instant)] = instant else {
         return Ok(Box::new(std::iter::empty()));
     };
     let (snapshot, cancel) = (context.snapshot.clone(), context.eval.cancel.clone());

@@ -8,12 +8,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Event, Leg, LegId, RotationId, event_name, payload_json};
+use rotabase_engine::schedule::{
+    ChildRow, Event, Leg, LegId, RotationId, event_name, payload_json,
+};
 use rotabase_projection::count::{Count, Estimates};
 use rotabase_projection::history::read::records;
-use rotabase_projection::history::state::{
-    self, AirplaneWithRotations, HistoricalState, NamedRotation,
-};
+use rotabase_projection::history::state::{self, HistoricalState, NamedRotation};
 use rotabase_projection::history::{Record, Row, Subject};
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::{AirplaneRow, AirportRow, Fields, corrupted};
@@ -209,8 +209,10 @@ const LEG: usize = usize::MAX;
 pub(super) enum SubjectState {
     Leg(Option<RotationId>, Box<Leg>),
     Rotation(NamedRotation),
-    Airplane(AirplaneWithRotations),
+    Airplane(AirplaneRow, Vec<RotationId>),
     Airport(AirportRow),
+    /// A maintenance period in the history of its airplane, or a ground time rule in that of its airport.
+    Child(ChildRow),
 }
 
 /// A history row: an event, with the state of its subject before and after it.
@@ -327,8 +329,10 @@ pub(super) fn shown(then: &HistoricalState) -> Option<SubjectState> {
         HistoricalState::Leg(claims) => state::newest(claims)
             .map(|(owner, _, leg)| SubjectState::Leg(owner.rotation(), Box::new(leg))),
         HistoricalState::Rotation(rotation) => rotation.clone().map(SubjectState::Rotation),
-        HistoricalState::Airplane(_, row) => row.clone().map(SubjectState::Airplane),
-        HistoricalState::Airport(row) => row.map(SubjectState::Airport),
+        HistoricalState::Airplane(_, it) => {
+            it.as_ref().map(|it| SubjectState::Airplane(it.row, it.rotations.clone()))
+        }
+        HistoricalState::Airport(it) => it.as_ref().map(|it| SubjectState::Airport(it.row)),
         // Filings have no history relation.
         HistoricalState::Filing(_) => None,
     }
@@ -405,7 +409,8 @@ impl SubjectState {
             Self::Rotation(rotation) => {
                 (Event::RotationCreated { name: rotation.name.clone() }, None)
             }
-            Self::Airplane(AirplaneWithRotations { row, rotations }) => {
+            Self::Child(row) => (row.clone().added(), None),
+            Self::Airplane(row, rotations) => {
                 let AirplaneRow { aircraft_type, minimum_ground_time, .. } = *row;
                 let event = Event::AirplaneRegistered { aircraft_type, minimum_ground_time };
                 // Show the airplane's oldest assignment as `rotation_id`, so that assigning another rotation does not
@@ -428,7 +433,7 @@ impl SubjectState {
         };
         let mut fields: Vec<(String, Jsonb)> = map.into_iter().collect();
         fields.extend(beside.map(|(name, value)| (name.to_owned(), value)));
-        if let Self::Airplane(AirplaneWithRotations { rotations, .. }) = self
+        if let Self::Airplane(_, rotations) = self
             && rotations.len() > 1
         {
             let ids = rotations.iter().map(|id| Jsonb::String(id.to_string())).collect();

@@ -30,6 +30,16 @@ fn text(value: &Datum) -> String {
     format!("{value:?}")
 }
 
+/// Returns the key of the period or rule that an event is about, from its state before or after the event.
+fn child_key(event: &Datum, state: &Datum) -> Option<String> {
+    let (Datum::Text(event), Datum::Jsonb(state)) = (event, state) else { return None };
+    let keys = [("MaintenancePeriod", "id"), ("GroundTimeRule", "aircraft_type")];
+    let (_, field) = keys.into_iter().find(|(name, _)| event.as_str().starts_with(name))?;
+    let state = state.to_string();
+    let (_, rest) = state.split_once(&format!("\"{field}\":")).unwrap();
+    rest.split([',', '}']).next().map(str::to_owned)
+}
+
 fn one_subject(id: Datum, backward: bool) -> AccessPath {
     let prefix = vec![id];
     AccessPath::Index { index: 0, prefix, lower: Bound::Open, upper: Bound::Open, backward }
@@ -47,8 +57,13 @@ proptest! {
         for kind in [Kind::Leg, Kind::Airplane, Kind::Airport] {
             let all = rows(kind, &snapshot, &AccessPath::Full, at_once);
             let mut last: BTreeMap<String, &Datum> = BTreeMap::new();
-            for [id, _, before, after] in &all {
-                let was = last.insert(text(id), after).unwrap_or(&Datum::Null);
+            let mut last_of_child: BTreeMap<String, &Datum> = BTreeMap::new();
+            for [id, event, before, after] in &all {
+                let (last, key) = match child_key(event, if after.is_null() { before } else { after }) {
+                    Some(child) => (&mut last_of_child, format!("{id:?} {child}")),
+                    None => (&mut last, text(id)),
+                };
+                let was = last.insert(key, after).unwrap_or(&Datum::Null);
                 prop_assert_eq!(text(before), text(was));
                 prop_assert!(!(before.is_null() && after.is_null()), "both before and after are null");
             }

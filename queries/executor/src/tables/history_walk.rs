@@ -78,8 +78,14 @@ impl Walk {
     }
 
     fn apply(&mut self, record: Record, before: Option<SubjectState>, facts: &mut VecDeque<Fact>) {
+        let child = record.event.child_key().map(|key| self.now.children()?.get(key).cloned());
         self.now.apply(&record);
-        let after = shown(&self.now);
+        let (before, after) = match child {
+            Some(was) => {
+                (was.map(SubjectState::Child), record.event.child().map(SubjectState::Child))
+            }
+            None => (before, shown(&self.now)),
+        };
         // Hide the removal of a leg that another aggregate has already taken over, and events that only set the
         // revision.
         let is_silent = gives_up(&record.event) && before == after

@@ -9,6 +9,7 @@ mod airplanes;
 mod airports;
 mod change_sample;
 mod changes;
+mod children;
 mod column;
 pub mod command;
 mod events;
@@ -36,15 +37,17 @@ mod violations;
 use std::sync::Arc;
 
 pub use change_sample::{ChangedRow, sample_change};
+pub use children::child_key;
 pub use column::interval;
 pub use command::{CommandRequest, RowChange, Target, delete, insert, update};
 pub(crate) use events::{event_row, heartbeat_row};
 pub use flight_cursor::FlightCursor;
-pub use functions::{FUNCTIONS, function_relation};
+pub use functions::{FUNCTIONS, FunctionRelation, function_relation, only_in_from};
 pub use given::InsertRow;
 use history::{HistoryRelation, Kind};
 pub use local_time::{fill_in_offsets, follow_clocks, follow_clocks_of_leg, leaves_out_offsets};
 use rotabase_projection::Projections;
+pub use schedule_violations::findings_of;
 use stored::TableRelation;
 
 use crate::relation::Relation;
@@ -70,10 +73,13 @@ pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
         ),
         Arc::new(TableRelation::<rotations::Rotations>::of(estimates).sampled(samples)),
         Arc::new(TableRelation::<legs::Legs>::of(estimates).sampled(samples)),
+        Arc::new(TableRelation::<children::MaintenancePeriods>::of(estimates).sampled(samples)),
+        Arc::new(TableRelation::<children::GroundTimeRules>::of(estimates).sampled(samples)),
         Arc::new(events::EventsRelation::of(estimates)),
         Arc::new(TableRelation::<violations::ContinuityViolations>::of(estimates)),
         Arc::new(TableRelation::<violations::GroundTimeViolations>::of(estimates)),
         Arc::new(TableRelation::<violations::DesignatorViolations>::of(estimates)),
+        Arc::new(TableRelation::<violations::MaintenanceViolations>::of(estimates)),
         Arc::new(schedule_violations::ScheduleViolationsRelation::of(estimates)),
         Arc::new(filed_legs::FiledLegsRelation::of(estimates)),
         Arc::new(HistoryRelation::of(Kind::Leg, estimates)),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{LegId, RotationId};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_projection::MaintenanceViolation;
 use rotabase_projection::count::{Count, Estimates};
 use rotabase_projection::finding::Finding;
 use rotabase_projection::fold::designators::Sharing;
@@ -23,7 +24,8 @@ use super::stored::range::{KeyPart, range};
 use crate::exec::ExecContext;
 use crate::relation::{AccessPath, Bound, Column, Index, Relation, RelationSchema, RowScan};
 
-const COUNTED: [Count; 4] = [
+const COUNTED: [Count; 5] = [
+    Count::MaintenanceViolations,
     Count::ContinuityViolations,
     Count::GroundTimeViolations,
     Count::DesignatorViolations,
@@ -33,7 +35,8 @@ const COUNTED: [Count; 4] = [
 const KIND_INDEX: u32 = 16462;
 
 /// The storage table of each kind of violation, in reverse scan order.
-const KINDS: [(&str, u8); 4] = [
+const KINDS: [(&str, u8); 5] = [
+    ("maintenance", table::MAINTENANCE),
     ("airplane", table::AIRPLANE),
     ("designator", table::DESIGNATOR),
     ("ground_time", table::GROUND_TIME),
@@ -216,8 +219,9 @@ impl RowScan for RotationScan {
 /// per leg of the rotation, scanning them all is cheaper than one lookup per leg.
 const SHARED_A_LEG: u64 = 16;
 
-/// Returns the violations of a rotation: those stored under its id, and the designator violations of its legs.
-pub(super) fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Vec<Finding>> {
+/// Returns the violations of a rotation: those stored under its id, and the maintenance and designator violations of its
+/// legs.
+pub fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for table in [table::CONTINUITY, table::GROUND_TIME, table::AIRPLANE] {
         snapshot.visit(
@@ -228,6 +232,14 @@ pub(super) fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Re
                 Ok(ControlFlow::Continue(()))
             },
         )?;
+    }
+    if snapshot.count(Count::MaintenanceViolations)? > 0 {
+        for airplane in snapshot.airplanes_of_rotation(rotation)? {
+            let mut own = Range::prefix(Key::maintenance_of(airplane.registration));
+            let own =
+                snapshot.chunk(&mut own, usize::MAX, MaintenanceViolation::decode)?.into_iter();
+            findings.extend(own.filter(|it| it.rotation == rotation).map(Finding::Maintenance));
+        }
     }
     let shared = snapshot.count(Count::DesignatorViolations)?;
     if shared == 0 {

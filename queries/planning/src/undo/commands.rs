@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
-    AggregateId, BlockTime, Command, Filing, FlightId, Leg, LegId, RotationId,
+    AggregateId, BlockTime, Children, Command, Filing, FlightId, Leg, LegId, RotationId,
 };
 use rotabase_executor::tables::CommandRequest;
 use rotabase_executor::tables::command::{CommandRequests, request};
@@ -14,7 +14,7 @@ use rotabase_projection::Snapshot;
 use rotabase_projection::history::{Record, Subject};
 use rotabase_values::error::Result;
 
-use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
+use super::fields::{Airplane, Airport, PlacedLeg, Rotation, changed_children};
 use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
 use super::state::{State, aggregate};
 use super::subject_change::check;
@@ -47,7 +47,7 @@ struct Plan {
     /// Commands for airports, and commands that create or rename rotations.
     first: Vec<CommandRequest>,
     legs: Vec<CommandRequests>,
-    /// Commands for filings and airplanes.
+    /// Commands for filings, airplanes, periods and rules.
     then: Vec<CommandRequest>,
     /// Commands that remove rotations.
     last: Vec<CommandRequest>,
@@ -82,17 +82,37 @@ impl Plan {
     }
 
     fn airport(&mut self, id: AggregateId, now: Option<&Airport>, back: Option<&Airport>) {
-        let Some(Airport { minimum_ground_time, time_zone, .. }) = back.cloned() else {
-            return self.first.push(request(id, Command::RemoveAirport));
-        };
-        self.first.push(match now {
-            None => request(id, Command::RegisterAirport(minimum_ground_time)),
-            Some(_) => request(id, Command::ChangeAirportMinimumGroundTime(minimum_ground_time)),
-        });
-        if now.is_none_or(|now| now.time_zone != time_zone) {
-            self.first.push(request(id, Command::SetAirportTimeZone(time_zone)));
+        let Some(back) = back else { return self.first.push(request(id, Command::RemoveAirport)) };
+        let Airport { minimum_ground_time, time_zone, .. } = *back;
+        // An undo of rules alone needs no privilege on `airports`.
+        if now.is_none_or(|now| !now.has_columns_of(back)) {
+            self.first.push(match now {
+                None => request(id, Command::RegisterAirport(minimum_ground_time)),
+                Some(_) => {
+                    request(id, Command::ChangeAirportMinimumGroundTime(minimum_ground_time))
+                }
+            });
+            if now.is_none_or(|now| now.time_zone != time_zone) {
+                self.first.push(request(id, Command::SetAirportTimeZone(time_zone)));
+            }
+            self.first.push(revise(id, Some(now.unwrap_or(back).revision)));
         }
-        self.first.push(revise(id, now.or(back).map(|it| it.revision)));
+        self.children(id, now.map(|it| &it.rules), &back.rules);
+    }
+
+    fn children(&mut self, id: AggregateId, now: Option<&Children>, back: &Children) {
+        let none = Children::default();
+        let commands =
+            changed_children(now.unwrap_or(&none), back).map(|(key, now, back)| {
+                match (now, back) {
+                    (_, None) => Command::RemoveChild(key),
+                    (Some(_), Some(row)) => Command::ChangeChild(Box::new(row.clone())),
+                    (None, Some(row)) => Command::AddChild(Box::new(
+                        row.clone().with_revision(row.revision().wrapping_add(1)),
+                    )),
+                }
+            });
+        self.then.extend(commands.map(|command| request(id, command)));
     }
 
     fn rotation(&mut self, id: AggregateId, now: Option<&Rotation>, back: Option<&Rotation>) {
@@ -132,7 +152,10 @@ impl Plan {
             self.then.push(request(AggregateId::Rotation(*rotation), Command::RequireRotation));
             self.then.push(request(id, Command::AddRotation(*rotation)));
         }
-        self.then.push(revise(id, now.or(Some(back)).map(|it| it.revision)));
+        if now.is_none_or(|now| !now.has_columns_of(back) || now.rotations != *rotations) {
+            self.then.push(revise(id, Some(now.unwrap_or(back).revision)));
+        }
+        self.children(id, now.map(|it| &it.periods), &back.periods);
     }
 
     fn leg(

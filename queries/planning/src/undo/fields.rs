@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    AircraftType, Leg, MinimumGroundTime, RotationId, TimeZoneName, UtcTime,
+    AircraftType, ChildKey, ChildRow, Children, GroundTimeRule, Leg, MaintenancePeriod,
+    MinimumGroundTime, RotationId, TimeZoneName, UtcTime,
 };
 
 /// A leg and its rotation. Departure and arrival are separate fields here, so that each can be undone independently.
@@ -28,6 +29,7 @@ impl PlacedLeg {
 pub(super) struct Airport {
     pub(super) minimum_ground_time: MinimumGroundTime,
     pub(super) time_zone: Option<TimeZoneName>,
+    pub(super) rules: Children,
     pub(super) revision: i64,
 }
 
@@ -37,6 +39,7 @@ pub(super) struct Airplane {
     pub(super) aircraft_type: Option<AircraftType>,
     pub(super) minimum_ground_time: MinimumGroundTime,
     pub(super) rotations: BTreeSet<RotationId>,
+    pub(super) periods: Children,
     pub(super) revision: i64,
 }
 
@@ -81,9 +84,34 @@ macro_rules! field {
     };
 }
 
-impl Fields for Airport {
+/// Defines a field that holds child rows, each of which is reverted by itself.
+macro_rules! children {
+    ($name:literal.$field:ident) => {
+        Field {
+            name: $name,
+            is_same: |one, other| changed_children(&one.$field, &other.$field).next().is_none(),
+            revert: |change, back| {
+                revert_children(&change.found.$field, &change.left.$field, &mut back.$field)
+            },
+        }
+    };
+}
+
+impl Fields for MaintenancePeriod {
     const FIELDS: &'static [Field<Self>] =
-        &[field!("minimum_ground_time".minimum_ground_time), field!("time_zone".time_zone)];
+        &[field!("airport".airport), field!("times".time), field!("description".description)];
+}
+
+impl Fields for GroundTimeRule {
+    const FIELDS: &'static [Field<Self>] = &[field!("minimum_ground_time".minimum_ground_time)];
+}
+
+impl Fields for Airport {
+    const FIELDS: &'static [Field<Self>] = &[
+        field!("minimum_ground_time".minimum_ground_time),
+        field!("time_zone".time_zone),
+        children!("ground time rule".rules),
+    ];
 }
 
 impl Fields for Airplane {
@@ -95,6 +123,7 @@ impl Fields for Airplane {
             is_same: |one, other| one.rotations == other.rotations,
             revert: revert_rotations,
         },
+        children!("maintenance period".periods),
     ];
 }
 
@@ -138,6 +167,37 @@ fn revert_rotations(change: &RowVersions<'_, Airplane>, back: &mut Airplane) -> 
     fits
 }
 
+/// Returns the child rows that differ in more than their revision: each before and after.
+pub(super) fn changed_children<'a>(
+    before: &'a Children,
+    after: &'a Children,
+) -> impl Iterator<Item = (ChildKey, Option<&'a ChildRow>, Option<&'a ChildRow>)> {
+    let values = |row: Option<&ChildRow>| row.map(|row| row.clone().with_revision(0));
+    before.differences(after).filter(move |(_, was, is)| values(*was) != values(*is))
+}
+
+/// Reverts the rows that differ between `found` and `left` in the current rows `back`.
+fn revert_children(found: &Children, left: &Children, back: &mut Children) -> bool {
+    fn period(row: Option<&ChildRow>) -> Option<&MaintenancePeriod> {
+        if let ChildRow::Period(period) = row? { Some(period) } else { None }
+    }
+    fn rule(row: Option<&ChildRow>) -> Option<&GroundTimeRule> {
+        if let ChildRow::Rule(rule) = row? { Some(rule) } else { None }
+    }
+    changed_children(found, left).all(|(key, found, left)| {
+        let now = back.get(key);
+        let row = match key {
+            ChildKey::Period(_) => {
+                revert(period(found), period(left), period(now)).map(|it| it.map(ChildRow::Period))
+            }
+            ChildKey::Rule(_) => {
+                revert(rule(found), rule(left), rule(now)).map(|it| it.map(ChildRow::Rule))
+            }
+        };
+        row.map(|row| back.set(key, row)).is_ok()
+    })
+}
+
 /// A conflict between the change being undone and a later change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Conflict {
@@ -178,8 +238,15 @@ pub(super) fn revert<T: Fields>(
     Ok(found.map(|_| back))
 }
 
+impl Airport {
+    /// Returns whether two states of an airport differ only in their rules and revision.
+    pub(super) fn has_columns_of(&self, other: &Self) -> bool {
+        (self.minimum_ground_time, self.time_zone) == (other.minimum_ground_time, other.time_zone)
+    }
+}
+
 impl Airplane {
-    /// Returns whether two states of an airplane differ only in their rotations and revision.
+    /// Returns whether two states of an airplane differ only in their rotations, periods and revision.
     pub(super) fn has_columns_of(&self, other: &Self) -> bool {
         (self.aircraft_type, self.minimum_ground_time)
             == (other.aircraft_type, other.minimum_ground_time)

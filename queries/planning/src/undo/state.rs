@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{AggregateId, Filing, LegId, RotationId};
+use rotabase_engine::schedule::{AggregateId, Children, Filing, LegId, RotationId};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::state::{
-    AirplaneWithRotations, HistoricalState, NamedRotation, newest,
+    AirplaneWithRotations, AirportWithRules, HistoricalState, NamedRotation, newest,
 };
 use rotabase_projection::rows::Result;
 use rotabase_projection::{AirplaneRow, AirportRow, LegOwner, Snapshot};
@@ -27,9 +27,9 @@ impl State {
     /// Converts a state replayed from a history.
     pub(super) fn of(then: HistoricalState) -> Self {
         match then {
-            HistoricalState::Airport(row) => Self::Airport(row.map(airport)),
+            HistoricalState::Airport(row) => Self::Airport(row.map(|it| airport(it.row, it.rules))),
             HistoricalState::Airplane(_, it) => {
-                Self::Airplane(it.map(|it| airplane(it.row, it.rotations)))
+                Self::Airplane(it.map(|it| airplane(it.row, it.rotations, it.periods)))
             }
             HistoricalState::Rotation(row) => Self::Rotation(
                 row.map(|NamedRotation { name, revision }| Rotation { name, revision }),
@@ -46,12 +46,13 @@ impl State {
     pub(super) fn then(&self, subject: Subject) -> HistoricalState {
         match (self, subject) {
             (Self::Airport(Some(it)), Subject::Airport(code)) => {
-                HistoricalState::Airport(Some(AirportRow {
+                let row = AirportRow {
                     code,
                     minimum_ground_time: it.minimum_ground_time,
                     time_zone: it.time_zone,
                     revision: it.revision,
-                }))
+                };
+                HistoricalState::Airport(Some(AirportWithRules { row, rules: it.rules.clone() }))
             }
             (Self::Airplane(Some(it)), Subject::Airplane(registration)) => {
                 let row = AirplaneRow {
@@ -63,7 +64,7 @@ impl State {
                 let rotations = it.rotations.iter().copied().collect();
                 HistoricalState::Airplane(
                     registration,
-                    Some(AirplaneWithRotations { row, rotations }),
+                    Some(AirplaneWithRotations { row, rotations, periods: it.periods.clone() }),
                 )
             }
             (Self::Rotation(Some(it)), _) => HistoricalState::Rotation(Some(NamedRotation {
@@ -81,15 +82,19 @@ impl State {
     }
 }
 
-fn airport(row: AirportRow) -> Airport {
+fn airport(row: AirportRow, rules: Children) -> Airport {
     let AirportRow { minimum_ground_time, time_zone, revision, .. } = row;
-    Airport { minimum_ground_time, time_zone, revision }
+    Airport { minimum_ground_time, time_zone, rules, revision }
 }
 
-fn airplane(row: AirplaneRow, rotations: impl IntoIterator<Item = RotationId>) -> Airplane {
+fn airplane(
+    row: AirplaneRow,
+    rotations: impl IntoIterator<Item = RotationId>,
+    periods: Children,
+) -> Airplane {
     let AirplaneRow { aircraft_type, minimum_ground_time, revision, .. } = row;
     let rotations = rotations.into_iter().collect();
-    Airplane { aircraft_type, minimum_ground_time, rotations, revision }
+    Airplane { aircraft_type, minimum_ground_time, rotations, periods, revision }
 }
 
 /// Returns the current state of each subject. Legs are read in one batch.
@@ -99,12 +104,16 @@ pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subj
     let mut legs = snapshot.legs(&ids)?.into_iter();
     let mut state = |subject: &Subject| -> Result<State> {
         Ok(match *subject {
-            Subject::Airport(code) => State::Airport(snapshot.airport(code)?.map(airport)),
+            Subject::Airport(code) => {
+                let rules = snapshot.children(AggregateId::Airport(code))?;
+                State::Airport(snapshot.airport(code)?.map(|row| airport(row, rules)))
+            }
             Subject::Airplane(it) => {
                 let row = snapshot.airplane(it)?;
                 let assigned = snapshot.rotations_of_airplane(it)?;
                 let rotations = assigned.iter().map(|it| it.rotation);
-                State::Airplane(row.map(|row| airplane(row, rotations)))
+                let periods = snapshot.children(AggregateId::Airplane(it))?;
+                State::Airplane(row.map(|row| airplane(row, rotations, periods)))
             }
             Subject::Rotation(id) => {
                 let row = snapshot.rotation(id)?;

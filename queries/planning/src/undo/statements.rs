@@ -22,8 +22,24 @@ pub fn reversing_statements(
     for id in ids {
         let Some(change) = snapshot.change(*id)? else { continue };
         let done = subject_changes(snapshot, &change, stopped)?;
-        let changed = done.values().filter(|done| done.left != done.found);
-        statements.extend(changed.map(|done| statement_between(&done.left, &done.found)));
+        for done in done.values().filter(|done| done.left != done.found) {
+            let (is_row_same, children) = match (&done.left, &done.found) {
+                (State::Airport(Some(from)), State::Airport(Some(to))) => (
+                    from.revision == to.revision && from.has_columns_of(to),
+                    Some((&from.rules, &to.rules)),
+                ),
+                (State::Airplane(Some(from)), State::Airplane(Some(to))) => {
+                    let is_same = from.has_columns_of(to) && from.rotations == to.rotations;
+                    (from.revision == to.revision && is_same, Some((&from.periods, &to.periods)))
+                }
+                _ => (false, None),
+            };
+            statements.extend((!is_row_same).then(|| statement_between(&done.left, &done.found)));
+            let children = children.into_iter().flat_map(|(from, to)| from.differences(to));
+            statements.extend(children.map(|(key, from, to)| {
+                (Target::of_child(key), statement(from.is_some(), to.is_some()))
+            }));
+        }
     }
     Ok(statements)
 }
@@ -50,10 +66,13 @@ fn statement_between(from: &State, to: &State) -> (Target, Statement) {
         // A change to a flight's filing counts as an UPDATE of `legs`.
         _ => (Target::Legs, true, true),
     };
-    let statement = match (existed, exists) {
+    (target, statement(existed, exists))
+}
+
+fn statement(existed: bool, exists: bool) -> Statement {
+    match (existed, exists) {
         (false, _) => Statement::Insert,
         (true, true) => Statement::Update,
         (true, false) => Statement::Delete,
-    };
-    (target, statement)
+    }
 }

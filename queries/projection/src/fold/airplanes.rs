@@ -76,7 +76,13 @@ impl<R: WriteRows> Fold<R> {
         rotation: RotationId,
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
-        self.rows.delete(Key::assignment(registration, rotation));
+        let key = Key::assignment(registration, rotation);
+        if let Some(assigned) =
+            self.rows.get(&key, |value| AssignedRotation::decode(&key, value))?
+        {
+            self.mark_assignment(&assigned)?;
+        }
+        self.rows.delete(key);
         self.count(Count::AirplaneRotations, -1);
         self.mark_unassigned(registration, rotation);
         let minimum = Some(row.minimum_ground_time);

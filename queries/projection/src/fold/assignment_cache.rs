@@ -242,9 +242,9 @@ mod tests {
     /// Checks `steps`, applies the changes to `stored`, and returns the number of steps between rotations that it checked.
     fn check(steps: &mut AirplaneSteps, stored: &mut BTreeMap<Key, Key>) -> usize {
         let mut checked = 0;
-        let airport = &mut |_| {
+        let airport = &mut |_: &RotationLeg| {
             checked += 1;
-            Ok(None)
+            Ok(None.into())
         };
         let mut check = StepCheck { registration: registration(0), minimum: minimum(1), airport };
         for change in steps.check(&mut check, false).unwrap() {
@@ -261,7 +261,7 @@ mod tests {
 
     fn assert_complete(all: &BTreeMap<u8, AssignedRotation>, stored: &BTreeMap<Key, Key>) {
         let all = all.values().copied().collect();
-        let expected = check_rotations(registration(0), minimum(1), all, &mut |_| Ok(None));
+        let expected = check_rotations(registration(0), minimum(1), all, &mut |_| Ok(None.into()));
         assert_eq!(*stored, expected.unwrap().into_iter().collect());
     }
 

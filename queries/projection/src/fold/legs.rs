@@ -140,7 +140,8 @@ impl<R: WriteRows> Fold<R> {
         }
         let same_place = before.rotation() == after.rotation()
             && before.leg.block == after.leg.block
-            && before.leg.arrival_airport == after.leg.arrival_airport;
+            && before.leg.arrival_airport == after.leg.arrival_airport
+            && before.leg.aircraft_type == after.leg.aircraft_type;
         if same_place {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! Rechecks the ground times at an airport after its minimum has changed.
+//! Rechecks the ground times at an airport after its minimum or one of its rules has changed.
 //!
 //! No index lists the pairs of consecutive legs by airport, because it would cost one row for every leg in a rotation.
 //! The fold instead chooses the cheapest of three ways to find the affected pairs:
@@ -9,8 +9,9 @@
 //!
 //! Costs are estimated as numbers of stored rows that a scan reads in the same time.
 
-use rotabase_engine::schedule::{AirportCode, LegId, MinimumGroundTime};
+use rotabase_engine::schedule::{AirportCode, LegId};
 
+use super::super::children::AirportMinimums;
 use super::super::count::Count;
 use super::super::key::{Key, is_step, table};
 use super::super::row::{Fields, RotationLeg};
@@ -25,39 +26,37 @@ const ROWS_PER_DEPARTURE: usize = if cfg!(test) { 1 } else { 128 };
 /// The number of cached legs that a scan reads in the time of one stored row.
 const CACHED_LEGS_PER_ROW: usize = if cfg!(test) { 2 } else { 64 };
 
-/// A change to an airport's minimum ground time. `None` means that the airport is not registered.
-#[derive(Clone, Copy, Debug)]
+/// A change to an airport's minimum ground times.
+#[derive(Clone, Debug)]
 struct MinimumChange {
     airport: AirportCode,
-    before: Option<MinimumGroundTime>,
-    after: Option<MinimumGroundTime>,
+    before: AirportMinimums,
+    after: AirportMinimums,
 }
 
 impl MinimumChange {
-    /// Returns the old and the new minimum in microseconds.
-    fn microseconds(&self) -> (i64, i64) {
-        let of = |minimum: Option<MinimumGroundTime>| minimum.unwrap_or_default().microseconds();
-        (of(self.before), of(self.after))
-    }
-
-    /// Returns whether two consecutive legs have a ground time at the airport that is below one of the two minimums.
+    /// Returns whether two consecutive legs have a ground time at the airport that is below the old or the new minimum.
     fn affects(&self, leg: &RotationLeg, next: &RotationLeg) -> bool {
         leg.arrival_airport == self.airport && {
-            let (before, after) = self.microseconds();
-            next.departure.0.saturating_sub(leg.arrival.0) < before.max(after)
+            let of = |minimums: &AirportMinimums| minimums.after(leg.aircraft_type).microseconds();
+            next.departure.0.saturating_sub(leg.arrival.0) < of(&self.before).max(of(&self.after))
         }
     }
 }
 
 impl<R: WriteRows> Fold<R> {
-    /// Updates the ground time violations at an airport, and marks the airplanes whose steps it may affect.
-    pub(super) fn minimum_changed(
+    /// Updates the ground time violations at an airport whose row or rules were written, and marks the airplanes whose
+    /// steps it may affect.
+    pub(super) fn minimums_changed(
         &mut self,
         airport: AirportCode,
-        before: Option<MinimumGroundTime>,
-        after: Option<MinimumGroundTime>,
+        before: AirportMinimums,
     ) -> Result<()> {
-        let change = &MinimumChange { airport, before, after };
+        self.airports.remove(&airport);
+        let change = &MinimumChange { airport, before, after: self.minimums(airport)?.clone() };
+        if change.before == change.after {
+            return Ok(());
+        }
         let (legs, is_cached) = (self.current_count(Count::Legs)?, self.orders.is_complete());
         // A long-lived fold caches the legs that it scans, so earlier lookups count towards the cost of that scan.
         let scan_cost = if is_cached {
@@ -65,9 +64,8 @@ impl<R: WriteRows> Fold<R> {
         } else {
             legs.saturating_sub(self.departure_lookups.saturating_mul(ROWS_PER_DEPARTURE))
         };
-        let (before, after) = change.microseconds();
         let violations = self.current_count(Count::GroundTimeViolations)?;
-        let scans_violations = after <= before && violations <= scan_cost;
+        let scans_violations = !change.after.exceed(&change.before) && violations <= scan_cost;
         let cost = if scans_violations { violations } else { scan_cost };
 
         let mut range = Range::prefix(Key::departures_from(airport));
@@ -156,7 +154,12 @@ impl<R: WriteRows> Fold<R> {
                 }
                 let airplanes = self.airplanes_of(was.rotation)?;
                 let airplane = airplanes.into_iter().find(|it| Some(it.0) == was.registration);
-                match was.rechecked(change.after, airplane) {
+                let aircraft_type = if change.after.rules.is_empty() {
+                    None
+                } else {
+                    self.leg(was.leg)?.and_then(|row| row.leg.aircraft_type)
+                };
+                match was.rechecked(change.after.after(aircraft_type), airplane) {
                     Some(is) if is == was => {}
                     Some(is) => self.rows.put(key, &is.encode()),
                     None => {
@@ -240,8 +243,9 @@ impl<R: WriteRows> Fold<R> {
             return Ok(());
         }
         for airplane in self.checked_airplanes(leg.rotation)? {
-            let was = check_ground_time(leg, next, change.before, airplane);
-            let is = check_ground_time(leg, next, change.after, airplane);
+            let was =
+                check_ground_time(leg, next, change.before.after(leg.aircraft_type), airplane);
+            let is = check_ground_time(leg, next, change.after.after(leg.aircraft_type), airplane);
             self.set_ground_time(leg, airplane.map(|it| it.0), was, is);
         }
         Ok(())

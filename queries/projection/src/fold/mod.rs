@@ -18,6 +18,7 @@ mod airplanes;
 mod assignment_cache;
 mod bulk;
 pub(super) mod caches;
+mod children;
 pub mod designators;
 mod legs;
 mod minimums;
@@ -28,7 +29,10 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
+use std::collections::hash_map::Entry;
+
 use assignment_cache::AssignmentCache;
+use children::MaintenanceDue;
 use order::LegOrderCache;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
@@ -38,10 +42,12 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use steps::PendingRecomputation;
 
+use super::children::AirportMinimums;
 use super::count::{COUNTS, Count};
 use super::key::Key;
-use super::row::{AirportRow, LegOwner, RotationRow, corrupted};
+use super::row::{AirportRow, LegOwner, RotationLeg, RotationRow, corrupted};
 use super::rows::{Result, WriteRows};
+use super::violation::AirportMinimum;
 
 /// The maximum number of rotations in the fold's caches of rotation rows, airplanes and lookup counts.
 /// [`LegOrderCache`] has its own limits.
@@ -70,8 +76,8 @@ pub(crate) struct Fold<R> {
     pub(crate) rows: R,
     // Changes to the row counts that are not written yet.
     counts: [i64; COUNTS],
-    // A cache of airports, with `None` for unregistered codes. The 26^3 possible codes bound its size.
-    airports: FxHashMap<AirportCode, Option<AirportRow>>,
+    // A cache of the airports' minimum ground times. The 26^3 possible codes bound its size.
+    airports: FxHashMap<AirportCode, AirportMinimums>,
     airplanes: AirplaneCache,
     rotations: FxHashMap<RotationId, RotationRow>,
     orders: LegOrderCache,
@@ -83,6 +89,7 @@ pub(crate) struct Fold<R> {
     departure_lookups: usize,
     // The airplanes and rotations whose derived rows must be recomputed.
     due: PendingRecomputation,
+    maintenance: MaintenanceDue,
     value: Vec<u8>,
 }
 
@@ -101,6 +108,7 @@ impl<R: WriteRows> Fold<R> {
             lookups: FxHashMap::default(),
             departure_lookups: 0,
             due: PendingRecomputation::default(),
+            maintenance: MaintenanceDue::default(),
             value: Vec::new(),
         }
     }
@@ -177,7 +185,9 @@ impl<R: WriteRows> Fold<R> {
                 self.set_filing(flight(aggregate)?, filing);
                 Ok(())
             }
-            Event::KeyRecorded => Ok(()),
+            _ => event
+                .child_key()
+                .map_or(Ok(()), |key| self.set_child(*aggregate, key, event.child().as_ref())),
         }
     }
 
@@ -190,23 +200,25 @@ impl<R: WriteRows> Fold<R> {
         }
     }
 
-    /// Writes the deferred changes: violations between rotations, and row counts. Must be called before the rows become
-    /// visible.
+    /// Writes the deferred changes: violations between rotations, maintenance violations and row counts. Must be called
+    /// before the rows become visible.
     pub(crate) fn settle(&mut self) -> Result<()> {
         self.settle_airplanes()?;
-        for count in Count::ALL {
-            let change = std::mem::take(&mut self.counts[count.place()]);
-            if change != 0 {
-                let rows = count.read(&self.rows)?;
-                let rows = rows
-                    .checked_add_signed(change)
-                    .ok_or_else(|| corrupted("a row count is negative"))?;
-                match rows {
-                    // Store zero as an absent row, so that the stored bytes do not depend on how events were batched.
-                    0 => self.rows.delete(count.key()),
-                    rows => self.rows.put(count.key(), &rows.to_be_bytes()),
-                }
-            }
+        self.settle_maintenance()?;
+        Count::ALL.into_iter().try_for_each(|count| self.write_count(count))
+    }
+
+    /// Adds the deferred change of a row count to the stored count.
+    fn write_count(&mut self, count: Count) -> Result<()> {
+        let change = std::mem::take(&mut self.counts[count.place()]);
+        if change == 0 {
+            return Ok(());
+        }
+        let rows = count.read(&self.rows)?.checked_add_signed(change);
+        match rows.ok_or_else(|| corrupted("a row count is negative"))? {
+            // Store zero as an absent row, so that the stored bytes do not depend on how events were batched.
+            0 => self.rows.delete(count.key()),
+            rows => self.rows.put(count.key(), &rows.to_be_bytes()),
         }
         Ok(())
     }
@@ -234,34 +246,32 @@ impl<R: WriteRows> Fold<R> {
     }
 
     fn set_airport(&mut self, code: AirportCode, row: Option<AirportRow>) -> Result<()> {
-        let before = self.airport(code)?;
+        let (existed, before) = (self.airport_row(code)?.is_some(), self.minimums(code)?.clone());
         let key = Key::airport(code);
         match row {
             Some(row) => self.rows.put(key, &row.encode()),
             None => self.rows.delete(key),
         }
-        self.count(Count::Airports, i64::from(row.is_some()) - i64::from(before.is_some()));
-        self.airports.insert(code, row);
-        let minimum = row.map(|row| row.minimum_ground_time);
-        if before.unwrap_or_default() == minimum.unwrap_or_default() {
-            return Ok(());
-        }
-        self.minimum_changed(code, before, minimum)
+        self.count(Count::Airports, i64::from(row.is_some()) - i64::from(existed));
+        self.minimums_changed(code, before)
     }
 
-    /// Returns an airport's minimum ground time, or `None` if it is not registered.
-    fn airport(&mut self, code: AirportCode) -> Result<Option<MinimumGroundTime>> {
-        Ok(self.airport_row(code)?.map(|row| row.minimum_ground_time))
+    /// Returns an airport's minimum ground times for all aircraft types.
+    fn minimums(&mut self, code: AirportCode) -> Result<&AirportMinimums> {
+        Ok(match self.airports.entry(code) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => unknown.insert(AirportMinimums::read(&self.rows, code)?),
+        })
     }
 
-    fn airport_row(&mut self, code: AirportCode) -> Result<Option<AirportRow>> {
-        if let Some(known) = self.airports.get(&code) {
-            return Ok(*known);
-        }
+    /// Returns the minimum ground time that the arrival airport requires after a leg.
+    fn minimum_after(&mut self, leg: &RotationLeg) -> Result<AirportMinimum> {
+        Ok(self.minimums(leg.arrival_airport)?.after(leg.aircraft_type))
+    }
+
+    fn airport_row(&self, code: AirportCode) -> Result<Option<AirportRow>> {
         let key = Key::airport(code);
-        let row = self.rows.get(&key, |value| AirportRow::decode(&key, value))?;
-        self.airports.insert(code, row);
-        Ok(row)
+        self.rows.get(&key, |value| AirportRow::decode(&key, value))
     }
 
     fn create_rotation(&mut self, id: RotationId, name: Option<String>) {

@@ -35,6 +35,7 @@ impl<R: WriteRows> Fold<R> {
         let (previous, next) = self.neighbours(&leg)?;
         self.rows.put(leg.key(), &leg.encode());
         self.orders.insert(&leg);
+        self.mark_leg(&leg)?;
         if let (Some(previous), Some(next)) = (&previous, &next) {
             self.pair(previous, next, PairChange::Ends)?;
         }
@@ -65,6 +66,7 @@ impl<R: WriteRows> Fold<R> {
         let (previous, next) = self.neighbours(&leg)?;
         self.rows.delete(leg.key());
         self.orders.remove(&leg);
+        self.mark_leg(&leg)?;
         if let Some(previous) = &previous {
             self.pair(previous, &leg, PairChange::Ends)?;
         }
@@ -89,7 +91,7 @@ impl<R: WriteRows> Fold<R> {
         Ok(())
     }
 
-    /// Changes the times or airports of a leg that stays in its rotation. Usually it also keeps its neighbours.
+    /// Changes the times, airports or aircraft type of a leg that stays in its rotation. Usually it also keeps its neighbours.
     pub(super) fn retime_in_rotation(
         &mut self,
         rotation: RotationId,
@@ -111,6 +113,7 @@ impl<R: WriteRows> Fold<R> {
         self.rows.put(is.key(), &is.encode());
         self.orders.replace(&was, &is);
         for (leg, change) in [(&was, PairChange::Ends), (&is, PairChange::Begins)] {
+            self.mark_leg(leg)?;
             self.pair(&previous, leg, change)?;
             self.pair(leg, &next, change)?;
         }
@@ -132,7 +135,7 @@ impl<R: WriteRows> Fold<R> {
         while !legs.is_empty() {
             for next in self.rows.chunk(&mut legs, CHUNK_ROWS_MAX, RotationLeg::decode)? {
                 let Some(leg) = last.replace(next) else { continue };
-                let airport = self.airport(leg.arrival_airport)?;
+                let airport = self.minimum_after(&leg)?;
                 let check = |minimum: Option<MinimumGroundTime>| {
                     minimum.and_then(|minimum| {
                         check_ground_time(&leg, &next, airport, Some((registration, minimum)))
@@ -167,7 +170,7 @@ impl<R: WriteRows> Fold<R> {
                 if change == PairChange::Begins { 1 } else { -1 },
             );
         }
-        let airport = self.airport(leg.arrival_airport)?;
+        let airport = self.minimum_after(leg)?;
         for airplane in airplanes.iter().copied() {
             let violation = check_ground_time(leg, next, airport, airplane);
             let (was, is) = match change {

@@ -6,13 +6,17 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use rotabase_engine::schedule::{AirportCode, LegId, Registration, RotationId};
+use rotabase_engine::schedule::{
+    AggregateId, AirportCode, Children, LegId, Registration, RotationId,
+};
 
 use super::super::assignment::assignments_of;
 use super::super::count::Count;
-use super::super::history::state::{AirplaneWithRotations, Claims, NamedRotation};
+use super::super::history::state::{
+    AirplaneWithRotations, AirportWithRules, Claims, NamedRotation,
+};
 use super::super::key::Key;
-use super::super::row::{AirportRow, LegOwner, LegRow};
+use super::super::row::{LegOwner, LegRow};
 use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
 
@@ -32,24 +36,29 @@ impl<R: WriteRows> Fold<R> {
         Ok(())
     }
 
-    /// Sets an airport's row, or removes the airport if `then` is `None`.
+    /// Sets an airport's row and rules, or removes the airport if `then` is `None`.
     pub(crate) fn restore_airport(
         &mut self,
         code: AirportCode,
-        then: Option<AirportRow>,
+        then: Option<AirportWithRules>,
     ) -> Result<()> {
-        self.set_airport(code, then)
+        let (row, rules) = then.map(|it| (it.row, it.rules)).unzip();
+        self.set_airport(code, row)?;
+        self.restore_children(AggregateId::Airport(code), &rules.unwrap_or_default())
     }
 
-    /// Sets an airplane's row and assignments, or removes the airplane if `then` is `None`.
+    /// Sets an airplane's row, assignments and periods, or removes the airplane if `then` is `None`.
     pub(crate) fn restore_airplane(
         &mut self,
         registration: Registration,
         then: Option<AirplaneWithRotations>,
     ) -> Result<()> {
-        let Some(AirplaneWithRotations { row: then, rotations }) = then else {
+        let id = AggregateId::Airplane(registration);
+        let Some(AirplaneWithRotations { row: then, rotations, periods }) = then else {
+            self.restore_children(id, &Children::default())?;
             return self.remove_airplane(registration);
         };
+        self.restore_children(id, &periods)?;
         let key = Key::airplane(registration);
         if self.rows.get(&key, |_| Ok(()))?.is_none() {
             self.register_airplane(registration, then.aircraft_type, then.minimum_ground_time);

@@ -103,6 +103,7 @@ impl<R: WriteRows> Fold<R> {
                 let is_taken = place > 0;
                 let assigned = AssignedRotation { registration, rotation, ends, is_taken };
                 self.rows.put(assigned.key(), &assigned.encode());
+                self.mark_assignment(&assigned)?;
                 self.assignments.update(registration, rotation, Some(assigned));
                 airplanes.entry(registration).or_default();
             }
@@ -141,7 +142,7 @@ impl<R: WriteRows> Fold<R> {
         };
         let row = self.airplane(registration)?;
         let minimum = row.map(|row| row.minimum_ground_time).unwrap_or_default();
-        let airport = &mut |airport| self.airport(airport);
+        let airport = &mut |leg: &RotationLeg| self.minimum_after(leg);
         let changes = steps.check(&mut StepCheck { registration, minimum, airport }, checks_all)?;
         if changes.iter().any(|change| !matches!(change, ViolationChange::Updated(..))) {
             match encode_keys(steps.violation_keys()).as_slice() {

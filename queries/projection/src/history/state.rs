@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{AggregateId, Event, Filing, Leg, Registration, RotationId};
+use rotabase_engine::schedule::{
+    AggregateId, Children, Event, Filing, Leg, Registration, RotationId,
+};
 
 use super::super::row::{AirplaneRow, AirportRow, LegOwner};
 use super::super::rows::Range;
@@ -20,18 +22,26 @@ pub struct NamedRotation {
     pub revision: i64,
 }
 
-/// An airplane with its assigned rotations.
+/// An airport with its ground time rules.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AirportWithRules {
+    pub row: AirportRow,
+    pub rules: Children,
+}
+
+/// An airplane with its assigned rotations and its maintenance periods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AirplaneWithRotations {
     pub row: AirplaneRow,
     /// In order of assignment.
     pub rotations: Vec<RotationId>,
+    pub periods: Children,
 }
 
 /// The state of a subject at a point in time. The contents are `None` or empty if the subject did not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoricalState {
-    Airport(Option<AirportRow>),
+    Airport(Option<AirportWithRules>),
     Airplane(Registration, Option<AirplaneWithRotations>),
     Rotation(Option<NamedRotation>),
     Leg(Claims),
@@ -47,6 +57,15 @@ impl HistoricalState {
             Subject::Rotation(_) => Self::Rotation(None),
             Subject::Leg(_) => Self::Leg(Claims::new()),
             Subject::Filing(_) => Self::Filing(Filing::default()),
+        }
+    }
+
+    /// Returns the maintenance periods or ground time rules, if the subject is an existing airplane or airport.
+    pub fn children(&self) -> Option<&Children> {
+        match self {
+            Self::Airport(Some(airport)) => Some(&airport.rules),
+            Self::Airplane(_, Some(airplane)) => Some(&airplane.periods),
+            _ => None,
         }
     }
 
@@ -102,13 +121,17 @@ pub fn newest(claims: &Claims) -> Option<(LegOwner, Timestamp, Leg)> {
 }
 
 /// Applies an event to an airport's state.
-fn change_airport(airport: &mut Option<AirportRow>, record: &Record) {
+fn change_airport(airport: &mut Option<AirportWithRules>, record: &Record) {
     match (&record.event, airport.as_mut(), &record.aggregate) {
         (Event::AirportRegistered { minimum_ground_time }, _, AggregateId::Airport(code)) => {
-            *airport = Some(AirportRow::registered(*code, *minimum_ground_time));
+            let row = AirportRow::registered(*code, *minimum_ground_time);
+            *airport = Some(AirportWithRules { row, rules: Children::default() });
         }
         (Event::AirportRemoved, ..) => *airport = None,
-        (event, Some(row), _) => row.change(event),
+        (event, Some(airport), _) => {
+            airport.row.change(event);
+            airport.rules.apply(event);
+        }
         (_, None, _) => {}
     }
 }
@@ -127,11 +150,16 @@ fn change_airplane(
                 minimum_ground_time: *minimum_ground_time,
                 revision: 1,
             };
-            *airplane = Some(AirplaneWithRotations { row, rotations: Vec::new() });
+            *airplane = Some(AirplaneWithRotations {
+                row,
+                rotations: Vec::new(),
+                periods: Children::default(),
+            });
         }
         (Event::AirplaneRemoved, _) => *airplane = None,
         (event, Some(airplane)) => {
             airplane.row.change(event);
+            airplane.periods.apply(event);
             match event {
                 Event::RotationAssigned { rotation, .. } => airplane.rotations.push(*rotation),
                 Event::RotationUnassigned { rotation } => {

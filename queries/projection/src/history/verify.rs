@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
+use rotabase_engine::schedule::AggregateId;
 use rotabase_engine::sort::SharedSort as _;
 
 use super::super::assignment::assignments_of;
+use super::super::children::children_of;
 use super::super::flights::read_filing;
 use super::super::key::table;
 use super::super::recompute::all;
@@ -14,7 +16,9 @@ use super::super::row::{AirplaneRow, AirportRow, LegRow, RotationRow};
 use super::super::rows::{ReadRows, Result};
 use super::Subject;
 use super::read::states;
-use super::state::{AirplaneWithRotations, HistoricalState, NamedRotation, newest};
+use super::state::{
+    AirplaneWithRotations, AirportWithRules, HistoricalState, NamedRotation, newest,
+};
 
 /// The number of legs compared at a time.
 const TOGETHER_MAX: usize = 1 << 15;
@@ -41,13 +45,16 @@ pub(crate) fn verify(
     }
     let mut others = BTreeMap::new();
     for row in all(rows, table::AIRPORTS, AirportRow::decode)? {
-        others.insert(Subject::Airport(row.code), HistoricalState::Airport(Some(row)));
+        let airport =
+            AirportWithRules { row, rules: children_of(rows, AggregateId::Airport(row.code))? };
+        others.insert(Subject::Airport(row.code), HistoricalState::Airport(Some(airport)));
     }
     for row in all(rows, table::AIRPLANES, AirplaneRow::decode)? {
         let registration = row.registration;
         let assigned = assignments_of(rows, registration)?;
         let rotations = assigned.iter().map(|it| it.rotation).collect();
-        let airplane = AirplaneWithRotations { row, rotations };
+        let periods = children_of(rows, AggregateId::Airplane(registration))?;
+        let airplane = AirplaneWithRotations { row, rotations, periods };
         others.insert(
             Subject::Airplane(registration),
             HistoricalState::Airplane(registration, Some(airplane)),

@@ -96,6 +96,12 @@ fn exists(inputs: &Inputs, violation: Identity, probe: &mut Probe) -> bool {
             .is_some_and(|it| check_continuity(&it.leg, &it.next).is_some()),
         Identity::GroundTime(leg, next) => Connection::of(inputs, leg, next, probe)
             .is_some_and(|it| it.has_short_ground_time(inputs, probe)),
+        Identity::Maintenance(leg, registration, period) => {
+            let airplane = inputs.fleet.airplane(registration);
+            let Some(period) = probe.read(airplane.periods.get(&period)) else { return false };
+            let Some(leg) = inputs.leg_in_rotation(leg, probe) else { return false };
+            inputs.maintained.violates(&leg, (&period, airplane), probe)
+        }
         Identity::Airplane(leg, None) => begun_by(inputs, leg, probe)
             .is_some_and(|(leg, _)| inputs.fleet.assigned(leg.rotation, probe).len() > 1),
         Identity::Airplane(leg, Some(other)) => {
@@ -152,7 +158,7 @@ impl Connection {
     /// Whether the ground time is below the minimum of the airport or of an airplane.
     fn has_short_ground_time(self, inputs: &Inputs, probe: &mut Probe) -> bool {
         let Self { leg, next, step_airplanes } = self;
-        let airport = Some(inputs.airports.minimum(leg.arrival_airport, probe));
+        let airport = inputs.airports.minimum(&leg, probe);
         let is_short = |airplane| check_ground_time(&leg, &next, airport, airplane).is_some();
         is_short(None)
             || step_airplanes

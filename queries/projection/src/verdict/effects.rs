@@ -86,10 +86,12 @@ impl Effects {
         describe: impl Fn(&Finding, &SideContext<'_>) -> rows::Result<T>,
     ) -> Result<Vec<T>> {
         let (side, histories) = (effect.side(), &self.change_view.histories);
-        // The kinds are in the order of their tables: continuity, ground time, designator, airplane.
+        // The kinds are in the order of their tables: continuity, ground time, designator, airplane, maintenance.
         let turns = &self.turns[side];
         let (pairs, airplanes) =
-            turns.split_at(turns.partition_point(|it| !matches!(it, Finding::Airplane(_))));
+            turns.split_at(turns.partition_point(|it| {
+                matches!(it, Finding::Continuity(_) | Finding::GroundTime(_))
+            }));
         let all = pairs.iter().copied().chain(self.designators.findings(side));
         let findings: Vec<Finding> =
             all.chain(airplanes.iter().copied()).skip(start).take(count).collect();

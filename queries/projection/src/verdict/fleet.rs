@@ -1,14 +1,15 @@
-//! The minimum ground times and the rotations of airplanes over time.
+//! The minimum ground times, rotations and maintenance periods of airplanes over time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{Event, MinimumGroundTime, Registration, RotationId};
+use rotabase_engine::schedule::{Event, MinimumGroundTime, PeriodId, Registration, RotationId};
 use rotabase_values::error::Result;
 use smallvec::SmallVec;
 
 use super::super::assignment::AssignedRotation;
 use super::super::history::Subject;
 use super::super::key::{Key, REGISTRATION_BYTES};
+use super::super::maintenance::Period;
 use super::super::row::Fields;
 use super::super::rows::Range;
 use super::histories::{Histories, HistoryEvent};
@@ -20,18 +21,21 @@ use crate::memory::Reservation;
 const ASSIGNMENT_BYTES: usize =
     map_entry_bytes::<RotationId, Timeline<bool>>() + map_entry_bytes::<RotationId, ()>();
 
+const PERIOD_BYTES: usize = map_entry_bytes::<PeriodId, Timeline<Option<Period>>>();
+
 /// The memory of an airplane, including the first node of both of its trees.
 const AIRPLANE_BYTES: usize = map_entry_bytes::<Registration, AirplaneHistory>() + 1024;
 
 /// Airplanes with their minimum ground times, ordered by registration.
 pub(super) type Assigned = SmallVec<[(Registration, MinimumGroundTime); 1]>;
 
-/// The timelines of one airplane's minimum ground time and rotation assignments.
+/// The timelines of one airplane's minimum ground time, rotation assignments and periods.
 #[derive(Debug, Default)]
 pub(super) struct AirplaneHistory {
     pub(super) minimum: Timeline<MinimumGroundTime>,
     /// For each rotation, whether the airplane is assigned to it.
     pub(super) assignments: BTreeMap<RotationId, Timeline<bool>>,
+    pub(super) periods: BTreeMap<PeriodId, Timeline<Option<Period>>>,
     /// The rotations that are assigned after the events applied so far.
     assigned: BTreeSet<RotationId>,
 }
@@ -43,8 +47,29 @@ impl AirplaneHistory {
         assigned.map(|(rotation, _)| *rotation)
     }
 
-    fn apply(&mut self, it: &HistoryEvent, memory: &mut Reservation) -> Result<()> {
+    /// The maintenance periods at a point.
+    pub(super) fn periods(&self, mut probe: Probe) -> impl Iterator<Item = Period> {
+        self.periods.values().filter_map(move |period| probe.read(Some(period)))
+    }
+
+    fn apply(
+        &mut self,
+        registration: Registration,
+        it: &HistoryEvent,
+        memory: &mut Reservation,
+    ) -> Result<()> {
         let unassigned = match it.event {
+            Event::MaintenancePeriodAdded(ref period)
+            | Event::MaintenancePeriodChanged(ref period) => {
+                if !self.periods.contains_key(&period.id) {
+                    memory.grow(PERIOD_BYTES)?;
+                }
+                let timeline = self.periods.entry(period.id).or_default();
+                return timeline.set(it.moment, Some(Period::of(registration, period)), memory);
+            }
+            Event::MaintenancePeriodRemoved { id } => {
+                return self.periods.entry(id).or_default().set(it.moment, None, memory);
+            }
             Event::AirplaneRegistered { minimum_ground_time, .. }
             | Event::AirplaneChanged { minimum_ground_time, .. } => {
                 return self.minimum.set(it.moment, minimum_ground_time, memory);
@@ -123,6 +148,10 @@ impl Fleet {
                 changed.push(Subject::Airplane(registration));
             } else if let Some(row) = histories.snapshot.airplane(registration)? {
                 airplane.minimum = Timeline::constant(row.minimum_ground_time);
+                for period in Period::read_all(&histories.snapshot, registration)? {
+                    self.memory.grow(PERIOD_BYTES)?;
+                    airplane.periods.insert(period.id, Timeline::constant(Some(period)));
+                }
                 let assigned = Range::prefix(Key::assignments_of(registration));
                 histories.scan(assigned, AssignedRotation::decode, |assigned| {
                     airplane.assignments.insert(assigned.rotation, Timeline::constant(true));
@@ -132,7 +161,11 @@ impl Fleet {
         }
         histories.events(changed.into_iter(), &mut |subject, event| {
             let Subject::Airplane(registration) = subject else { return Ok(()) };
-            self.airplanes.entry(registration).or_default().apply(&event, &mut self.memory)
+            self.airplanes.entry(registration).or_default().apply(
+                registration,
+                &event,
+                &mut self.memory,
+            )
         })
     }
 

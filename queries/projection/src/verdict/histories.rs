@@ -4,7 +4,8 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
-    AggregateId, AirportCode, Event, FlightDesignator, Leg, LegId, RotationId, Schedule, UtcTime,
+    AggregateId, AircraftType, AirportCode, Event, FlightDesignator, Leg, LegId, RotationId,
+    Schedule, UtcTime,
 };
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
@@ -36,20 +37,30 @@ pub(super) struct LegState {
     pub(super) departure: UtcTime,
     pub(super) arrival: UtcTime,
     pub(super) arrival_airport: AirportCode,
+    pub(super) aircraft_type: Option<AircraftType>,
 }
 
 impl LegState {
     pub(super) fn of(rotation: Option<RotationId>, leg: &Leg) -> Self {
-        let Leg { designator, arrival_airport, block, .. } = *leg;
+        let Leg { designator, arrival_airport, block, aircraft_type, .. } = *leg;
         let (departure, arrival) = (block.departure(), block.arrival());
-        Self { rotation, designator, departure, arrival, arrival_airport }
+        Self { rotation, designator, departure, arrival, arrival_airport, aircraft_type }
     }
 
     /// The leg as a member of its rotation; `None` for an open leg.
     pub(super) fn in_rotation(self, id: LegId) -> Option<RotationLeg> {
-        let Self { rotation, designator, departure, arrival, arrival_airport } = self;
+        let Self { rotation, designator, departure, arrival, arrival_airport, aircraft_type } =
+            self;
         let (rotation, departure_airport) = (rotation?, designator.departure_airport);
-        Some(RotationLeg { rotation, id, departure, arrival, departure_airport, arrival_airport })
+        Some(RotationLeg {
+            rotation,
+            id,
+            departure,
+            arrival,
+            departure_airport,
+            arrival_airport,
+            aircraft_type,
+        })
     }
 }
 

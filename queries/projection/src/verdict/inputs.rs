@@ -15,6 +15,7 @@ use super::fleet::Fleet;
 use super::histories::{Histories, LegState};
 use super::identity::Identity;
 use super::limits::{PeakReservation, map_entry_bytes};
+use super::periods::RotationLegs;
 use super::sequence::Sequence;
 use super::timeline::{Moment, Probe, Timeline};
 use crate::memory::Reservation;
@@ -70,6 +71,8 @@ pub(super) struct Inputs {
     pub(super) next_rotations: Timelines<(Registration, RotationId), Option<RotationId>>,
     pub(super) fleet: Fleet,
     pub(super) airports: Airports,
+    /// The legs of the airplanes that have a maintenance violation.
+    pub(super) maintained: RotationLegs,
 }
 
 impl Inputs {
@@ -83,10 +86,12 @@ impl Inputs {
             next_rotations: Timelines::new(histories),
             fleet: Fleet::new(&histories.limits),
             airports: Airports::new(&histories.limits),
+            maintained: RotationLegs::new(&histories.limits),
         };
         let legs: BTreeSet<LegId> = violations.iter().flat_map(|it| it.legs()).collect();
         histories.legs(legs.into_iter(), &mut |id, moment, it| inputs.legs.set(id, moment, it))?;
         inputs.load_designators(histories, violations)?;
+        inputs.load_maintained(histories, violations)?;
         let (mut rotations, mut spanned) = (BTreeSet::new(), BTreeSet::new());
         let mut memory =
             PeakReservation::new(&histories.limits, map_entry_bytes::<RotationId, ()>());
@@ -102,7 +107,7 @@ impl Inputs {
                 Identity::Airplane(..) => {
                     spanned.extend(violation.legs().flat_map(states).filter_map(|it| it.rotation));
                 }
-                Identity::Designator(..) => {}
+                Identity::Designator(..) | Identity::Maintenance(..) => {}
             }
             memory.cover(rotations.len() + spanned.len())?;
         }
@@ -123,6 +128,22 @@ impl Inputs {
     /// A leg at a point, if it is in a rotation then.
     pub(super) fn leg_in_rotation(&self, id: LegId, probe: &mut Probe) -> Option<RotationLeg> {
         self.legs.read(&id, probe)?.in_rotation(id)
+    }
+
+    /// Loads the airplanes that have a maintenance violation, and their legs.
+    fn load_maintained(
+        &mut self,
+        histories: &Histories,
+        violations: &BTreeSet<Identity>,
+    ) -> Result<()> {
+        let airplanes = violations.iter().filter_map(|it| match it {
+            Identity::Maintenance(_, registration, _) => Some(*registration),
+            _ => None,
+        });
+        let airplanes: BTreeSet<Registration> = airplanes.collect();
+        self.fleet.load_airplanes(histories, airplanes.iter().copied())?;
+        let rotations = airplanes.iter().flat_map(|it| self.fleet.airplane(*it).assignments.keys());
+        self.maintained.load(histories, rotations.copied().collect())
     }
 
     /// Records in `shared` when each violated designator was shared by several legs.

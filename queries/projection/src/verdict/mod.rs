@@ -17,6 +17,7 @@ mod histories;
 mod identity;
 mod inputs;
 mod limits;
+mod periods;
 mod sequence;
 mod sides;
 mod timeline;
@@ -26,6 +27,7 @@ use std::sync::Arc;
 
 pub use causes::Causes;
 pub use effects::{Effect, Effects};
+pub use identity::Identity;
 pub use limits::Limits;
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;

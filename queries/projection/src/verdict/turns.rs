@@ -1,4 +1,4 @@
-//! The effect of a change on continuity, ground time and airplane violations.
+//! The effect of a change on continuity, ground time, airplane and maintenance violations.
 //!
 //! A *turn* is a pair of consecutive legs in a rotation. A *step* is the connection from one rotation of an airplane to
 //! its next. Every rotation and airplane that the change can affect is checked before and after the change, and the
@@ -14,6 +14,7 @@ use super::super::assignment::{AssignedRotation, Ends, check_rotations};
 use super::super::finding::Finding;
 use super::super::history::Subject;
 use super::super::key::{Key, table};
+use super::super::maintenance::AirplaneLegs;
 use super::super::row::{Fields, RotationLeg};
 use super::super::rows::{Range, ReadRows};
 use super::super::violation::{
@@ -36,8 +37,8 @@ const ENDS_BYTES: usize = map_entry_bytes::<RotationId, Sides<Option<Ends>>>();
 /// The number of rows of the departures index to read at a time.
 const DEPARTURES_BATCH: usize = 1024;
 
-/// Returns the continuity, ground time and airplane violations that exist only before, or only after, the change. They
-/// are ordered by kind, rotation and departure.
+/// Returns the violations, except those of designators, that exist only before or only after the change. They are
+/// ordered by kind, rotation and departure.
 pub(super) fn differences(
     change_view: &ChangeView,
     fleet: &mut Fleet,
@@ -51,6 +52,7 @@ pub(super) fn differences(
         found: Sides::default(),
         found_memory: PeakReservation::new(limits, map_entry_bytes::<Identity, TimedFinding>()),
         airplanes: change_view.touched.airplanes.clone(),
+        maintained: change_view.touched.airplanes.clone(),
         ends: BTreeMap::new(),
         memory: limits.reservation(),
     };
@@ -59,6 +61,7 @@ pub(super) fn differences(
     change_view
         .rotations(rotations.into_iter(), &mut |id, legs| comparison.check_rotation(id, legs))?;
     comparison.check_steps()?;
+    comparison.check_periods()?;
     let mut differences: Sides<Vec<Finding>> = Sides::default();
     for side in Side::BOTH {
         let (own, other) = (&comparison.found[side], &comparison.found[side.other()]);
@@ -86,6 +89,7 @@ impl TimedFinding {
             Finding::GroundTime(it) => (table::GROUND_TIME, Some(it.rotation)),
             Finding::Designator(_) => (table::DESIGNATOR, None),
             Finding::Airplane(it) => (table::AIRPLANE, Some(it.rotation)),
+            Finding::Maintenance(it) => (table::MAINTENANCE, Some(it.rotation)),
         };
         (kind, rotation, self.departure)
     }
@@ -99,6 +103,8 @@ struct Comparison<'a> {
     found_memory: PeakReservation,
     /// The airplanes whose violations between rotations the change can affect.
     airplanes: BTreeSet<Registration>,
+    /// The airplanes whose maintenance violations the change can affect.
+    maintained: BTreeSet<Registration>,
     /// The first and last legs of rotations that have an airplane.
     ends: BTreeMap<RotationId, Sides<Option<Ends>>>,
     memory: Reservation,
@@ -142,10 +148,8 @@ impl Comparison<'_> {
         }
         let mut airports = change_view.touched.airports.clone();
         self.airports.load(histories, airports.iter().copied())?;
-        airports.retain(|code| {
-            Sides::from_fn(|side| self.airports.minimum(*code, &mut change_view.probe(side)))
-                .differ()
-        });
+        let [before, after] = Side::BOTH.map(|side| change_view.probe(side));
+        airports.retain(|code| self.airports.differs(*code, before, after));
         if !airports.is_empty() {
             add_rotations_at(change_view, &airports, &mut rotations)?;
             // No index finds the connections between rotations at an airport, so check every airplane.
@@ -169,6 +173,9 @@ impl Comparison<'_> {
             if ends.differ() {
                 self.airplanes.extend(assigned.iter().map(|(registration, _)| *registration));
             }
+            if legs.differ() {
+                self.maintained.extend(assigned.iter().map(|(registration, _)| *registration));
+            }
             if !assigned.is_empty() && self.ends.insert(id, ends).is_none() {
                 self.memory.grow(ENDS_BYTES)?;
             }
@@ -182,9 +189,8 @@ impl Comparison<'_> {
                 if let Some(violation) = check_continuity(leg, next) {
                     self.add_unique(side, Finding::Continuity(violation), leg)?;
                 }
-                let airport =
-                    self.airports.minimum(leg.arrival_airport, &mut change_view.probe(side));
-                let check = |airplane| check_ground_time(leg, next, Some(airport), airplane);
+                let airport = self.airports.minimum(leg, &mut change_view.probe(side));
+                let check = |airplane| check_ground_time(leg, next, airport, airplane);
                 let violation = assigned.iter().find_map(|airplane| check(Some(*airplane)));
                 if let Some(violation) = violation.or_else(|| check(None)) {
                     self.add_unique(side, Finding::GroundTime(violation), leg)?;
@@ -238,6 +244,44 @@ impl Comparison<'_> {
         Ok(())
     }
 
+    /// Checks the maintenance periods of the affected airplanes against all their legs.
+    fn check_periods(&mut self) -> Result<()> {
+        let change_view = self.change_view;
+        for registration in std::mem::take(&mut self.maintained) {
+            let airplane = self.fleet.airplane(registration);
+            if airplane.periods.is_empty() {
+                continue;
+            }
+            let assigned: Sides<BTreeSet<RotationId>> =
+                Sides::from_fn(|side| airplane.rotations(change_view.probe(side)).collect());
+            let mut memory = change_view.histories.limits.reservation();
+            let mut legs: Sides<Vec<RotationLeg>> = Sides::default();
+            change_view.rotations(
+                assigned.before.union(&assigned.after).copied(),
+                &mut |id, own| {
+                    for side in Side::BOTH.into_iter().filter(|side| assigned[*side].contains(&id))
+                    {
+                        memory.grow(2 * size_of_val(own[side].as_slice()))?;
+                        legs[side].extend(&own[side]);
+                    }
+                    Ok(())
+                },
+            )?;
+            for side in Side::BOTH {
+                let legs = AirplaneLegs::new(std::mem::take(&mut legs[side]));
+                let periods = self.fleet.airplane(registration).periods(change_view.probe(side));
+                for period in periods.collect::<Vec<_>>() {
+                    change_view.histories.limits.check()?;
+                    for it in legs.check(&period) {
+                        let finding = Finding::Maintenance(it);
+                        self.add(side, TimedFinding { finding, departure: it.departure })?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the rotations assigned to these loaded airplanes before or after the change.
     fn rotations_of(&mut self, airplanes: &BTreeSet<Registration>) -> Result<BTreeSet<RotationId>> {
         let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
@@ -264,12 +308,12 @@ impl Comparison<'_> {
         let mut memory = self.change_view.histories.limits.reservation();
         memory.grow(assigned.len() * STEP_BYTES)?;
         let minimum = probe.read(Some(&airplane.minimum));
-        let mut airport = |code| Ok(Some(self.airports.minimum(code, &mut probe)));
+        let mut airport = |leg: &RotationLeg| Ok(self.airports.minimum(leg, &mut probe));
         for (key, value) in check_rotations(registration, minimum, assigned, &mut airport)? {
             let finding = Finding::decode(&key, &value)?;
             let departure = match finding {
                 Finding::Continuity(_) | Finding::GroundTime(_) => Fields(&key[17..]).int8()?,
-                Finding::Designator(_) | Finding::Airplane(_) => 0,
+                Finding::Designator(_) | Finding::Airplane(_) | Finding::Maintenance(_) => 0,
             };
             self.add(side, TimedFinding { finding, departure: UtcTime(departure) })?;
         }

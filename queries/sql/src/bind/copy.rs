@@ -216,7 +216,7 @@ impl Binder<'_> {
             return Ok(());
         }
         Err(SqlError::unsupported(format!("COPY {name} does not accept ON_CONFLICT"))
-            .with_hint("ON_CONFLICT applies only to airports, airplanes, rotations and legs.")
+            .with_hint("ON_CONFLICT applies only to airports, airplanes, rotations, legs, maintenance_periods and ground_time_rules.")
             .at(self.text.at_name(name)))
     }
 

@@ -19,6 +19,7 @@ const RELATIONS: &[(&str, &[&str])] = &[
     ("airports", &["airport", "aerodrome", "station", "destination"]),
     ("rotations", &["rotation", "routing", "pairing", "line", "chain"]),
     ("airplane_rotations", &["assignment", "airplane_rotation", "line_of_flying"]),
+    ("maintenance_periods", &["maintenance", "maintenance_period", "downtime"]),
     ("schedule_violations", &["violation", "conflict", "problem", "check"]),
     ("events", &["event", "change", "journal", "log", "audit"]),
 ];

@@ -1,6 +1,8 @@
 //! The signatures of the procedures that `CALL` runs. They are implemented in `database/src/statement/procedures/`.
 
-use rotabase_values::PgType::{Date, Interval, Text, Uuid, UuidArray};
+use rotabase_values::PgType::{
+    Date, Interval, Jsonb, Text, TextArray, TimestampTz, Uuid, UuidArray,
+};
 use rotabase_values::functions::Procedure;
 
 /// All procedures. They are in `public`, so that `\df` shows them.
@@ -40,5 +42,23 @@ pub(crate) static PROCEDURES: &[Procedure] = &[
         optional: 0,
         variadic: false,
         description: "Assigns rotations that have no airplane to available airplanes.",
+    },
+    Procedure {
+        oid: 16954,
+        name: "apply_fix",
+        arguments: &[Jsonb],
+        argument_names: &["fix"],
+        optional: 0,
+        variadic: false,
+        description: "Applies a fix that suggest_fixes has returned.",
+    },
+    Procedure {
+        oid: 16955,
+        name: "repair_routing",
+        arguments: &[TimestampTz, TimestampTz, TextArray],
+        argument_names: &["from_time", "to_time", "aircraft_types"],
+        optional: 1,
+        variadic: false,
+        description: "Reassigns the legs in a window of time, to end violations and to fit open legs.",
     },
 ];

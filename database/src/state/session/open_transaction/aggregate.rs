@@ -1,7 +1,7 @@
 //! Relates a transaction's events to the stored aggregates, so that it can decide commands without contacting the
 //! shards.
 
-use rotabase_engine::schedule::{AggregateId, AggregateState, Command, Event};
+use rotabase_engine::schedule::{AggregateId, AggregateState, ChildKey, ChildRow, Command, Event};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
 
@@ -54,5 +54,15 @@ pub(crate) fn command_of(event: Event) -> Command {
         Event::OpenLegCancelled { id } => Command::CancelOpenLeg { id, expected: None },
         Event::KeyRecorded => Command::RecordKey,
         Event::FlightFiled(filing) => Command::FileFlight { filing, replaced: None },
+        Event::MaintenancePeriodAdded(it) => Command::AddChild(Box::new(ChildRow::Period(*it))),
+        Event::MaintenancePeriodChanged(it) => {
+            Command::ChangeChild(Box::new(ChildRow::Period(*it)))
+        }
+        Event::MaintenancePeriodRemoved { id } => Command::RemoveChild(ChildKey::Period(id)),
+        Event::GroundTimeRuleAdded(it) => Command::AddChild(Box::new(ChildRow::Rule(*it))),
+        Event::GroundTimeRuleChanged(it) => Command::ChangeChild(Box::new(ChildRow::Rule(*it))),
+        Event::GroundTimeRuleRemoved { aircraft_type } => {
+            Command::RemoveChild(ChildKey::Rule(aircraft_type))
+        }
     }
 }

@@ -390,6 +390,14 @@ fn event_bytes(event: &Event) -> usize {
             name.as_ref().map_or(0, |name| name.len() + ALLOCATION_BYTES)
         }
         Event::FlightFiled(filing) => filing.stored().len() + ALLOCATION_BYTES,
+        Event::MaintenancePeriodAdded(period) | Event::MaintenancePeriodChanged(period) => {
+            size_of_val(&**period)
+                + period.description.as_ref().map_or(0, String::len)
+                + 2 * ALLOCATION_BYTES
+        }
+        Event::GroundTimeRuleAdded(rule) | Event::GroundTimeRuleChanged(rule) => {
+            size_of_val(&**rule) + ALLOCATION_BYTES
+        }
         _ => 0,
     };
     // A growing vector has up to twice the capacity that it needs.

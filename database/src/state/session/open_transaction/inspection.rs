@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AggregateId, Event};
+use rotabase_engine::schedule::{AggregateId, ChildKey, Event};
 use uuid::Uuid;
 
 use super::OpenTransaction;
@@ -25,7 +25,9 @@ pub struct WrittenRows {
     pub rotations: BTreeSet<Uuid>,
     /// The registrations of the airplanes whose own row was written.
     pub airplanes: BTreeSet<String>,
-    /// The codes of the written airports.
+    /// The written maintenance periods, each with its airplane's registration.
+    pub periods: BTreeSet<(String, Uuid)>,
+    /// The codes of the airports whose own row or ground time rules were written.
     pub airports: BTreeSet<String>,
 }
 
@@ -46,9 +48,14 @@ impl OpenTransaction {
                 ) => {
                     rows.rotations.insert(rotation.0);
                 }
-                (AggregateId::Airplane(registration), _) => {
-                    rows.airplanes.insert(registration.to_string());
-                }
+                (AggregateId::Airplane(registration), _) => match event.child_key() {
+                    Some(ChildKey::Period(id)) => {
+                        rows.periods.insert((registration.to_string(), id.0));
+                    }
+                    _ => {
+                        rows.airplanes.insert(registration.to_string());
+                    }
+                },
                 (AggregateId::Airport(code), _) => {
                     rows.airports.insert(code.to_string());
                 }

@@ -22,6 +22,11 @@ use rustc_hash::FxHashMap;
 /// The number of entries of a rotation's index that a scan reads in the time of one search for overlapping legs.
 const LEGS_PER_SEARCH: u64 = if cfg!(test) { 2 } else { 32 };
 
+/// Returns the part that an event changes, if it is one that is loaded on demand.
+fn lazy_part(event: &Event) -> Option<LegId> {
+    part_of(event).filter(|_| event.child_key().is_none())
+}
+
 /// An aggregate's state within a transaction: the parts loaded so far, with the transaction's own events applied.
 #[derive(Debug)]
 pub(super) struct PartialAggregate {
@@ -43,7 +48,7 @@ pub(super) struct PartialAggregate {
 }
 
 impl PartialAggregate {
-    /// Loads an aggregate's own row from `base`, without its legs and assignments.
+    /// Loads an aggregate's own row, periods and rules from `base`, without its legs and assignments.
     pub(super) fn load(id: &AggregateId, base: &Snapshot) -> Result<Self> {
         let (mut state, mut unloaded, mut span) = (Schedule::initial(id), 0, None);
         let mut evolve = |event: Event| Schedule::evolve(&mut state, &event);
@@ -82,6 +87,7 @@ impl PartialAggregate {
                 unloaded = u64::MAX;
             }
         }
+        base.children(*id)?.rows().for_each(|row| evolve(row.clone().added()));
         Ok(Self {
             id: *id,
             state,
@@ -142,6 +148,9 @@ impl PartialAggregate {
             | Command::RequireRotation
             | Command::Revise(_)
             | Command::FileFlight { .. }
+            | Command::AddChild(_)
+            | Command::ChangeChild(_)
+            | Command::RemoveChild(_)
             | Command::RecordKey => Ok(()),
         }
     }
@@ -175,7 +184,7 @@ impl PartialAggregate {
 
     /// Applies an event that was decided after [`Self::prepare`].
     pub(super) fn apply(&mut self, event: &Event) {
-        if let Some(part) = part_of(event) {
+        if let Some(part) = lazy_part(event) {
             // Once all parts are loaded, `prepare` records no lookups.
             self.looked_up.entry(part).or_insert(false);
         }
@@ -185,7 +194,7 @@ impl PartialAggregate {
 
     /// Applies an event that was decided earlier, on a state that has since been evicted.
     pub(super) fn reapply(&mut self, event: &Event, base: &Snapshot) -> Result<()> {
-        if let Some(part) = part_of(event) {
+        if let Some(part) = lazy_part(event) {
             self.look_up(part, base)?;
         }
         self.apply(event);

@@ -142,7 +142,7 @@ impl Footprint<'_> {
             return Ok(None);
         };
         Ok(Some(match id {
-            AggregateId::Airplane(_) => Conflict::Aggregate(*id),
+            AggregateId::Airplane(_) | AggregateId::Airport(_) => Conflict::Aggregate(*id),
             _ => Conflict::Leg(*leg),
         }))
     }

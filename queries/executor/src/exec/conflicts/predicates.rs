@@ -24,6 +24,7 @@ use crate::exec::expression::Compiled;
 use crate::exec::key::{compare, equal};
 use crate::exec::tracked::{Tracked, flight_key, key_of};
 use crate::relation::{AccessPath, Bound, Relation};
+use crate::tables::Target;
 
 /// The number of changed rows that are loaded at once and tested against all conditions.
 const ROWS_PER_BATCH: usize = 1024;
@@ -163,6 +164,19 @@ impl Condition {
     /// Returns the first changed aggregate that may affect a derived relation, such as violations, whose rows cannot be
     /// compared by key.
     fn conflict_in_derived_rows(&self, judged: &ConflictCheck<'_>) -> Result<Option<AggregateId>> {
+        if let Tracked::Children(target) = self.tracked {
+            let is_owner = |id: &&AggregateId| match id {
+                AggregateId::Airplane(_) => target == Target::MaintenancePeriods,
+                AggregateId::Airport(_) => target == Target::GroundTimeRules,
+                _ => false,
+            };
+            for id in judged.changes.aggregates.iter().filter(is_owner) {
+                if judged.before.children(*id)? != judged.after.children(*id)? {
+                    return Ok(Some(*id));
+                }
+            }
+            return Ok(None);
+        }
         let rotations = match self.tracked {
             Tracked::ContinuityViolations | Tracked::GroundTimeViolations => self.rotations(),
             _ => None,

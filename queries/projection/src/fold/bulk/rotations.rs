@@ -9,7 +9,7 @@ use super::super::super::key::Key;
 use super::super::super::neighbours::legs_around;
 use super::super::super::parallel::threads_for;
 use super::super::super::row::RotationLeg;
-use super::super::super::rows::{ReadRows, Result};
+use super::super::super::rows::{ReadRows, Result, WriteRows as _};
 use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
 use super::violations::{Pair, Violations};
@@ -140,6 +140,9 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         for changes in by_rotation {
             let rotation = changes[0].leg.rotation;
             let previous = self.previous_legs(rotation, changes.len(), remembers)?;
+            if self.may_meet_periods(rotation)? {
+                self.mark_moves(changes)?;
+            }
             match changing.last_mut().filter(|few| few.len() < ROTATIONS_AT_ONCE) {
                 Some(few) => few.push((changes, previous)),
                 None => changing.push(vec![(changes, previous)]),
@@ -169,6 +172,20 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
             }
         }
         self.push_violations(violations);
+        Ok(())
+    }
+
+    /// Marks moves for the check of maintenance periods. That check reads the new legs, so the moves are also written
+    /// in the form that can be read back.
+    fn mark_moves(&mut self, changes: &[LegMove]) -> Result<()> {
+        for LegMove { leg, is_insertion } in changes {
+            self.mark_leg(leg)?;
+            if *is_insertion {
+                self.rows.put(leg.key(), &leg.encode());
+            } else {
+                self.rows.delete(leg.key());
+            }
+        }
         Ok(())
     }
 

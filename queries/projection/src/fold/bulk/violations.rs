@@ -1,23 +1,21 @@
 //! The bulk fold's violation stage: updates the continuity and ground time violations of the changed rotations.
 //! Rotations and legs are processed in key order, so the changes to each table are already sorted.
 
-use rotabase_engine::schedule::MinimumGroundTime;
-
 use super::super::super::batch::Batched;
 use super::super::super::count::Count;
 use super::super::super::key::Key;
 use super::super::super::row::RotationLeg;
 use super::super::super::rows::{ReadRows, Result};
 use super::super::super::sorted_changes::SortedChanges;
-use super::super::super::violation::{check_continuity, check_ground_time};
+use super::super::super::violation::{AirportMinimum, check_continuity, check_ground_time};
 use super::super::Fold;
 use super::rotations::order;
 
 /// Two consecutive legs.
 pub(super) type Pair = (RotationLeg, RotationLeg);
 
-/// A pair of legs, and the minimum ground time of the first leg's arrival airport, if it is registered.
-type PairWithMinimum<'p> = (&'p Pair, Option<MinimumGroundTime>);
+/// A pair of legs, and the minimum ground time of the first leg's arrival airport.
+type PairWithMinimum<'p> = (&'p Pair, AirportMinimum);
 
 /// The changes to the two violation tables.
 #[derive(Debug, Default)]
@@ -78,7 +76,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
 
     /// Looks up the minimum ground time at the arrival airport of the pair's first leg.
     fn with_minimum<'p>(&mut self, pair: Option<&'p Pair>) -> Result<Option<PairWithMinimum<'p>>> {
-        pair.map(|pair| Ok((pair, self.airport(pair.0.arrival_airport)?))).transpose()
+        pair.map(|pair| Ok((pair, self.minimum_after(&pair.0)?))).transpose()
     }
 
     /// Adds the accumulated violation changes to the batch.

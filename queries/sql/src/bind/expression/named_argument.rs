@@ -4,10 +4,11 @@
 //! is converted into a positional call with all defaults filled in, and then resolved as usual.
 
 use rotabase_executor::plan::Expr;
+use rotabase_planning::MAX_DELAY_DEFAULT;
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::functions::registry::Registered;
 use rotabase_values::functions::{Callee, Functions};
-use rotabase_values::{Datum, PgType};
+use rotabase_values::{Datum, Interval, PgType};
 
 use super::call::{BoundArguments, CallName};
 
@@ -18,6 +19,8 @@ enum Default {
     Float(f64),
     Boolean(bool),
     Text(&'static str),
+    /// An interval in microseconds.
+    Interval(i64),
     /// `'{}'::jsonb`.
     EmptyObject,
     Null,
@@ -30,6 +33,10 @@ impl Default {
             Self::Float(value) => Expr::Literal(Datum::Float8(value), PgType::Float8),
             Self::Boolean(value) => Expr::Literal(Datum::Bool(value), PgType::Bool),
             Self::Text(value) => Expr::Literal(Datum::text(value), PgType::Text),
+            Self::Interval(microseconds) => {
+                let interval = Interval { microseconds, ..Interval::default() };
+                Expr::Literal(Datum::Interval(interval), PgType::Interval)
+            }
             Self::EmptyObject => Expr::Literal(
                 Datum::Jsonb(rotabase_values::json::object(Vec::new()).into()),
                 PgType::Jsonb,
@@ -88,6 +95,7 @@ static SIGNATURES: &[Signature] = &[
     ("make_timestamptz", MOMENT, NO),
     ("parse_ident", &["str", "strict"], &[Default::Boolean(true)]),
     ("pg_terminate_backend", &["pid", "timeout"], &[Default::Integer(0)]),
+    ("suggest_fixes", &["kind", "leg_id", "max_delay", "not_before"], &[Default::Interval(MAX_DELAY_DEFAULT), Default::Null]),
 ];
 
 /// The defaults for a procedure's optional parameters, which are all null.

@@ -30,14 +30,6 @@ static LOCK_ROWS: ScalarFunction = f(0, "lock_rows", &[], PgType::Bool, |_, _| {
 
 const WAITS: [LockWait; 3] = [LockWait::Wait, LockWait::Fail, LockWait::Skip];
 
-const TARGETS: [Target; 5] = [
-    Target::Airports,
-    Target::Airplanes,
-    Target::AirplaneRotations,
-    Target::Rotations,
-    Target::Legs,
-];
-
 /// The `WITH` queries that are in scope, in the order of their definitions.
 type Ctes = Vec<(usize, Arc<Plan>)>;
 
@@ -51,7 +43,7 @@ pub(super) fn mark(locking: RowLocking, number: usize) -> Plan {
     let RowLocking { plan, visible, tables, wait } = locking;
     let mut numbers = vec![number, WAITS.iter().position(|it| *it == wait).unwrap_or_default()];
     for LockedTable { target, shared, first } in tables {
-        let target = TARGETS.iter().position(|it| *it == target).unwrap_or_default();
+        let target = Target::ALL.iter().position(|it| *it == target).unwrap_or_default();
         numbers.extend([target, usize::from(shared), first]);
     }
     let constant = |number: usize| {
@@ -87,7 +79,7 @@ impl<'p> Marker<'p> {
         let numbers: Vec<usize> = call.arguments.iter().map(number).collect::<Option<_>>()?;
         let [id, wait, tables @ ..] = numbers.as_slice() else { return None };
         let table = |[target, shared, first]: &[usize; 3]| LockedTable {
-            target: TARGETS[*target],
+            target: Target::ALL[*target],
             shared: *shared == 1,
             first: *first,
         };

@@ -5,9 +5,7 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{
-    AggregateId, AirportCode, FlightId, FlightNumber, Registration, RotationId,
-};
+use rotabase_engine::schedule::{AggregateId, FlightId, FlightNumber, RotationId};
 use rotabase_executor::plan::references::renumber;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, walk};
 use rotabase_executor::tables::Target;
@@ -56,8 +54,11 @@ pub struct LockedTable {
 fn keys(target: Target) -> &'static [&'static str] {
     match target {
         Target::Airports => &["code"],
-        // Rotation assignments belong to the airplane's aggregate.
-        Target::Airplanes | Target::AirplaneRotations => &["registration"],
+        // Rules, assignments and periods share the lock of their airport or airplane.
+        Target::GroundTimeRules => &["airport"],
+        Target::Airplanes | Target::AirplaneRotations | Target::MaintenancePeriods => {
+            &["registration"]
+        }
         Target::Rotations => &["id"],
         Target::Legs => &["id", "rotation_id", "carrier", "flight_number", "suffix"],
     }
@@ -84,14 +85,6 @@ impl LockedTable {
             return Ok(None);
         }
         Ok(Some(match (self.target, &values[0]) {
-            (Target::Airports, _) => {
-                let code: AirportCode = text(0)?.parse().map_err(|_| strange())?;
-                (AggregateId::Airport(code), 0)
-            }
-            (Target::Airplanes | Target::AirplaneRotations, _) => {
-                let registration: Registration = text(0)?.parse().map_err(|_| strange())?;
-                (AggregateId::Airplane(registration), 0)
-            }
             (Target::Rotations, Datum::Uuid(id)) => (AggregateId::Rotation(RotationId(*id)), 0),
             (Target::Legs, Datum::Uuid(leg)) => {
                 let owner = match (&values[1], &values[3]) {
@@ -105,7 +98,7 @@ impl LockedTable {
                 };
                 (owner, leg.as_u128())
             }
-            _ => return Err(strange()),
+            _ => (self.target.owner(values).ok_or_else(strange)?, 0),
         }))
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rotabase_executor::plan::{Call, Expr, OutputColumn, Plan, PlanNode, ScanAccess, SetCall};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::function_relation;
+use rotabase_planning::fixes_relation;
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
 use rotabase_values::functions::{Callee, ResolvedFunction};
@@ -65,7 +66,8 @@ impl Binder<'_> {
             let definition = self.column_definition(alias, ordinality)?;
             items = vec![self.bind_table_call(&call, arguments, &definition)?];
             if let [TableCall::Set(SetCall { function, arguments, .. })] = &*items
-                && let Some(relation) = function_relation(function)
+                && let Some(relation) =
+                    function_relation(function).or_else(|| fixes_relation(function))
             {
                 return self.finish_relation_call(&relation, arguments, ordinality, alias);
             }
@@ -246,11 +248,18 @@ impl Binder<'_> {
         }
         self.view.privileges.call(relation.schema().name);
         let (mut plan, mut named) = scan(relation);
+        // The relation's first columns hold the arguments and are not part of the result.
+        let skipped = relation.schema().indexes[0].columns.len();
         if let PlanNode::Scan { access, columns, .. } = &mut plan.node {
-            // The relation's first column holds the argument and is not part of the result.
-            columns.remove(0);
+            columns.drain(..skipped);
             if !arguments.is_empty() {
-                let (prefix, lower, upper) = (arguments.to_vec(), None, None);
+                let (mut prefix, lower, upper) = (arguments.to_vec(), None, None);
+                // A null in an index key selects no rows, but a null `not_before` of `suggest_fixes` means no limit.
+                if let [_, _, _, not_before] = &mut *prefix {
+                    let always = Expr::Literal(Datum::TimestampTz(i64::MIN), PgType::TimestampTz);
+                    *not_before =
+                        Expr::Coalesce(vec![not_before.clone(), always], PgType::TimestampTz);
+                }
                 *access = ScanAccess::Index {
                     index: 0,
                     prefix,
@@ -261,7 +270,7 @@ impl Binder<'_> {
                 };
             }
         }
-        plan.columns = plan.columns[1..].into();
+        plan.columns = plan.columns[skipped..].into();
         named = NamedRelation::of_plan(named.name, &plan);
         self.finish(plan, named, alias)
     }

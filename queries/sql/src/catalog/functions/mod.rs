@@ -34,6 +34,7 @@ static TABLES: &[&FunctionTable] = &[
     &locks::TABLE,
     &log::TABLE,
     &rotabase_executor::tables::FUNCTIONS,
+    &rotabase_planning::FUNCTIONS,
     &lookup::TABLE,
     &properties::TABLE,
     &session::TABLE,

@@ -7,7 +7,8 @@ FROM (SELECT legs.rotation_id, flown.registration, legs.id AS leg_id,
                          AND first.departure_time = successor.next_departure)) AS next_leg_id,
              legs.arrival_airport AS airport,
              coalesce(later.departure_time, successor.next_departure) - legs.arrival_time AS ground_time,
-             greatest(airports.minimum_ground_time, airplanes.minimum_ground_time, interval '0') AS required
+             greatest(coalesce(rules.minimum_ground_time, airports.minimum_ground_time),
+                      airplanes.minimum_ground_time, interval '0') AS required
       FROM legs
       LEFT JOIN LATERAL (
           SELECT other.id, other.departure_time
@@ -27,5 +28,6 @@ FROM (SELECT legs.rotation_id, flown.registration, legs.id AS leg_id,
               ON successor.registration = flown.registration AND successor.rotation_id = flown.rotation_id)
           ON flown.rotation_id = legs.rotation_id
       LEFT JOIN airports ON airports.code = legs.arrival_airport
+      LEFT JOIN ground_time_rules rules ON rules.airport = legs.arrival_airport AND rules.aircraft_type = legs.aircraft_type
       WHERE legs.rotation_id IS NOT NULL
         AND (later.departure_time IS NOT NULL OR successor.next_departure >= flown.last_arrival)) neighbours

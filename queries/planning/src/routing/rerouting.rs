@@ -1,0 +1,145 @@
+//! Turns the new airplanes and times of legs into commands.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{
+    AggregateId, Command, Event, Leg, Registration, RotationId, UtcTime,
+};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_executor::tables::CommandRequest;
+use rotabase_executor::tables::command::request;
+use rotabase_executor::tables::legs::{change_leg, move_leg};
+use rotabase_projection::{LegRow, Snapshot};
+use rotabase_values::error::{Result, SqlError};
+
+use crate::delay::departing;
+
+/// The change of one leg.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LegChange {
+    /// The leg moves to this airplane.
+    Move(Registration),
+    Open,
+    /// The leg departs this many microseconds later.
+    Delay(i64),
+}
+
+/// The commands that move, open and delay legs.
+#[derive(Clone, Debug, Default)]
+pub struct Rerouting {
+    /// The commands, in the order in which they must be decided.
+    pub commands: Vec<CommandRequest>,
+    /// The aggregates that must not change until the commands are stored, or these could add violations.
+    pub depends_on: BTreeSet<AggregateId>,
+}
+
+impl Rerouting {
+    /// Builds the commands. `new_id` generates the id of the rotation that an airplane without legs gets.
+    pub(super) fn of(
+        snapshot: &Snapshot,
+        mut changes: Vec<(LegRow, LegChange)>,
+        new_id: &mut dyn FnMut() -> RotationId,
+    ) -> Result<Self> {
+        changes.sort_shared_by_key(|(row, _)| (row.leg.block.departure(), row.leg.id));
+        let time_zones = snapshot.time_zones()?;
+        let (mut commands, mut delays, mut additions) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut starts, mut names) = (BTreeMap::new(), BTreeSet::new());
+        for (row, change) in &changes {
+            let (leg, from) = (&row.leg, row.rotation());
+            let to = match change {
+                LegChange::Delay(by) => {
+                    let delayed =
+                        departing(leg, leg.block.departure().0.saturating_add(*by), &time_zones)?;
+                    delays.extend(change_leg(leg, from, &delayed, from));
+                    continue;
+                }
+                LegChange::Open => None,
+                LegChange::Move(airplane) => {
+                    let starts = match starts.entry(*airplane) {
+                        Entry::Occupied(known) => known.into_mut(),
+                        Entry::Vacant(unknown) => {
+                            unknown.insert(rotation_starts(snapshot, *airplane)?)
+                        }
+                    };
+                    if starts.is_empty() {
+                        let (id, name) = (new_id(), rotation_name(snapshot, leg, &mut names)?);
+                        commands.push(request(
+                            AggregateId::Rotation(id),
+                            Command::CreateRotation(Some(name)),
+                        ));
+                        commands.push(request(
+                            AggregateId::Airplane(*airplane),
+                            Command::AddRotation(id),
+                        ));
+                        starts.push((leg.block.departure(), id));
+                    }
+                    let started =
+                        starts.partition_point(|(start, _)| *start <= leg.block.departure());
+                    Some(starts[started.saturating_sub(1)].1)
+                }
+            };
+            if to != from {
+                let [removal, addition] = move_leg(leg, from, leg, to);
+                commands.push(removal);
+                additions.push(addition);
+            }
+        }
+        // In this order, no leg overlaps another one that has yet to move.
+        commands.extend(delays.into_iter().rev().chain(additions));
+        Ok(Self { commands, depends_on: BTreeSet::new() })
+    }
+
+    /// Returns the events that the commands emit if none is refused, with arbitrary versions.
+    pub(super) fn events(&self) -> Result<Vec<(AggregateId, Version, Event)>> {
+        let event = |it: &CommandRequest| {
+            let event = match it.command.clone() {
+                Command::CreateRotation(name) => Event::RotationCreated { name },
+                Command::AddRotation(rotation) => {
+                    Event::RotationAssigned { rotation, beside: true }
+                }
+                Command::AddLeg(leg) => Event::LegAdded(leg),
+                Command::RescheduleLeg { leg, .. } => Event::LegRescheduled(leg),
+                Command::RemoveLeg { id, .. } => Event::LegRemoved { id },
+                Command::ScheduleOpenLeg(leg) => Event::OpenLegScheduled(leg),
+                Command::RescheduleOpenLeg { leg, .. } => Event::OpenLegRescheduled(leg),
+                Command::CancelOpenLeg { id, .. } => Event::OpenLegCancelled { id },
+                other => return Err(SqlError::internal(format!("a rerouting has {other:?}"))),
+            };
+            Ok((it.id, Version(1), event))
+        };
+        self.commands.iter().map(event).collect()
+    }
+}
+
+/// Returns the first departure of each rotation of an airplane that has legs, in order.
+fn rotation_starts(
+    snapshot: &Snapshot,
+    airplane: Registration,
+) -> Result<Vec<(UtcTime, RotationId)>> {
+    let assigned = snapshot.rotations_of_airplane(airplane)?.into_iter();
+    let mut starts: Vec<_> =
+        assigned.filter_map(|it| Some((it.ends?.first.departure, it.rotation))).collect();
+    starts.sort_shared();
+    Ok(starts)
+}
+
+/// Names a rotation after its first leg, as in `LH400 FRA 2026-03-29`. Appends a number if that name is stored or is in
+/// `given`, to which it adds the result.
+pub fn rotation_name(
+    snapshot: &Snapshot,
+    first: &Leg,
+    given: &mut BTreeSet<String>,
+) -> Result<String> {
+    let name = format!("{} {}", first.designator, first.designator.day_of_origin);
+    let mut numbered = name.clone();
+    for number in 2.. {
+        if !given.contains(&numbered) && snapshot.rotations_named(&numbered, 1)?.is_empty() {
+            break;
+        }
+        numbered = format!("{name} ({number})");
+    }
+    given.insert(numbered.clone());
+    Ok(numbered)
+}

@@ -1,0 +1,256 @@
+//! Finds the cheapest fixes for the violations of one kind and leg, and verifies each against the projections.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use rotabase_engine::schedule::{LegId, Registration, RotationId, UtcTime};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_executor::tables::findings_of;
+use rotabase_projection::finding::Finding;
+use rotabase_projection::key::table;
+use rotabase_projection::verdict::{Identity, Limits};
+use rotabase_projection::{AirplaneRow, LegRow, MaintenanceProblem, Snapshot};
+use rotabase_solver::OPEN_LEG_COST;
+use rotabase_values::datetime::{HOUR, MINUTE};
+use rotabase_values::error::{Result, SqlError, SqlState};
+use uuid::Uuid;
+
+use super::candidates::{CheckedLine, Exchange};
+use super::line::{Line, Window};
+use super::rerouting::{LegChange, Rerouting};
+use crate::delay::{Delay, delay};
+use crate::ground::{GroundMinimums, all_rows};
+
+/// The maximum time between the departures of the violation's leg and of a leg that changes airplanes.
+const REACH: i64 = 48 * HOUR;
+
+/// The maximum number of fixes per action.
+const FIXES_PER_ACTION: usize = 5;
+
+/// The maximum number of candidates that are verified for one action and airplane. One that passes the check in memory
+/// fails only if its airplane has conflicting rotations.
+const TRIALS_MAX: usize = 16;
+
+/// The delay of one leg that costs as much as moving it.
+const DELAY_UNIT: i64 = 5 * MINUTE;
+
+/// The arguments of `suggest_fixes`.
+pub(super) struct Wanted<'a> {
+    pub(super) kind: &'a str,
+    pub(super) leg: LegId,
+    /// In microseconds.
+    pub(super) max_delay: i64,
+    pub(super) not_before: UtcTime,
+}
+
+/// A verified fix.
+pub(super) struct Suggestion {
+    pub(super) action: &'static str,
+    pub(super) description: String,
+    pub(super) changes: Vec<(LegRow, LegChange)>,
+}
+
+impl Suggestion {
+    pub(super) fn cost(&self) -> i64 {
+        let costs = self.changes.iter().map(|(_, change)| match change {
+            LegChange::Move(_) => 1,
+            LegChange::Open => OPEN_LEG_COST,
+            LegChange::Delay(by) => (by - 1) / DELAY_UNIT + 1,
+        });
+        costs.sum()
+    }
+}
+
+/// Returns the fixes in the order of their cost. Fails with P0002 if there is no such violation.
+pub(super) fn suggest(
+    snapshot: &Snapshot,
+    wanted: &Wanted<'_>,
+    limits: &Limits,
+) -> Result<Vec<Suggestion>> {
+    let Some(row) = snapshot.leg(wanted.leg)? else { return Err(no_violation(wanted)) };
+    if wanted.kind == "designator" && snapshot.legs_by_designator(&row.leg.designator)?.len() > 1 {
+        return Ok(Vec::new());
+    }
+    let Some(rotation) = row.rotation() else { return Err(no_violation(wanted)) };
+    let mut findings = findings_of(snapshot, rotation)?;
+    findings.retain(|it| it.kind() == wanted.kind && it.leg() == wanted.leg);
+    let registration = match findings.first().ok_or_else(|| no_violation(wanted))? {
+        Finding::Continuity(it) => it.registration,
+        Finding::GroundTime(it) => it.registration,
+        Finding::Maintenance(it) => Some(it.period.registration),
+        Finding::Designator(_) | Finding::Airplane(_) => return Ok(Vec::new()),
+    };
+    let airplanes = snapshot.airplanes_of_rotation(rotation)?;
+    let airplane =
+        airplanes.into_iter().find(|it| registration.is_none_or(|own| own == it.registration));
+    let departure = row.leg.block.departure().0;
+    let window =
+        (UtcTime(departure.saturating_sub(REACH)), UtcTime(departure.saturating_add(REACH + 1)));
+    let line = match airplane {
+        Some(airplane) => Line::of_airplane(snapshot, airplane, window)?,
+        None => Line::of_rotation(snapshot, rotation, window)?,
+    };
+    let minimums = GroundMinimums::read(snapshot)?;
+    let own = CheckedLine::new(&line, &minimums, wanted.not_before);
+    let targets = findings.iter().map(Identity::of).collect();
+    let search = Search { snapshot, wanted, limits, minimums: &minimums, targets, own };
+    let mut fixes = search.exchanges(window)?;
+    fixes.extend(search.delay(&row, &findings)?);
+    fixes.extend(search.opening()?);
+    fixes.sort_shared_by_key(Suggestion::cost);
+    Ok(fixes)
+}
+
+fn no_violation(wanted: &Wanted<'_>) -> SqlError {
+    let message = format!("leg {} has no violation of kind \"{}\"", wanted.leg, wanted.kind);
+    SqlError::new(SqlState::NO_DATA_FOUND, message)
+        .with_hint("Pass the columns \"kind\" and \"leg_id\" of a row of schedule_violations.")
+}
+
+struct Search<'a> {
+    snapshot: &'a Snapshot,
+    wanted: &'a Wanted<'a>,
+    limits: &'a Limits,
+    minimums: &'a GroundMinimums,
+    /// The violations that a fix must end.
+    targets: BTreeSet<Identity>,
+    own: CheckedLine<'a>,
+}
+
+impl Search<'_> {
+    /// Returns the first of the candidates that ends all targets and adds no violation.
+    fn first_verified(
+        &self,
+        candidates: impl Iterator<Item = Suggestion>,
+    ) -> Result<Option<Suggestion>> {
+        for candidate in candidates.take(TRIALS_MAX) {
+            self.limits.check()?;
+            let mut new_id = || RotationId(Uuid::max());
+            let rerouting = Rerouting::of(self.snapshot, candidate.changes.clone(), &mut new_id)?;
+            let trial = self.snapshot.trial(&rerouting.events()?)?;
+            if trial.added.is_empty() && trial.ended.is_superset(&self.targets) {
+                return Ok(Some(candidate));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the cheapest swaps and reassignments, each with another airplane of the type.
+    fn exchanges(&self, window: Window) -> Result<Vec<Suggestion>> {
+        let own = self.own.line;
+        let Some(airplane) = own.airplane.filter(|_| !own.has_conflict) else {
+            return Ok(Vec::new());
+        };
+        let (mut swaps, mut reassignments) = (Vec::new(), Vec::new());
+        for row in all_rows(self.snapshot, table::AIRPLANES, AirplaneRow::decode)? {
+            if row.aircraft_type != airplane.aircraft_type
+                || row.registration == airplane.registration
+            {
+                continue;
+            }
+            self.limits.check()?;
+            let line = Line::of_airplane(self.snapshot, row, window)?;
+            if line.has_conflict {
+                continue;
+            }
+            let other = CheckedLine::new(&line, self.minimums, self.wanted.not_before);
+            let cheapest = |all: Vec<Exchange>| {
+                let fixing =
+                    all.into_iter().find(|it| self.own.is_fixed_by(&other, it, &self.targets));
+                fixing.map(|runs| {
+                    exchange([(airplane.registration, own), (row.registration, &line)], runs)
+                })
+            };
+            swaps.extend(cheapest(self.own.swaps(&other)));
+            reassignments.extend(cheapest(self.own.reassignments(&other)));
+        }
+        let mut fixes = Vec::new();
+        for mut candidates in [swaps, reassignments] {
+            candidates.sort_shared_by_key(Suggestion::cost);
+            let verified = candidates
+                .into_iter()
+                .filter_map(|it| self.first_verified([it].into_iter()).transpose());
+            fixes.extend(verified.take(FIXES_PER_ACTION).collect::<Result<Vec<_>>>()?);
+        }
+        Ok(fixes)
+    }
+
+    fn opening(&self) -> Result<Option<Suggestion>> {
+        let runs = self.own.removable_runs().into_iter();
+        self.first_verified(runs.filter(|run| self.own.is_fixed_without(run, &self.targets)).map(
+            |run| {
+                let rows = &self.own.line.rows[run];
+                let changes = rows.iter().map(|row| (*row, LegChange::Open)).collect();
+                Suggestion { action: "open", description: format!("Open {}", legs(rows)), changes }
+            },
+        ))
+    }
+
+    /// Returns the delay that lengthens the short turn after `row`, or that moves it behind the periods that it overlaps.
+    fn delay(&self, row: &LegRow, findings: &[Finding]) -> Result<Option<Suggestion>> {
+        let delays = findings.iter().filter_map(|finding| match finding {
+            Finding::GroundTime(it) => Some((
+                it.required.microseconds().saturating_sub(it.ground_time_microseconds),
+                it.next_leg,
+            )),
+            Finding::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
+                Some((it.period.ends().0.saturating_sub(row.leg.block.departure().0), it.leg))
+            }
+            _ => None,
+        });
+        let Some((by, leg)) = delays.max().filter(|(by, _)| *by <= self.wanted.max_delay) else {
+            return Ok(None);
+        };
+        let delayed = match delay(self.snapshot, Delay { leg, by }) {
+            // No leg can wait for the end of an endless period.
+            Err(error) if error.state == SqlState::DATETIME_FIELD_OVERFLOW => None,
+            delayed => delayed?,
+        };
+        let mut changes = Vec::new();
+        for (before, after) in delayed.iter().flat_map(|it| &it.legs) {
+            let (was, is) = (before.leg.block.departure(), after.block.departure());
+            if was < self.wanted.not_before || is.0 - was.0 > self.wanted.max_delay {
+                return Ok(None);
+            }
+            changes.push((*before, LegChange::Delay(is.0 - was.0)));
+        }
+        let Some(((first, _), later)) = changes.split_first() else { return Ok(None) };
+        let minutes = (by - 1) / MINUTE + 1;
+        let description = format!("Delay {} by {minutes} min", first.leg.label());
+        let description = match later.len() {
+            0 => description,
+            1 => format!("{description}, which delays 1 more leg"),
+            more => format!("{description}, which delays {more} more legs"),
+        };
+        self.first_verified([Suggestion { action: "delay", description, changes }].into_iter())
+    }
+}
+
+/// Describes an exchange between two airplanes.
+fn exchange(lines: [(Registration, &Line); 2], [own, theirs]: Exchange) -> Suggestion {
+    let [(one, own_line), (other, their_line)] = lines;
+    let rows = |line: &Line, run: Range<usize>| line.rows[run].to_vec();
+    let (given, taken) = (rows(own_line, own), rows(their_line, theirs));
+    let (action, description) = match (given.is_empty(), taken.is_empty()) {
+        (false, false) => {
+            ("swap", format!("Swap {} of {one} with {} of {other}", legs(&given), legs(&taken)))
+        }
+        (false, true) => ("reassign", format!("Move {} from {one} to {other}", legs(&given))),
+        (true, _) => ("reassign", format!("Move {} from {other} to {one}", legs(&taken))),
+    };
+    let given = given.into_iter().map(|row| (row, LegChange::Move(other)));
+    let changes = given.chain(taken.into_iter().map(|row| (row, LegChange::Move(one)))).collect();
+    Suggestion { action, description, changes }
+}
+
+/// Names a run by its legs, or by its first and last leg.
+fn legs(rows: &[LegRow]) -> String {
+    match rows {
+        [] => String::new(),
+        [only] => only.leg.label().to_string(),
+        [first, last] => format!("{} and {}", first.leg.label(), last.leg.label()),
+        [first, .., last] => {
+            format!("the {} legs from {} to {}", rows.len(), first.leg.label(), last.leg.label())
+        }
+    }
+}
