@@ -125,8 +125,8 @@ const VIOLATIONS: [&str; 3] = [
             extract(epoch FROM required)::int4 / 60 FROM ground_time_violations WHERE rotation_id = ANY ($1::uuid[])",
     "SELECT 'continuity', rotation_id, leg_id, next_leg_id, arrival_airport || ' ' || next_departure_airport, null, null
      FROM continuity_violations WHERE rotation_id = ANY ($1::uuid[])",
-    "SELECT kind, rotation_id, leg_id, other_leg_id, registration, null, null FROM schedule_violations
-     WHERE kind = 'airplane' AND rotation_id = ANY ($1::uuid[])",
+    "SELECT kind, rotation_id, leg_id, other_leg_id, CASE WHEN kind = 'airplane' THEN registration ELSE detail END, null, null
+     FROM schedule_violations WHERE kind IN ('airplane', 'maintenance') AND rotation_id = ANY ($1::uuid[])",
 ];
 const DESIGNATORS: &str =
     "SELECT 'designator', null, leg_id, null, null, null, null FROM designator_violations

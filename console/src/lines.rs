@@ -1,5 +1,5 @@
-//! `/api/lines`: returns all data for the board's lines in one response: airports, airplanes, rotations and
-//! assignments. The browser sorts the lines and packs unassigned rotations into them.
+//! `/api/lines`: returns all data for the board's lines in one response: airports, airplanes, rotations,
+//! assignments, maintenance periods and ground time rules. The browser sorts the lines and packs unassigned rotations into them.
 
 use axum::Json;
 use futures::future::BoxFuture;
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::error::Result;
 use crate::filter::{FilterTerm, condition, unassigned_condition};
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::{Plan, SessionResult, ask};
+use crate::sessions::{Plan, SessionResult, ask, ask_optional};
 
 /// The maximum number of rotations on a board. It allows weekly rotations for 3,000 airplanes over a season.
 const ROTATIONS_MAX: usize = 100_000;
@@ -37,6 +37,11 @@ const AIRPORTS: &str =
 const AIRPLANES: &str =
     "SELECT registration, aircraft_type, extract(epoch FROM minimum_ground_time)::float8 / 60
     FROM airplanes ORDER BY registration";
+const PERIODS: &str = "SELECT registration, id, airport, extract(epoch FROM starts_at)::float8,
+    extract(epoch FROM ends_at)::float8, description, revision FROM maintenance_periods ORDER BY starts_at";
+const RULES: &str =
+    "SELECT airport, aircraft_type, extract(epoch FROM minimum_ground_time)::float8 / 60
+    FROM ground_time_rules";
 const ASSIGNMENTS: &str = "SELECT registration, rotation_id FROM airplane_rotations";
 const ROTATIONS: &str = "SELECT id, name, legs, first_departure, last_arrival FROM rotations
     ORDER BY name, first_departure, id";
@@ -77,6 +82,8 @@ fn read(
         Ok(json!({
             "airports": rows(&ask(session, AIRPORTS, &[]).await?),
             "airplanes": rows(&ask(session, AIRPLANES, &[]).await?),
+            "periods": ask_optional(session, PERIODS, &[]).await?.as_ref().map(rows),
+            "rules": ask_optional(session, RULES, &[]).await?.as_ref().map(rows),
             "flown": rows(&ask(session, ASSIGNMENTS, &[]).await?),
             "rotations": rows(&rotations),
             "has_more": rotations.has_more,

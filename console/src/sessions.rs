@@ -239,6 +239,19 @@ pub(crate) async fn ask(
     replies.pop().ok_or_else(|| SqlError::internal("a statement returned no result"))
 }
 
+/// Like [`ask`], for a table that older roles and databases may lack. Returns `None` if the role may not read the table, or
+/// if a user's view with other columns hides it. The session must not be in a transaction.
+pub(crate) async fn ask_optional(
+    session: &mut Session,
+    sql: &str,
+    parameters: &[Option<String>],
+) -> std::result::Result<Option<Reply>, SqlError> {
+    match ask(session, sql, parameters).await {
+        Err(error) if error.state.0.starts_with("42") => Ok(None),
+        reply => reply.map(Some),
+    }
+}
+
 async fn set(
     session: &mut Session,
     settings: &[(String, String)],

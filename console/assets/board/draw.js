@@ -4,6 +4,7 @@ import { coloursOf, drawBar, font, saysAirports, widthOf } from './bar.js';
 import { drawNumber, drawTimes, numberStart, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
 import { drawMark, isMismatch } from './marks.js';
+import { drawPeriod } from './periods.js';
 import { LEVEL, hasDays, hoursStep, levelOf } from './scale.js';
 import { DAY, HOUR, MINUTE, dayOf, duration, weekday } from './time.js';
 
@@ -15,6 +16,7 @@ import { DAY, HOUR, MINUTE, dayOf, duration, weekday } from './time.js';
  *    Pixels from 1970 to the part's left edge, its width, and microseconds in a pixel.
  * @typedef {{ legs: Leg[], after: (leg: Leg) => Violation[], hidden: ReadonlySet<string>, isPool?: boolean,
  *    track?: (leg: Leg) => import('./lines.js').Track, next?: ReadonlyMap<string, Leg>, type?: string|null,
+ *    periods?: readonly import('./periods.js').Period[],
  *    simultaneous?: ReadonlySet<string>, day?: (day: number) => { minutes: number, worst: string|null } }} Content
  *    For overlapping rotations, `track` returns a leg's track, `next` maps its id to its successor, and
  *    `simultaneous` holds the legs that fly at the same time as another. `type` is the aircraft's type.
@@ -72,7 +74,7 @@ export function drawGround(context, part, y, height, look) {
 }
 
 /**
- * Draws legs with their ground times and violations.
+ * Draws maintenance periods, and legs with their ground times and violations.
  * @param {CanvasRenderingContext2D} context @param {Part} part @param {Content} content @param {number} y
  * @param {number} height @param {Look} look
  */
@@ -85,13 +87,15 @@ export function drawLegs(context, part, content, y, height, look) {
     let written = -Infinity;
     /** @type {(() => void)[]} */
     const onTop = [];
+    for (const period of content.periods ?? []) drawPeriod(context, part, period, y, height, look);
     for (const [index, leg] of legs.entries()) {
         const x = leg.departure / perPixel - left;
         const width = (leg.arrival - leg.departure) / perPixel;
         const next = content.next ? content.next.get(leg.id) : legs[index + 1];
         const track = content.track?.(leg) ?? WHOLE;
         const row = track === WHOLE ? whole : rowOf(height, look, track);
-        const violations = content.after(leg);
+        const violations = content.after(leg).filter(it => it.kind !== 'maintenance');
+        if (violations.length < content.after(leg).length) onTop.push(() => drawMark(context, 'maintenance', x + width, y + row.top + 4 * look.em, MARKER * look.em, look));
         const turns = violations.filter(it => it.kind !== 'airplane');
         if (next && turns.length) drawBand(context, turns, x + width, next.departure / perPixel - left, y + row.top, row.bar, look);
         if (next && level >= LEVEL.numbers && !content.isPool && !drawStations(context, turns, leg, next, part, y, row, look)) {
@@ -179,6 +183,7 @@ function placeOf(violation, leg, next, { left, perPixel }) {
  */
 export function markerTime(violation, leg, next) {
     if (violation.kind === 'airplane') return leg.departure;
+    if (violation.kind === 'maintenance') return leg.arrival;
     return (leg.arrival + Math.min(next?.departure ?? leg.arrival, leg.arrival + DAY)) / 2;
 }
 

@@ -4,6 +4,7 @@
 import { localDay } from './go.js';
 import { KINDS } from './marks.js';
 import { make } from './page.js';
+import { periodTimes, periodTitle, periodsIn } from './periods.js';
 import { look } from './theme.js';
 import { DAY, dayName, duration, MINUTE } from './time.js';
 import { problemsOf, timeOf, titleOf } from './words.js';
@@ -38,11 +39,13 @@ export function attachHover(board) {
         const cell = board.isFar && line && x >= board.headWidth ? { line, day: localDay(time) } : null;
         board.surface.style.cursor = y < board.sheet.axisHeight ? 'ew-resize' : cell ? 'zoom-in' : '';
         const head = line && x < board.headWidth ? line : null;
-        const what = leg ? leg.id : cell ? `${cell.line.id} ${cell.day}` : head ? head.id : null;
+        const period = line && !leg && !cell && !head ? periodsIn(line, time, time).at(-1) : undefined;
+        const what = leg ? leg.id : period ? period.id : cell ? `${cell.line.id} ${cell.day}` : head ? head.id : null;
         if (what === over) return;
         hide();
         over = what;
         if (leg) timer = setTimeout(() => show(board, card, leg), RESTS_FOR);
+        else if (period) timer = setTimeout(() => put(board, card, x, board.y(line) ?? y, [periodTitle(period), periodTimes(period)]), RESTS_FOR);
         else if (cell) timer = setTimeout(() => showDay(board, card, cell.line, cell.day), RESTS_FOR);
         else if (head) timer = setTimeout(() => showHead(board, card, head), RESTS_FOR);
     });

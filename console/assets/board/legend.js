@@ -14,10 +14,12 @@ const SIZE = 14;
  * @param {Board} board
  */
 export function legendOf(board) {
-    /** @type {[import('./theme.js').Entry[0]|'surface', string][]} */
+    /** @type {[import('./theme.js').Entry[0]|'surface'|'maintenance', string][]} */
     const colours = [...look.legend()];
     if (board.reading.hasSurface) colours.push(['surface', 'Surface']);
-    const marks = WORST_FIRST.map(kind => ({ kind: String(kind), name: KINDS[kind].title, title: 'Violation' }));
+    const hasPeriods = board.schedule.periods.size > 0;
+    if (hasPeriods) colours.push(['maintenance', 'Maintenance']);
+    const marks = WORST_FIRST.filter(kind => hasPeriods || kind !== 'maintenance').map(kind => ({ kind: String(kind), name: KINDS[kind].title, title: 'Violation' }));
     return { colours, marks: [...marks, { kind: 'type', name: 'Type mismatch', title: `${MISMATCH.title}: a warning, not a violation` }] };
 }
 

@@ -3,15 +3,17 @@
 import { DAY } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
+/** @typedef {import('./periods.js').Period} Period */
 /**
  * @typedef {{ id: string, name: string|null, first: number|null, last: number|null }} Rotation
- * @typedef {{ id: string, registration: string|null, type: string|null, rotations: Rotation[] }} Line
+ * @typedef {{ id: string, registration: string|null, type: string|null, rotations: Rotation[], periods: Period[] }} Line
  * @typedef {{ legs: number, minutes: number, first: number, kinds: Map<string, number> }} Sum
  *    A rotation's totals: leg count, block minutes and first departure in view, and violations by kind.
- * @typedef {{ airports: Map<string, { minutes: number, zone: string|null }>,
+ * @typedef {{ airports: Map<string, { minutes: number, zone: string|null }>, rules: Map<string, number>, periods: Map<string, Period[]>,
  *    airplanes: Map<string, { type: string|null, minutes: number }>, rotations: Map<string, Rotation>,
  *    flown: Map<string, string[]>, sums: Map<string, Sum>, condition: string|null, poolCondition: string|null,
  *    hasMore: boolean, season: [number, number]|null }} Schedule
+ *    rules: minimum ground times in minutes, by airport and aircraft type; periods: by registration;
  *    condition: the filter in SQL; poolCondition: the part of it that applies to unassigned legs; season: the first
  *    departure and the last arrival
  * @typedef {'name'|'type'|'departure'|'violations'|'hours'} Sorting
@@ -24,11 +26,17 @@ import { DAY } from './time.js';
 export function readSchedule(answer) {
     /** @type {Schedule} */
     const schedule = {
-        airports: new Map(), airplanes: new Map(), rotations: new Map(), flown: new Map(), sums: new Map(),
+        airports: new Map(), airplanes: new Map(), rotations: new Map(), flown: new Map(), sums: new Map(), rules: new Map(), periods: new Map(),
         condition: answer.condition, poolCondition: answer.unassigned_condition ?? null, hasMore: answer.has_more, season: null,
     };
     for (const [code, minutes, zone] of answer.airports) schedule.airports.set(code, { minutes, zone });
     for (const [registration, type, minutes] of answer.airplanes) schedule.airplanes.set(registration, { type, minutes });
+    for (const [airport, type, minutes] of answer.rules ?? []) schedule.rules.set(`${airport} ${type}`, minutes);
+    for (const [registration, id, airport, start, end, description, revision] of answer.periods ?? []) {
+        const periods = schedule.periods.get(registration) ?? [];
+        periods.push({ registration, id, airport, start: Math.round(start * 1e6), end: Math.round(end * 1e6), description, revision });
+        schedule.periods.set(registration, periods);
+    }
     for (const [id, name, , first, last] of answer.rotations) {
         // The server sends whole seconds as milliseconds. Convert them to microseconds.
         const rotation = { id, name, first: first === null ? null : first * 1000, last: last === null ? null : last * 1000 };
@@ -55,6 +63,13 @@ export function readSchedule(answer) {
     return schedule;
 }
 
+/**
+ * Returns the minimum ground time that an airport requires after a leg, in minutes. A rule for the leg's aircraft type
+ * replaces the airport's own minimum.
+ * @param {Schedule} schedule @param {{ to: string, type?: string }} leg
+ */
+export const airportMinimum = ({ rules, airports }, { to, type }) => rules.get(`${to} ${type}`) ?? airports.get(to)?.minutes ?? 0;
+
 /** Compares names in natural order: `Asia 2` precedes `Asia 10`. */
 const names = new Intl.Collator('en', { numeric: true });
 
@@ -76,7 +91,7 @@ export function allLines(schedule) {
         const rotations = (schedule.flown.get(registration) ?? [])
             .flatMap(id => schedule.rotations.get(id) ?? []).sort(byFirst);
         for (const { id } of rotations) flown.add(id);
-        lines.push({ id: registration, registration, type, rotations });
+        lines.push({ id: registration, registration, type, rotations, periods: schedule.periods.get(registration) ?? [] });
     }
     const free = [...schedule.rotations.values()].filter(it => !flown.has(it.id));
     return [...lines, ...packed(free)];
@@ -99,7 +114,7 @@ function packed(rotations) {
         let place = [ofName.get(name)].find(it => it && it.end <= first) ?? open.find(it => it.end <= first);
         if (place) place.line.rotations.push(rotation);
         else {
-            place = { line: { id: rotation.id, registration: null, type: null, rotations: [rotation] }, end: 0 };
+            place = { line: { id: rotation.id, registration: null, type: null, rotations: [rotation], periods: [] }, end: 0 };
             open.push(place);
         }
         place.end = rotation.last ?? Infinity;
@@ -287,11 +302,11 @@ export function followers(line, legs) {
 }
 
 /**
- * Returns the aircraft type needed to draw a line, and the tracks, successors and simultaneous legs if its rotations
+ * Returns the aircraft type and the periods needed to draw a line, and the tracks, successors and simultaneous legs if its rotations
  * overlap or have no aircraft.
  * @param {Line} line @param {readonly Leg[]} legs by departure
  * @returns {Partial<import('./draw.js').Content>}
  */
 export const tracksOn = (line, legs) => (line.rotations.length > 1 && (line.registration === null || tracksOf(line))
-    ? { type: line.type, track: leg => trackOf(line, leg), next: followers(line, legs), simultaneous: simultaneous(legs) }
-    : { type: line.type });
+    ? { type: line.type, periods: line.periods, track: leg => trackOf(line, leg), next: followers(line, legs), simultaneous: simultaneous(legs) }
+    : { type: line.type, periods: line.periods });

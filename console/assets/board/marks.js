@@ -7,6 +7,7 @@ export const KINDS = {
     continuity: { sign: '≠', name: 'station mismatch', title: 'Station mismatch' },
     airplane: { sign: '‖', name: 'overlap', title: 'Overlapping rotations' },
     ground_time: { sign: '▲', name: 'ground time', title: 'Below minimum ground time' },
+    maintenance: { sign: '×', name: 'maintenance conflict', title: 'Maintenance conflict' },
     designator: { sign: '=', name: 'duplicate flight number', title: 'Duplicate flight number' },
 };
 
@@ -28,7 +29,7 @@ export const isMismatch = (leg, type) => Boolean(leg.type && type) && leg.type !
 /** @typedef {keyof typeof KINDS} Kind */
 
 /** @type {Kind[]} */
-export const WORST_FIRST = ['continuity', 'airplane', 'ground_time', 'designator'];
+export const WORST_FIRST = ['continuity', 'airplane', 'maintenance', 'ground_time', 'designator'];
 
 /**
  * Returns the most severe of the given kinds.
@@ -79,7 +80,7 @@ export function drawMark(context, kind, x, y, size, look) {
 }
 
 /**
- * Draws `=`, `≠` or `‖`.
+ * Draws `=`, `≠`, `‖` or `×`.
  * @param {CanvasRenderingContext2D} context @param {string} kind @param {number} x @param {number} y
  * @param {number} size @param {string} colour
  */
@@ -89,6 +90,9 @@ function drawSign(context, kind, x, y, size, colour) {
         if (kind === 'airplane') {
             context.moveTo(x + side, y - half);
             context.lineTo(x + side, y + half);
+        } else if (kind === 'maintenance') {
+            context.moveTo(x - half + 1, y + Math.sign(side) * (half - 1));
+            context.lineTo(x + half - 1, y - Math.sign(side) * (half - 1));
         } else {
             context.moveTo(x - half, y + side);
             context.lineTo(x + half, y + side);

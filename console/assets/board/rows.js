@@ -1,6 +1,7 @@
 // Determines which lines are shown and in which order. The order is stable until the user sorts again.
 
 import { allLines, fliesIn, sortLines } from './lines.js';
+import { periodsIn } from './periods.js';
 
 /** @typedef {import('./lines.js').Line} Line */
 /** @typedef {import('./lines.js').Schedule} Schedule */
@@ -9,6 +10,9 @@ import { allLines, fliesIn, sortLines } from './lines.js';
  *    A line, the title of an aircraft type group, or the expander for lines without legs in view.
  * @typedef {{ sorting: import('./lines.js').Sorting, isGrouped: boolean, isFiltered: boolean }} Order
  */
+
+/** @param {Line} line @param {number} from @param {number} to */
+const isUsedIn = (line, from, to) => fliesIn(line, from, to) || periodsIn(line, from, to).length > 0;
 
 /** @param {Line} line */
 const groupOf = line => (line.registration ? line.type ?? 'No type' : 'No aircraft');
@@ -71,11 +75,11 @@ export class Rows {
     }
 
     /**
-     * Collapses the lines that have no legs in view. Returns whether the rows changed.
+     * Collapses the lines that have no legs or maintenance in view. Returns whether the rows changed.
      * @param {[number, number]} span @param {boolean} isGrouped
      */
     fold([from, to], isGrouped) {
-        const flying = this.#all.filter(line => this.isOpen || fliesIn(line, from, to));
+        const flying = this.#all.filter(line => this.isOpen || isUsedIn(line, from, to));
         const count = this.#all.length - flying.length;
         const name = `${isGrouped} ${this.isOpen} ${flying.map(it => it.id).join(' ')} ${count}`;
         if (name === this.#folded) return false;
@@ -103,11 +107,11 @@ export class Rows {
     }
 
     /**
-     * Returns the lines that match the filter and fly in a time range, whether or not they are collapsed.
+     * Returns the lines that match the filter and fly or have maintenance in a time range, whether or not they are collapsed.
      * @param {number} from @param {number} to
      */
     flying(from, to) {
-        return this.#all.filter(line => fliesIn(line, from, to));
+        return this.#all.filter(line => isUsedIn(line, from, to));
     }
 
     /**

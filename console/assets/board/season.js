@@ -8,7 +8,7 @@ import { DAY, dateOf, dayOf, monthName } from './time.js';
 /** @typedef {import('./board.js').Board} Board */
 
 /** The kinds of violations in each row of the overview. */
-const ROWS = [['continuity', 'airplane'], ['ground_time'], ['designator']];
+const ROWS = [['continuity', 'airplane', 'maintenance'], ['ground_time'], ['designator']];
 
 export class Season {
     #isWaiting = false;

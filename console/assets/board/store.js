@@ -352,7 +352,7 @@ export class Store {
     }
 
     /**
-     * Returns the violations between a leg and its successor, and any overlap of rotations that starts at the leg.
+     * Returns the violations between a leg and its successor, its maintenance conflicts, and any overlap of rotations that starts at the leg.
      * @param {Leg} leg @returns {Violation[]}
      */
     after(leg) {

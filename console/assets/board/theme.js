@@ -5,7 +5,7 @@ import { UTC } from './time.js';
 
 /**
  * @typedef {{ fill: string, edge: string, isDashed?: boolean }} Colours
- * @typedef {{ passenger: Colours, cargo: Colours, positioning: Colours, other: Colours, surface: Colours, warning: Colours,
+ * @typedef {{ passenger: Colours, cargo: Colours, positioning: Colours, other: Colours, surface: Colours, maintenance: Colours, warning: Colours,
  *    picked: { fill: string, text: string }, marks: Record<string, string>, ground: string, text: string, quiet: string,
  *    cell: string, row: string, hour: string, day: string, weekend: string, night: string, now: string, focus: string }} Theme
  * @typedef {{ theme: Theme, hour: number, em: number, zone: import('./time.js').Zone,
@@ -22,9 +22,10 @@ export const LIGHT = {
     positioning: { fill: '#FFFFFF', edge: '#6B7580', isDashed: true },
     other: { fill: '#B8BEC6', edge: '#2E353D' },
     surface: { fill: '#E3F1E7', edge: '#4F7A5C', isDashed: true },
+    maintenance: { fill: '#E9E4DA', edge: '#6B5B3E' },
     warning: { fill: '#FFC21A', edge: '#5C3D00' },
     picked: { fill: '#0B3A63', text: '#FFFFFF' },
-    marks: { ground_time: '#B83A00', continuity: '#850028', airplane: '#850028', designator: '#7A3E9D' },
+    marks: { ground_time: '#B83A00', continuity: '#850028', airplane: '#850028', maintenance: '#850028', designator: '#7A3E9D' },
     ground: '#FFFFFF', cell: '#C5DDF7', text: '#14202B', quiet: '#55616D', row: '#E6EAEE', hour: '#EEF1F4', day: '#B9C2CB',
     weekend: '#F4F6F9', night: 'rgba(20, 50, 90, 0.045)', now: '#C0182B', focus: '#0B5CAD',
 };
@@ -36,9 +37,10 @@ export const DARK = {
     positioning: { fill: '#12181E', edge: '#8B97A3', isDashed: true },
     other: { fill: '#4A545E', edge: '#DDE3E9' },
     surface: { fill: '#1B2E22', edge: '#7FAE8D', isDashed: true },
+    maintenance: { fill: '#332E24', edge: '#B9A888' },
     warning: { fill: '#FFC21A', edge: '#12181E' },
     picked: { fill: '#CFE6FF', text: '#0B1B2B' },
-    marks: { ground_time: '#FF8A4C', continuity: '#FF3D71', airplane: '#FF3D71', designator: '#C99AE8' },
+    marks: { ground_time: '#FF8A4C', continuity: '#FF3D71', airplane: '#FF3D71', maintenance: '#FF3D71', designator: '#C99AE8' },
     ground: '#12181E', cell: '#1B4A75', text: '#F2F6FA', quiet: '#A3AFBB', row: '#232C35', hour: '#1C242C', day: '#46525E',
     weekend: '#192129', night: 'rgba(0, 0, 0, 0.22)', now: '#FF6B7A', focus: '#7DB7EA',
 };
@@ -53,9 +55,10 @@ const FORCED = {
     positioning: { fill: 'Canvas', edge: 'GrayText', isDashed: true },
     other: { fill: 'Canvas', edge: 'ButtonText' },
     surface: { fill: 'Canvas', edge: 'LinkText', isDashed: true },
+    maintenance: { fill: 'Canvas', edge: 'GrayText' },
     warning: { fill: 'CanvasText', edge: 'Canvas' },
     picked: { fill: 'Highlight', text: 'HighlightText' },
-    marks: { ground_time: 'CanvasText', continuity: 'CanvasText', airplane: 'CanvasText', designator: 'CanvasText' },
+    marks: { ground_time: 'CanvasText', continuity: 'CanvasText', airplane: 'CanvasText', maintenance: 'CanvasText', designator: 'CanvasText' },
     ground: 'Canvas', cell: 'GrayText', text: 'CanvasText', quiet: 'CanvasText', row: 'GrayText', hour: 'Canvas', day: 'CanvasText',
     weekend: 'Canvas', night: 'Canvas', now: 'Highlight', focus: 'Highlight',
 };

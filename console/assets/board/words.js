@@ -1,7 +1,8 @@
 // Text descriptions of legs for the details panel, tables and screen readers.
 
 import { flightOf } from './bar.js';
-import { followers, rotationsBeside } from './lines.js';
+import { forPlanners } from './fetch.js';
+import { airportMinimum, followers, rotationsBeside } from './lines.js';
 import { KINDS, MISMATCH, isMismatch, isSurface } from './marks.js';
 import { DAY, MINUTE, clock, dayName, dayOf, duration } from './time.js';
 
@@ -46,7 +47,7 @@ export function timeOf(leg, time, offset = 0) {
 function neededAfter(board, leg) {
     const registration = board.lineOf(leg)?.registration;
     const airplane = registration ? board.airplanes.get(registration)?.minutes ?? 0 : 0;
-    return Math.max(board.airports.get(leg.to)?.minutes ?? 0, airplane);
+    return Math.max(airportMinimum(board.schedule, leg), airplane);
 }
 
 /**
@@ -92,6 +93,9 @@ export function problemsOf(board, leg) {
         found.push(['airplane', `Overlapping rotations: ${line?.registration} also flies ${name ?? 'another rotation'}`]);
     }
     if (board.store.after(leg).some(it => it.kind === 'airplane' && it.other === null)) found.push(['airplane', 'Overlap: this rotation has several aircraft']);
+    for (const { kind, detail } of board.store.after(leg)) {
+        if (kind === 'maintenance') found.push([kind, `${KINDS[kind].title}: ${forPlanners(detail ?? '').replaceAll('airplane ', '')}`]);
+    }
     if (leg.isShared) found.push(['designator', `Duplicate flight number: ${flightOf(leg)} ex ${leg.from}`]);
     const violations = found.map(([kind, text]) => ({ kind, sign: KINDS[kind].sign, text }));
     if (!isMismatch(leg, line?.type)) return violations;

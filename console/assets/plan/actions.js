@@ -9,11 +9,11 @@ import { report } from './messages.js';
 /** @typedef {import('./rules.js').Leg} Leg */
 /**
  * The object of an action besides the selected legs: the row and time of a click, a rotation, the arriving leg of a
- * station mismatch, or a series. With `asks`, an action that would save at once opens its dialog instead.
+ * station mismatch, a series, or a maintenance period. With `asks`, an action that would save at once opens its dialog instead.
  * @typedef {{ line?: import('../board/lines.js').Line|null, time?: number, rotation?: string|null, arrival?: string,
- *    period?: import('./dialogs/series.js').Period|null, asks?: boolean }} Context
+ *    period?: import('./dialogs/series.js').Period|null, maintenance?: import('../board/periods.js').Period, asks?: boolean }} Context
  */
-/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'build'} Name */
+/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'build'|'maintenance'|'ground'|'fit'} Name */
 /** @typedef {{ label: string, key: string, hint: string, run: (context?: Context) => void }} Action */
 /** @typedef {Record<Name, Action>} Actions */
 
@@ -108,5 +108,11 @@ export function makeActions(changes, hold, access) {
         cancel: action(['Cancel leg', 'Delete', 'Cancel the leg or its series'], true,
             (dialogs, legs, { period }) => dialogs.openCancel(board, changes, legs, period)),
         build: action(['Build rotations', 'B', 'Build rotations from unassigned legs'], false, dialogs => dialogs.openBuild(board, changes)),
+        maintenance: action(['New maintenance period', 'K', 'Add a maintenance period'], false,
+            (dialogs, [leg], context) => dialogs.openPeriod(board, changes, leg, context)),
+        ground: action(['Take out of service', 'A', 'Take an aircraft out of service and reassign its legs'], false,
+            (dialogs, [leg], context) => dialogs.openOutOfService(board, changes, leg, context)),
+        fit: action(['Fit unassigned legs', 'U', 'Fit unassigned legs into existing rotations'], false,
+            (dialogs, legs) => dialogs.openFit(board, changes, legs)),
     };
 }

@@ -132,7 +132,7 @@ export class Changes {
     }
 
     /**
-     * Sends a change, with retries. Returns null after reporting a conflict.
+     * Sends a change, with retries. Returns null after reporting a conflict, or that the user has stopped it.
      * @param {Change} change
      * @param {string} key
      * @returns {Promise<Answer|null>}
@@ -143,14 +143,20 @@ export class Changes {
         const until = Date.now() + SENT_FOR;
         let [isLostOnce, hasConflict, isDifferent] = [false, false, false];
         for (;;) {
-            const waiting = setTimeout(() => report(this.board, 'warning', `${change.title} · not saved yet: waiting for the server…`), ANSWERED_WITHIN);
+            const stopping = new AbortController();
+            const stop = change.isLong ? [{ name: 'Stop', run: () => stopping.abort() }] : [];
+            const waiting = setTimeout(() => report(this.board, 'warning', `${change.title} · not saved yet: waiting for the server…`, stop), ANSWERED_WITHIN);
             try {
-                const said = await this.board.remote.ask('change', body).finally(() => clearTimeout(waiting));
+                const said = await this.board.remote.ask('change', body, stopping.signal).finally(() => clearTimeout(waiting));
                 /** @type {Answer} */
                 const answer = await said.json().catch(() => Promise.reject(new ApiError(0, {})));
                 if (answer.outdated === null) return { ...answer, position: said.headers.get('Rotabase-Position') };
                 isDifferent = answer.outdated === statements.length;
             } catch (error) {
+                if (stopping.signal.aborted) {
+                    report(this.board, 'warning', `${change.title} · stopped. If it was already complete, the Changes page lists it.`);
+                    return null;
+                }
                 if (!isRefusal(error)) throw error;
                 if (isLost(error) && Date.now() < until) {
                     isLostOnce = true;

@@ -29,9 +29,11 @@ function follow(board, names, update) {
 export function attachCard(board, actions, access) {
     const [unassign, assign, cancel] = [buttonOf(actions.unassign), buttonOf(actions.assign), buttonOf(actions.cancel)];
     cancel.className = 'danger';
+    const ground = buttonOf(actions.ground);
+    ground.className = 'wide';
     const ferries = make('div', { class: 'ferries' });
     const buttons = [actions.edit, actions.retime, actions.move, actions.swap].map(buttonOf);
-    const element = make('div', { class: 'planning-actions' }, ferries, ...buttons, assign, unassign, buttonOf(actions.copy), cancel);
+    const element = make('div', { class: 'planning-actions' }, ferries, ...buttons, assign, unassign, buttonOf(actions.copy), cancel, ground);
     board.panelActions.append(element);
     let shown = '';
     follow(board, ['pick', 'legs', 'lines', 'findings'], () => {
@@ -39,6 +41,7 @@ export function attachCard(board, actions, access) {
         element.hidden = access.refusal !== '';
         unassign.disabled = legs.every(leg => leg.rotation === null);
         assign.disabled = unassign.disabled;
+        ground.hidden = !legs[0] || !board.lineOf(legs[0])?.registration;
         const label = legs.length > 1 ? 'Cancel legs' : 'Cancel leg';
         if (cancel.textContent !== label) cancel.textContent = label;
         const mismatches = legs[0] && legs.length === 1 ? mismatchesOf(board, legs[0]) : [];
@@ -80,19 +83,20 @@ export function attachTools(board, actions, access, history) {
 }
 
 /**
- * Adds the "Build rotations" button to the pool's title bar. It is visible while the pool shows unassigned legs.
+ * Adds the buttons that assign legs to the pool's title bar. They are visible while the pool shows unassigned legs.
  * @param {Board} board
  * @param {Actions} actions
  * @param {Access} access
  */
 export function attachBuild(board, actions, access) {
-    const opener = buttonOf(actions.build);
-    opener.className = 'build-rotations';
-    opener.hidden = true;
-    board.surface.append(opener);
+    const [fit, build] = [buttonOf(actions.fit), buttonOf(actions.build)];
+    build.className = 'build-rotations';
+    const element = make('div', { class: 'pool-actions', hidden: '' }, fit, build);
+    board.surface.append(element);
     follow(board, ['legs', 'lines', 'view', 'rest'], () => {
-        opener.hidden = !board.sheet.lanes || access.refusal !== '';
-        opener.style.bottom = `${board.sheet.poolHeight - board.sheet.poolTitle}px`;
+        element.hidden = build.hidden = !board.sheet.lanes || access.refusal !== '';
+        fit.hidden = !board.airplanes.size;
+        element.style.bottom = `${board.sheet.poolHeight - board.sheet.poolTitle}px`;
     });
 }
 

@@ -1,5 +1,7 @@
 // The draft state of lines, including legs that are being moved or saved.
 
+import { airportMinimum } from '../board/lines.js';
+import { periodsIn } from '../board/periods.js';
 import { AROUND } from '../board/store.js';
 import { difference, firstOverlap, violationsOf } from './rules.js';
 
@@ -36,7 +38,7 @@ export const moved = ({ leg, departure, arrival, rotation }) => ({ ...leg, depar
  * @returns {import('./rules.js').Minimums}
  */
 const minimumsOf = (board, line) => ({
-    airport: code => board.airports.get(code)?.minutes ?? 0,
+    airport: (to, type = '') => airportMinimum(board.schedule, { to, type }),
     airplane: line.registration === null ? null : board.airplanes.get(line.registration)?.minutes ?? 0,
 });
 
@@ -44,9 +46,10 @@ const minimumsOf = (board, line) => ({
  * Groups a line's legs by rotation.
  * @param {Line} line
  * @param {readonly Leg[]} legs
+ * @param {import('../board/periods.js').Period[]} periods
  * @returns {import('./rules.js').Chain}
  */
-function chainOf(line, legs) {
+function chainOf(line, legs, periods) {
     /** @type {Map<string, Leg[]>} */
     const rotations = new Map();
     for (const leg of legs) {
@@ -54,7 +57,7 @@ function chainOf(line, legs) {
         if (there) there.push(leg);
         else rotations.set(leg.rotation ?? '', [leg]);
     }
-    return { registration: line.registration, rotations: [...rotations].map(([id, legs]) => ({ id, legs })) };
+    return { registration: line.registration, rotations: [...rotations].map(([id, legs]) => ({ id, legs })), periods };
 }
 
 /**
@@ -76,8 +79,9 @@ export function evaluate(board, line, moves, span) {
     const come = moves.filter(it => it.line?.id === line.id).map(moved);
     const legs = [...before.filter(leg => !gone.has(leg.id)), ...come].sort((a, b) => a.departure - b.departure);
     const minimums = minimumsOf(board, line);
-    const findings = violationsOf(chainOf(line, legs), minimums);
-    const changes = difference(violationsOf(chainOf(line, before), minimums), findings);
+    const periods = periodsIn(line, from, to);
+    const findings = violationsOf(chainOf(line, legs, periods), minimums);
+    const changes = difference(violationsOf(chainOf(line, before, periods), minimums), findings);
     return { legs, findings, ...changes, conflict: conflictOf(legs, new Set(come.map(leg => leg.rotation))) };
 }
 

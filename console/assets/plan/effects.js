@@ -7,7 +7,7 @@ import { counted, effectOf } from './words.js';
  * @typedef {{ legs: Record<'total'|'added'|'cancelled'|'retimed'|'reassigned'|'moved'|'edited'|'mismatched', number>,
  *    rotations: Record<'added'|'deleted'|'renamed'|'assigned'|'unassigned', number>,
  *    violations: { new: Record<string, number>, resolved: Record<string, number> },
- *    airplanes: number, airports: number }} Counts
+ *    airplanes: number, airports: number, periods: number }} Counts
  */
 /** @typedef {{ registration: string, aircraft_type: string }} Aircraft */
 /**
@@ -27,6 +27,12 @@ import { counted, effectOf } from './words.js';
  */
 
 /**
+ * Converts a SQL timestamp in UTC to microseconds since 1970.
+ * @param {string} text
+ */
+export const timeOf = text => Date.parse(`${text.replace(' ', 'T').replace(/\+00$/, '')}Z`) * 1000;
+
+/**
  * Adds up counts by kind.
  * @param {Record<string, number>} counts
  */
@@ -36,7 +42,7 @@ export const sumOf = counts => Object.values(counts).reduce((sum, count) => sum 
  * Returns whether a change affects anything.
  * @param {Counts} counts
  */
-export const isChange = ({ legs, rotations, airplanes, airports }) => legs.total + sumOf(rotations) + airplanes + airports > 0;
+export const isChange = ({ legs, rotations, airplanes, airports, periods }) => legs.total + sumOf(rotations) + airplanes + airports + periods > 0;
 
 /**
  * Summarises the changed legs: `52 legs change aircraft`, or `9 legs: 9 retimed, 2 edited`.
@@ -66,6 +72,7 @@ export function summaryOf(counts) {
         ...rotations.map(([kind, count]) => `${counted(count, 'rotation')} ${kind}`),
         counts.airplanes ? `${counted(counts.airplanes, 'aircraft', 'aircraft')} changed in the fleet` : '',
         counts.airports ? `${counted(counts.airports, 'airport')} changed` : '',
+        counts.periods ? `${counted(counts.periods, 'maintenance period')} changed` : '',
     ].filter(Boolean).join(' · ') || 'Nothing changes';
 }
 

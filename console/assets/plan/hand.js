@@ -21,9 +21,10 @@ import { newId, newRotation, place } from './statements.js';
  * `scope` is a SQL condition for the legs that a dialog must save exactly as previewed.
  * `onSaved` runs once the board shows the change. `onRefused` returns true if it has handled an error.
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
+ * With `isLong`, the user can stop the change while the server computes it.
  * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
  *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onSaved?: (answer: Answer) => void,
- *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, scope?: string,
+ *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, scope?: string, isLong?: boolean,
  *    actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**
@@ -179,7 +180,7 @@ export class Hand {
         if (new Set(this.from.values()).size > 1) return null;
         const { conflict, appeared } = evaluate(this.board, line, this.#placed(this.shift, line));
         if (conflict) return 'blocked';
-        for (const kind of /** @type {const} */ (['continuity', 'airplane', 'ground_time'])) {
+        for (const kind of /** @type {const} */ (['continuity', 'airplane', 'maintenance', 'ground_time'])) {
             if (appeared.some(it => it.kind === kind)) return kind;
         }
         return this.legs.some(leg => isMismatch(leg, line.type)) ? 'type' : 'fits';

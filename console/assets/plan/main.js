@@ -8,11 +8,13 @@ import { Changes } from './changes.js';
 import { attachBuild, attachCard, attachReason, attachTools } from './controls.js';
 import { Draft } from './draft.js';
 import { Drag } from './drag.js';
+import { Fixes } from './fixes.js';
 import { Hold } from './hold.js';
 import { Journal } from './journal.js';
 import { loadDialogs, withDialogs } from './lazy.js';
 import { Others } from './others.js';
 import { Painter } from './paint.js';
+import { PeriodDrag } from './periods.js';
 import { RotationDrag } from './rotations.js';
 import { Undo } from './undo.js';
 
@@ -37,12 +39,14 @@ export function attach(board) {
     const actions = makeActions(changes, hold, access);
     changes.onRead = read => others.know(read);
     changes.onRevert = id => void history.revert(id);
+    new PeriodDrag(changes, () => access.check(), maintenance => actions.maintenance.run({ maintenance }));
     new Drag(board, hold, () => access.check());
     new RotationDrag(changes, () => access.check());
     attachKeys(board, actions, hold, access);
     attachUndo(board, changes, history, access);
-    attachDialogs(board, actions, access);
+    attachDialogs(board, actions, changes, access);
     attachCard(board, actions, access);
+    new Fixes(changes, access);
     attachTools(board, actions, access, history);
     attachBuild(board, actions, access);
     attachReason(board, changes, access);
@@ -124,9 +128,10 @@ function attachUndo(board, changes, history, access) {
  * Connects the context menu and the `do` parameter of the URL, and loads the dialogs once the user starts to work.
  * @param {Board} board
  * @param {Actions} actions
+ * @param {Changes} changes
  * @param {Access} access
  */
-function attachDialogs(board, actions, access) {
+function attachDialogs(board, actions, changes, access) {
     // A failure is reported when a dialog is needed.
     const load = () => void (access.refusal || loadDialogs().catch(() => null));
     board.addEventListener('pick', load);
@@ -134,10 +139,10 @@ function attachDialogs(board, actions, access) {
     board.surface.addEventListener('contextmenu', event => {
         if (access.refusal || board.surface.classList.contains('is-dragging')) return;
         event.preventDefault();
-        withDialogs(board, dialogs => dialogs.openContextMenu(board, actions, event));
+        withDialogs(board, dialogs => dialogs.openContextMenu(board, actions, changes, event));
     });
     for (const key of ['Shift+F10', 'ContextMenu']) {
-        board.key(key, 'context menu', () => void (access.check() && withDialogs(board, dialogs => dialogs.openContextMenu(board, actions, null))));
+        board.key(key, 'context menu', () => void (access.check() && withDialogs(board, dialogs => dialogs.openContextMenu(board, actions, changes, null))));
     }
     // The board rewrites the URL once it is ready, so read the parameters now.
     const query = new URLSearchParams(location.search);

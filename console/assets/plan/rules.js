@@ -1,13 +1,13 @@
-// A client-side copy of the database's rules, for previews: ground time, continuity, duplicate designators and
-// overlapping rotations of an aircraft. `violation.rs` and `assignment.rs` in `queries/projection/src/` are
-// authoritative.
+// A client-side copy of the database's rules, for previews: ground time, continuity, duplicate designators,
+// overlapping rotations of an aircraft and maintenance. `violation.rs`, `assignment.rs` and `maintenance.rs` in
+// `queries/projection/src/` are authoritative.
 
 import { MINUTE } from '../board/time.js';
 
 /** @typedef {import('../board/store.js').Leg} Leg */
 /**
  * The fields of a leg that the rules use.
- * @typedef {Pick<Leg, 'id' | 'from' | 'to' | 'departure' | 'arrival'>} Place
+ * @typedef {Pick<Leg, 'id' | 'from' | 'to' | 'departure' | 'arrival'> & { type?: string }} Place
  */
 /**
  * A rotation with its legs. `isTaken` means that it is also assigned to an aircraft that precedes this one.
@@ -15,15 +15,15 @@ import { MINUTE } from '../board/time.js';
  */
 /**
  * An aircraft's rotations, or a rotation without an aircraft.
- * @typedef {{ registration: string | null, rotations: readonly Flown[] }} Chain
+ * @typedef {{ registration: string | null, rotations: readonly Flown[], periods?: readonly import('../board/periods.js').Period[] }} Chain
  */
 /**
  * Minimum ground times in minutes. An unregistered airport has no minimum.
- * @typedef {{ airport: (code: string) => number, airplane: number | null }} Minimums
+ * @typedef {{ airport: (code: string, type?: string) => number, airplane: number | null }} Minimums
  */
 /**
  * A violation. `stood` and `needed` are the actual and minimum ground time in minutes, or null for other kinds.
- * @typedef {{ kind: 'ground_time' | 'continuity' | 'designator' | 'airplane', rotation: string | null, leg: string,
+ * @typedef {{ kind: 'ground_time' | 'continuity' | 'designator' | 'airplane' | 'maintenance', rotation: string | null, leg: string,
  *    other: string | null, stood: number | null, needed: number | null, neededBy: 'airport' | 'airplane' | null }} Finding
  */
 
@@ -62,7 +62,7 @@ function checkTurn(rotation, leg, next, minimums) {
     if (leg.to !== next.from) {
         found.push({ kind: 'continuity', ...pair, stood: null, needed: null, neededBy: null });
     }
-    const airport = minimums.airport(leg.to);
+    const airport = minimums.airport(leg.to, leg.type);
     const byAirplane = minimums.airplane !== null && minimums.airplane > airport;
     const needed = byAirplane ? minimums.airplane ?? 0 : airport;
     const stood = next.departure - leg.arrival;
@@ -71,6 +71,22 @@ function checkTurn(rotation, leg, next, minimums) {
         found.push({ kind: 'ground_time', ...pair, stood: stood / MINUTE, needed, neededBy });
     }
     return found;
+}
+
+/**
+ * Returns the legs that overlap an aircraft's maintenance periods, or that leave it at another airport before one.
+ * @param {Chain} chain
+ * @returns {Finding[]}
+ */
+function checkPeriods({ rotations, periods = [] }) {
+    const legs = periods.length ? rotations.flatMap(it => it.legs.map(leg => ({ ...leg, rotation: it.id }))).sort(byDeparture) : [];
+    return periods.flatMap(({ start, end, airport }) => {
+        const overlapping = legs.filter(leg => leg.departure < end && leg.arrival > start);
+        const last = legs.filter(leg => leg.departure < start).at(-1);
+        const isElsewhere = airport !== null && (last ? last.to : legs[0]?.from) !== airport;
+        const blamed = overlapping.length || !isElsewhere ? overlapping : [last ?? legs[0] ?? []].flat();
+        return blamed.map(({ rotation, id }) => ({ kind: 'maintenance', rotation, leg: id, other: null, stood: null, needed: null, neededBy: null }));
+    });
 }
 
 /**
@@ -94,6 +110,7 @@ export function violationsOf(chain, minimums) {
         if (first && last) flown.push({ id, first, last, isTaken: isTaken === true });
     }
     if (chain.registration === null) return found;
+    found.push(...checkPeriods(chain));
     flown.sort((a, b) => a.first.departure - b.first.departure || (a.id < b.id ? -1 : 1));
     flown.forEach((it, at) => {
         /** @param {string|null} other */

@@ -19,6 +19,9 @@ import { MINUTE, isoDay, isoTime } from '../board/time.js';
  *    lastDay: number, weekdays: readonly number[] }} Season
  */
 
+/** Planning a large season can take longer than the console's usual statement timeout. */
+export const LONGER_TIMEOUT = { sql: "SET LOCAL statement_timeout = '10min'" };
+
 /** @param {string} value */
 export const quoted = value => `'${value.replaceAll("'", "''")}'`;
 

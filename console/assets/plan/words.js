@@ -14,6 +14,7 @@ const COUNTED = {
     continuity: ['station mismatch', 'station mismatches'],
     designator: ['duplicate flight number', 'duplicate flight numbers'],
     airplane: ['overlap of rotations', 'overlaps of rotations'],
+    maintenance: ['maintenance conflict', 'maintenance conflicts'],
 };
 
 /**
@@ -82,6 +83,7 @@ export function describe(finding, legs) {
         return `${sign} Station mismatch: ${leg ? flightOf(leg) : 'a leg'} arrives ${leg?.to}, ${other ? flightOf(other) : 'next leg'} departs ${other?.from}`;
     }
     if (finding.kind === 'airplane') return `${sign} Overlapping rotations`;
+    if (finding.kind === 'maintenance') return `${sign} Maintenance conflict${leg ? ` of ${flightOf(leg)}` : ''}`;
     return `${sign} Duplicate flight number`;
 }
 

@@ -28,6 +28,9 @@ pub(crate) struct Counts {
     /// The airplanes and airports whose own rows are written.
     airplanes: usize,
     airports: usize,
+    /// The written maintenance periods.
+    #[serde(default)]
+    periods: usize,
 }
 
 /// The counts of a change, with the first changed objects of each kind.
@@ -53,6 +56,7 @@ pub(crate) async fn of_transaction(session: &mut Session) -> Result<Effects, Sql
     let (rotation_counts, changed_rotations) = rotations.changes();
     let is_local = written.airplanes.is_empty()
         && written.airports.is_empty()
+        && written.periods.is_empty()
         && rotation_counts == RotationCounts::default()
         && rotations.ids.len() <= RELOADED_ROTATIONS_MAX;
     Ok(Effects {
@@ -62,6 +66,7 @@ pub(crate) async fn of_transaction(session: &mut Session) -> Result<Effects, Sql
             violations: violations.counts,
             airplanes: written.airplanes.len(),
             airports: written.airports.len(),
+            periods: written.periods.len(),
         },
         mismatches: legs.mismatches(),
         legs: legs.listed.into_values().collect(),

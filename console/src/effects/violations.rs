@@ -17,7 +17,8 @@ const LISTED_MAX: usize = 200;
 /// The maximum number of rotations whose violations are looked up. For more, a scan of all violations is cheaper.
 const ROTATIONS_MAX: usize = 2_000;
 
-const VIOLATIONS: &str = "SELECT kind, leg_id, other_leg_id, detail FROM schedule_violations";
+const VIOLATIONS: &str =
+    "SELECT kind, leg_id, other_leg_id, detail, registration FROM schedule_violations";
 
 /// The numbers of new and resolved violations by kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +52,9 @@ impl ViolationChanges {
         legs: &LegChanges,
     ) -> Result<Self, SqlError> {
         // A violation between two rotations of an airplane belongs to the earlier one, which need not be written.
-        let mut scope = on_both_sides(session, OF_AIRPLANES, &rotations.registrations()).await?;
+        let mut airplanes = rotations.registrations();
+        airplanes.extend(written.periods.iter().map(|(airplane, _)| airplane.clone()));
+        let mut scope = on_both_sides(session, OF_AIRPLANES, &distinct(airplanes)).await?;
         scope.extend_from_slice(&rotations.ids);
         let scope = distinct(scope);
         // The minimum ground time of an airport applies to every rotation.
@@ -75,7 +78,8 @@ impl ViolationChanges {
 }
 
 /// Returns the violations of the rotations in `scope`, or all violations. They are identified as in
-/// `violations_of_change`: by their kind and legs, and a duplicate designator by its own leg and the designator.
+/// `violations_of_change`: by their kind and legs, and a duplicate designator by its own leg and the designator. The
+/// view does not name periods, so a leg's maintenance violations are numbered for each airplane.
 async fn read_side(
     session: &mut Session,
     side: Side,
@@ -93,10 +97,16 @@ async fn read_side(
         let select = format!("{VIOLATIONS} WHERE kind = 'designator'");
         rows.extend(session.inspect(side, &select, &[]).await?.text_rows(session));
     }
-    let identified = rows.into_iter().map(cells).map(|[kind, leg, other, detail]| {
+    let mut numbers: BTreeMap<[String; 2], usize> = BTreeMap::new();
+    let identified = rows.into_iter().map(cells).map(|[kind, leg, other, detail, airplane]| {
         let second = match kind.as_str() {
             "designator" if legs.redesignated.contains(&leg) => format!("{side:?}"),
             "designator" => String::new(),
+            "maintenance" => {
+                let number = numbers.entry([leg.clone(), airplane.clone()]).or_default();
+                *number += 1;
+                format!("{airplane} {number}")
+            }
             _ => other.clone(),
         };
         let other = Some(other).filter(|other| !other.is_empty());

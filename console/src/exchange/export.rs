@@ -19,7 +19,7 @@ use super::{WORKBOOK_PERMITS, blocking, date_literal, formula, may_read};
 use crate::error::{HttpError, Result};
 use crate::filter::{FilterTerm, condition};
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::{SessionResult, settings};
+use crate::sessions::{SessionResult, ask_optional, settings};
 
 /// The maximum number of row batches queued for the writer of a workbook.
 const BATCHES_MAX: usize = 4;
@@ -215,7 +215,9 @@ impl ExportOptions {
                 local_time(column.name, offset)
             ),
             (_, Kind::Time(offset), TimeMode::Local) => local_time(column.name, offset),
-            (_, Kind::Time(_), TimeMode::Utc) => format!("{} AT TIME ZONE 'UTC'", column.name),
+            (_, Kind::Time(_), TimeMode::Utc) | (_, Kind::Instant, _) => {
+                format!("{} AT TIME ZONE 'UTC'", column.name)
+            }
             _ => column.name.to_owned(),
         };
         let query = self.query(table, &columns.iter().map(expression).collect::<Vec<_>>())?;
@@ -255,7 +257,26 @@ fn series_expression(column: &Column, time_mode: TimeMode) -> String {
 pub(crate) fn exported_tables() -> impl Iterator<Item = &'static Table> {
     let names = ["legs", "rotations", "airplane_rotations", "airplanes", "airports", "timetable"];
     let tables = names.into_iter().filter_map(|name| TABLES.iter().find(|it| it.name == name));
-    tables.chain([&VIOLATIONS])
+    tables.chain(TABLES.iter().filter(|it| it.is_child())).chain([&VIOLATIONS])
+}
+
+/// Returns the tables of a whole workbook. It omits the child tables in which the role sees no rows.
+async fn workbook_tables(visit: &AuthenticatedRequest) -> Result<Vec<&'static Table>> {
+    let found = visit.work(BTreeMap::new(), |session| {
+        Box::pin(async move {
+            let mut found = Vec::new();
+            for table in exported_tables().collect::<Vec<_>>() {
+                let any = format!("SELECT revision FROM {} LIMIT 1", table.name);
+                let is_wanted = !table.is_child()
+                    || ask_optional(session, &any, &[])
+                        .await?
+                        .is_some_and(|it| !it.rows.is_empty());
+                found.extend(is_wanted.then_some(table));
+            }
+            Ok(found)
+        })
+    });
+    Ok(found.await?.value)
 }
 
 /// Returns the file that `options` describe, as a download.
@@ -283,10 +304,14 @@ pub(crate) async fn download(
             let may_read_zones =
                 visit.work(BTreeMap::new(), |session| Box::pin(may_read(session, "airports")));
             let uses_zones = time_mode == TimeMode::Local && may_read_zones.await?.value;
-            let tables =
-                exported_tables().filter(|it| table.is_none_or(|only| only.name == it.name));
-            let sheets =
-                tables.map(|it| options.sheet(it, time_mode, uses_zones)).collect::<Result<_>>()?;
+            let tables = match table {
+                Some(only) => vec![only],
+                None => workbook_tables(visit).await?,
+            };
+            let sheets = tables
+                .into_iter()
+                .map(|it| options.sheet(it, time_mode, uses_zones))
+                .collect::<Result<_>>()?;
             let body = workbook(visit, settings, sheets, time_mode).await?;
             let content_type = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
             (content_type, table.map_or("schedule", |it| it.name), body.into())

@@ -167,7 +167,7 @@ fn headings(table: &Table, rows: &[Row]) -> Vec<Heading> {
 fn admits(column: &Column, value: &str) -> bool {
     let has_digit = value.contains(|it: char| it.is_ascii_digit());
     match (column.kind, column.name) {
-        (Kind::Date, _) => has_digit && value.len() >= 5,
+        (Kind::Date | Kind::Instant, _) => has_digit && value.len() >= 5,
         (Kind::Time(_), _) => has_digit,
         (_, "departure_airport" | "arrival_airport") => !has_digit,
         (_, "aircraft_type") => value.len() <= 4,

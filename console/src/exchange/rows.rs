@@ -14,8 +14,8 @@ use super::findings::{Findings, quoted};
 use super::layout::{Heading, Layout};
 use super::legs::LegReader;
 use super::source::{Cell, Row, column_letters};
-use super::tables::{Column, Kind, Table, Usage};
-use super::times::TimeReader;
+use super::tables::{Column, Kind, Table, TimeMode, Usage};
+use super::times::{Moment, TimeReader};
 use super::{bad_file, formula, temporary_file_error, values};
 
 /// The maximum number of rows that one sheet yields. No transaction can hold more.
@@ -88,7 +88,7 @@ impl<'r> Cells<'r> {
     /// Returns the error for the cell of a column.
     pub(super) fn invalid(&self, name: &str, cause: &str) -> SqlError {
         let kind = self.heading(name).and_then(|it| it.column).map(|it| it.kind);
-        let is_time = matches!(kind, Some(Kind::Date | Kind::Time(_)));
+        let is_time = matches!(kind, Some(Kind::Date | Kind::Time(_) | Kind::Instant));
         let state = if is_time {
             SqlState::INVALID_DATETIME_FORMAT
         } else {
@@ -363,6 +363,10 @@ impl<'a, W: Write> RowConverter<'a, W> {
                     let date = context.date(cells, name, cells.required(name)?)?;
                     values.set(name, context.times.date_text(date));
                 }
+                (Kind::Instant, _) => {
+                    let time = context.instant(cells, name)?;
+                    values.set(name, context.times.time_text(time));
+                }
                 (Kind::Date | Kind::Time(_), _) => {}
             }
         }
@@ -409,6 +413,25 @@ impl Context {
             ));
         }
         Ok(date)
+    }
+
+    /// Parses the cell of a column as a date with a time, in UTC unless it has an offset.
+    fn instant(&mut self, cells: &Cells<'_>, name: &str) -> Result<i64> {
+        let text = cells.required(name)?;
+        let mode = cells.heading(name).and_then(|it| it.time_mode).or(self.legs.time_mode);
+        let time = match self.times.moment(text).map_err(|cause| cells.invalid(name, &cause))? {
+            Moment::Clock(..) => return Err(cells.invalid(name, "the time has no date")),
+            Moment::Dated(_) if mode == Some(TimeMode::Local) => {
+                let error = cells.invalid(name, "a maintenance period cannot be in local time");
+                return Err(error.with_hint("Write UTC times, and add \"(UTC)\" to the heading."));
+            }
+            Moment::Dated(time) | Moment::Instant(time) => time,
+        };
+        if self.times.has_guessed {
+            let (place, read) = (cells.place(name), self.times.time_text(time));
+            self.findings.interpreted.add(format!("{place}: {} was read as {read}", quoted(text)));
+        }
+        Ok(time)
     }
 
     /// Sets the carrier, the number and the suffix. The cell of the number can hold all three.

@@ -12,6 +12,8 @@ pub(super) enum Kind {
     Date,
     /// A timestamp or a time of day, with the name of the column that holds its UTC offset.
     Time(&'static str),
+    /// A timestamp that belongs to no airport. It is in UTC unless it has an offset.
+    Instant,
 }
 
 /// The directions in which a column is exchanged.
@@ -60,7 +62,7 @@ const fn column(
     Column { name, headings, kind, usage }
 }
 
-use Kind::{Date, Minutes, Number, Text, Time};
+use Kind::{Date, Instant, Minutes, Number, Text, Time};
 use Usage::{Ignored, ImportOnly, Interpreted, Optional, ReadOnly, Required};
 
 const VERSION: Column = column("version", &[], Number, Ignored);
@@ -233,7 +235,7 @@ pub(super) const WEEKDAY_COLUMNS: [Column; 7] = [
 ];
 
 /// The importable tables, each after those that it refers to.
-pub(crate) static TABLES: [Table; 7] = [
+pub(crate) static TABLES: [Table; 9] = [
     Table {
         name: "airports",
         title: "Airports",
@@ -424,6 +426,31 @@ pub(crate) static TABLES: [Table; 7] = [
         ],
         order: "registration, first_departure, rotation_id",
     },
+    Table {
+        name: "maintenance_periods",
+        title: "Maintenance",
+        columns: &[
+            REGISTRATION,
+            column("airport", &["Airport", "Station"], Text, Optional),
+            column("starts_at", &["Start", "Starts", "Begin", "From"], Instant, Required),
+            column("ends_at", &["End", "Ends", "Until", "To"], Instant, Required),
+            column("description", &["Description", "Check"], Text, Optional),
+            column("id", &["Period ID"], Text, Optional),
+            REVISION,
+        ],
+        order: "registration, starts_at, id",
+    },
+    Table {
+        name: "ground_time_rules",
+        title: "Ground time rules",
+        columns: &[
+            column("airport", &["Airport", "Station"], Text, Required),
+            column("aircraft_type", &["Aircraft type", "A/C type", "Equipment"], Text, Required),
+            Column { usage: Required, ..GROUND_TIME },
+            REVISION,
+        ],
+        order: "airport, aircraft_type",
+    },
 ];
 
 const ROTATION_NAME: &str = "(SELECT r.name FROM rotations r WHERE r.id = legs.rotation_id)";
@@ -499,6 +526,11 @@ impl Table {
     /// Returns whether the table's rows describe legs.
     pub(super) fn has_legs(&self) -> bool {
         matches!(self.name, "legs" | "timetable")
+    }
+
+    /// Returns whether the table's rows belong to airplanes or airports. Many schedules have none.
+    pub(super) fn is_child(&self) -> bool {
+        matches!(self.name, "maintenance_periods" | "ground_time_rules")
     }
 
     /// Returns the table that COPY stores the rows in.

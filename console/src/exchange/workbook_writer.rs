@@ -84,14 +84,15 @@ fn begin_sheet(
     for (at, column) in (0..).zip(columns) {
         let heading = column.title();
         let heading = match (column.kind, time_mode) {
-            (Kind::Time(_), TimeMode::Utc) => format!("{heading} (UTC)"),
+            (Kind::Time(_), TimeMode::Utc) | (Kind::Instant, _) => format!("{heading} (UTC)"),
             (Kind::Time(_), TimeMode::Local) => format!("{heading} (local)"),
             _ => heading.to_owned(),
         };
         let width = match (column.kind, column.name) {
             (_, "detail") => 100,
             _ if heading.ends_with("ID") => 38,
-            (Kind::Time(_), _) | (_, "time_zone" | "name" | "rotation") => 24,
+            (Kind::Time(_) | Kind::Instant, _)
+            | (_, "description" | "time_zone" | "name" | "rotation") => 24,
             (Kind::Date, _) => 18,
             // The filter button takes about four characters.
             _ => u32::try_from(heading.len()).unwrap_or_default() + 4,
@@ -121,7 +122,9 @@ fn write_cell(
     };
     let time = match kind {
         Kind::Date if text.len() == "2026-11-02".len() => Some(&formats.date),
-        Kind::Time(_) if text.len() == "2026-11-02 07:00:00".len() => Some(&formats.time),
+        Kind::Time(_) | Kind::Instant if text.len() == "2026-11-02 07:00:00".len() => {
+            Some(&formats.time)
+        }
         Kind::Time(_) if text.len() == "07:00:00".len() => Some(&formats.clock),
         _ => None,
     };

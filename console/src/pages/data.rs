@@ -1,4 +1,4 @@
-//! The editable tables of the Data page: airports, airplanes, rotations and assignments.
+//! The editable tables of the Data page: airports, their ground time rules, airplanes, rotations and assignments.
 
 use std::collections::BTreeMap;
 
@@ -216,7 +216,8 @@ async fn unregistered(visit: &AuthenticatedRequest, address: &Address) -> Markup
 fn suggestion_query(table: &Table, column: &Column) -> Option<&'static str> {
     match (table.name, column.name) {
         ("airports", "time_zone") => Some("SELECT name FROM pg_timezone_names WHERE name LIKE '%/%' OR name = 'UTC'"),
-        ("airplanes", "aircraft_type") => Some("SELECT DISTINCT aircraft_type FROM legs WHERE aircraft_type IS NOT NULL"),
+        ("ground_time_rules", "airport") => Some("SELECT code FROM airports"),
+        ("airplanes" | "ground_time_rules", "aircraft_type") => Some("SELECT DISTINCT aircraft_type FROM legs WHERE aircraft_type IS NOT NULL"),
         ("airplane_rotations", "registration") => Some("SELECT registration FROM airplanes"),
         ("airplane_rotations", "rotation") => Some(
             "SELECT name FROM rotations r
@@ -250,8 +251,8 @@ impl View<'_> {
     fn new_row(&self) -> Markup {
         html! {
             tr.editing {
-                @for column in self.table.columns {
-                    @let initial = if column.kind == Kind::Key { self.asked.add.as_str() } else { "" };
+                @for (at, column) in self.table.columns.iter().enumerate() {
+                    @let initial = if at == 0 && column.kind == Kind::Key { self.asked.add.as_str() } else { "" };
                     td { @if column.kind.is_entered() { (self.field(column, self.entered("insert", column).unwrap_or(initial), "new")) } }
                 }
                 td.links {
@@ -304,6 +305,9 @@ impl View<'_> {
                         }
                     } @else {
                         @if let Some((path, name)) = table.link { a href={ (path) (encoded(&key)) } { (name) } }
+                        @if table.name == "airports" {
+                            a href=(Address::new("/data/ground_time_rules", [("find", key.as_str()), ("add", &key)])) { "Rules by type" }
+                        }
                         @if self.may_assign { a href={ "/data/rotations/assign?key=" (key) } { "Assign…" } }
                         @if rights.update { a href=(edit) { "Edit" } }
                         @if rights.delete && table.update.is_empty() {

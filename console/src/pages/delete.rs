@@ -1,4 +1,4 @@
-//! The page that previews and confirms the deletion of an airport, airplane or rotation.
+//! The page that previews and confirms the deletion of a row of the Data page.
 
 use axum::Form;
 use axum::extract::{Path, Query};
@@ -13,21 +13,30 @@ use super::tables::Table;
 use super::{Reader, counted, layout, values};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
+use crate::sessions::ask_optional;
 
 /// A count that a deletion changes: its query, whose parameter is the row's key, the counted noun, and the predicate.
 type Consequence = (&'static str, &'static str, &'static str);
 
 /// The tables whose deletions are previewed, each with its noun and consequences.
-const DELETIONS: [(&str, &str, &[Consequence]); 3] = [
+const DELETIONS: [(&str, &str, &[Consequence]); 4] = [
     (
         "airports",
         "airport",
-        &[(
-            "SELECT legs FROM unregistered_airports WHERE code = $1",
-            "leg",
-            "would use an unregistered airport, which has no minimum ground time or time zone",
-        )],
+        &[
+            (
+                "SELECT legs FROM unregistered_airports WHERE code = $1",
+                "leg",
+                "would use an unregistered airport, which has no minimum ground time or time zone",
+            ),
+            (
+                "SELECT count(*) FROM ground_time_rules WHERE airport = $1",
+                "ground time rule",
+                "would be deleted",
+            ),
+        ],
     ),
+    ("ground_time_rules", "rule", &[]),
     (
         "airplanes",
         "aircraft",
@@ -41,6 +50,11 @@ const DELETIONS: [(&str, &str, &[Consequence]); 3] = [
                 "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE registration = $1",
                 "leg",
                 "would lose this aircraft",
+            ),
+            (
+                "SELECT count(*) FROM maintenance_periods WHERE registration = $1",
+                "maintenance period",
+                "would be deleted",
             ),
         ],
     ),
@@ -88,6 +102,26 @@ pub(super) async fn save(
     layout::or_error(&visit, "/data", "Delete", response).await
 }
 
+/// Returns the consequences whose tables the role may read.
+async fn readable(
+    visit: &AuthenticatedRequest,
+    all: &'static [Consequence],
+    key: &str,
+) -> Result<Vec<Consequence>> {
+    let parameters = [Some(key.to_owned())];
+    let found = visit.work(super::settings(), move |session| {
+        Box::pin(async move {
+            let mut found = Vec::new();
+            for consequence in all {
+                let reply = ask_optional(session, consequence.0, &parameters).await?;
+                found.extend(reply.map(|_| *consequence));
+            }
+            Ok(found)
+        })
+    });
+    Ok(found.await?.value)
+}
+
 async fn respond(
     visit: &AuthenticatedRequest,
     name: &str,
@@ -97,6 +131,7 @@ async fn respond(
     let found = Table::find(name).zip(DELETIONS.iter().find(|it| it.0 == name));
     let (table, (_, noun, consequences)) = found.ok_or_else(|| no_table(name))?;
     let [key, revision, label] = values(find_row(visit, table, key).await?);
+    let consequences = readable(visit, consequences, &key).await?;
     let action = Action {
         statements: vec![(table.delete.to_owned(), vec![Some(key.clone()), Some(revision)])],
         probes: consequences
@@ -112,7 +147,8 @@ async fn respond(
         Outcome::Previewed(preview) if preview.rows == 0 => return Err(action::stale_row().into()),
         Outcome::Previewed(preview) => preview,
     };
-    let title = format!("Delete {noun} {}?", named(&label));
+    let label = if table.name == "ground_time_rules" { &key } else { named(&label) };
+    let title = format!("Delete {noun} {label}?");
     let body = html! {
         main.page {
             (layout::title(&title, "Nothing has been deleted yet", &html! {}))

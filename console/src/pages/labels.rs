@@ -5,11 +5,12 @@ use maud::{Markup, html};
 use super::time;
 
 /// The kinds of violations: the SQL name, the symbol on the board and the display name.
-pub(super) const KINDS: [(&str, &str, &str); 4] = [
+pub(super) const KINDS: [(&str, &str, &str); 5] = [
     ("ground_time", "▲", "Ground time"),
     ("continuity", "≠", "Station mismatch"),
     ("designator", "=", "Duplicate flight"),
     ("airplane", "‖", "Overlap"),
+    ("maintenance", "×", "Maintenance"),
 ];
 
 /// A subquery with one row per row of `schedule_violations`, with ground times in minutes. An overlap begins with the
@@ -17,7 +18,7 @@ pub(super) const KINDS: [(&str, &str, &str); 4] = [
 macro_rules! located {
     () => {
         "(SELECT kind, leg_id, other_leg_id, rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
-            FROM schedule_violations WHERE kind IN ('continuity', 'designator')
+            FROM schedule_violations WHERE kind IN ('continuity', 'designator', 'maintenance')
         UNION ALL SELECT kind, coalesce(other_leg_id, leg_id), CASE WHEN other_leg_id IS NOT NULL THEN leg_id END,
                 rotation_id, registration, NULL::int8, NULL::int8
             FROM schedule_violations WHERE kind = 'airplane'
@@ -76,6 +77,7 @@ impl Pattern {
                 "ground_time" => { "Ground time at " b { (to) " " (ground) } ", minimum " (minimum) }
                 "continuity" => { "Station mismatch: arrives " b { (to) } ", next leg departs " b { (other_from) } }
                 "designator" => { "Duplicate flight number: " b { (flight) " ex " (from) } }
+                "maintenance" => { "Conflict with " b { "maintenance" } " of the aircraft" }
                 _ => { b { @if other.is_empty() { "Rotation has several aircraft" } @else { "Overlapping rotations" } } }
             }
         }

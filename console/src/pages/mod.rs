@@ -13,6 +13,7 @@ mod delete;
 mod downloads;
 mod effects;
 mod findings;
+mod fixes;
 mod flights;
 mod import;
 mod import_columns;
@@ -85,6 +86,7 @@ pub(crate) fn router() -> Router<Console> {
         .route("/sql", get(sql::page).post(sql::run))
         .route("/violations", get(violations::page))
         .route("/violations/cause", get(violations::cause))
+        .route("/violations/fixes", get(fixes::page).post(fixes::apply))
         .route("/changes", get(changes::page))
         .route("/changes/news", get(changes::news))
         .route("/changes/{id}", get(change::page))

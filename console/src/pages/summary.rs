@@ -27,6 +27,10 @@ const PHRASES_MAX: usize = 3;
 const OTHERS: [(&str, &str); 3] =
     [("rotations", "rotation"), ("airplanes", "aircraft"), ("airports", "airport")];
 
+/// The tables whose rows belong to an airplane or an airport, each with its noun.
+const CHILDREN: [(&str, &str); 2] =
+    [("maintenance_periods", "maintenance period"), ("ground_time_rules", "ground time rule")];
+
 /// The numbers of rows that a change affected.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Extent {
@@ -107,7 +111,7 @@ pub(super) async fn sample<T: Send + 'static>(
     digest: impl Fn(usize, Vec<Difference>) -> T + Send + 'static,
 ) -> Result<Vec<T>> {
     const TABLES: &str =
-        "SELECT name FROM unnest(ARRAY['legs', 'rotations', 'airplanes', 'airports']) name
+        "SELECT name FROM unnest(ARRAY['legs', 'rotations', 'airplanes', 'airports', 'maintenance_periods', 'ground_time_rules']) name
         WHERE has_table_privilege(name, 'SELECT')";
     let [tables] = read(visit, [(TABLES, Vec::new())]).await?;
     let readable: Vec<String> = tables.into_iter().map(values).map(|[name]| name).collect();
@@ -141,7 +145,7 @@ pub(super) async fn describe(
     let digest = move |index: usize, rows: Vec<Difference>| {
         let (extent, is_exact) = (extents[index], is_small(extents[index]));
         let mut phrases = leg_phrases(&rows, is_exact);
-        for (table, noun) in OTHERS {
+        for (table, noun) in OTHERS.into_iter().chain(CHILDREN) {
             // Examples from one table suffice, because the extent counts the rows of all tables.
             if is_exact || phrases.is_empty() {
                 phrases.extend(other_phrases(&rows, table, noun, is_exact));
@@ -267,6 +271,10 @@ fn other_phrases(rows: &[Difference], table: &str, noun: &str, is_exact: bool) -
         let name = match (table, text(named, "name")) {
             ("rotations", "") => format!("rotation {}", row.key),
             ("rotations", name) => format!("rotation {name}"),
+            ("maintenance_periods", _) => format!("maintenance of {}", row.key),
+            ("ground_time_rules", _) => {
+                format!("rule for {} at {}", text(named, "aircraft_type"), row.key)
+            }
             _ => row.key.clone(),
         };
         let phrase = phrases.entry(verbs.join(", ")).or_default();
@@ -276,7 +284,7 @@ fn other_phrases(rows: &[Difference], table: &str, noun: &str, is_exact: bool) -
     worded(phrases, noun, is_exact)
 }
 
-/// Describes the change to a rotation, airplane or airport.
+/// Describes the change to a row that is not a leg.
 fn other_verbs(row: &Difference) -> Vec<String> {
     match (row.before.is_null(), row.after.is_null()) {
         (true, true) => return Vec::new(),
@@ -289,9 +297,14 @@ fn other_verbs(row: &Difference) -> Vec<String> {
         ("aircraft_type", "type"),
         ("minimum_ground_time", "minimum ground time"),
         ("time_zone", "time zone"),
+        ("airport", "airport"),
+        ("description", "description"),
     ];
     let mut verbs: Vec<String> =
         fields.into_iter().filter_map(|(field, name)| setting(row, field, name)).collect();
+    if row.differs("starts_at") || row.differs("ends_at") {
+        verbs.push("retimed".to_owned());
+    }
     let [before, after] = [&row.before, &row.after].map(assigned_rotations);
     for (verb, count) in [
         ("assigned to", after.difference(&before).count()),

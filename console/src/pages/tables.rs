@@ -77,7 +77,7 @@ impl Table {
     }
 }
 
-pub(super) static TABLES: [Table; 4] = [
+pub(super) static TABLES: [Table; 5] = [
     Table {
         name: "airports",
         title: "Airports",
@@ -93,6 +93,25 @@ pub(super) static TABLES: [Table; 4] = [
         update: "UPDATE airports SET minimum_ground_time = coalesce($3::interval, '0'), time_zone = $4 WHERE code = $1 AND revision = $2",
         delete: "DELETE FROM airports WHERE code = $1 AND revision = $2",
         link: Some(("/violations?airport=", "Violations")),
+    },
+    Table {
+        name: "ground_time_rules",
+        title: "Ground time rules",
+        columns: &[
+            column("airport", "Airport", Kind::Key, "FRA"),
+            column("aircraft_type", "Arriving type", Kind::Key, "359"),
+            column("minimum_ground_time", "Minimum ground time", Kind::Minutes, "1:30"),
+        ],
+        select: "SELECT airport || ' ' || aircraft_type, revision, airport, aircraft_type, minimum_ground_time FROM ground_time_rules
+            WHERE CASE WHEN $2 <> '' THEN airport || ' ' || aircraft_type = $2
+                ELSE strpos(airport || ' ' || aircraft_type, upper($1)) > 0 END",
+        order: "airport, aircraft_type",
+        insert: "INSERT INTO ground_time_rules (airport, aircraft_type, minimum_ground_time) VALUES (upper($1), upper($2), $3::interval)",
+        update: "UPDATE ground_time_rules SET minimum_ground_time = $3::interval
+            WHERE airport = split_part($1, ' ', 1) AND aircraft_type = split_part($1, ' ', 2) AND revision = $2",
+        delete: "DELETE FROM ground_time_rules
+            WHERE airport = split_part($1, ' ', 1) AND aircraft_type = split_part($1, ' ', 2) AND revision = $2",
+        link: None,
     },
     Table {
         name: "airplanes",

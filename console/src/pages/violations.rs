@@ -9,8 +9,11 @@ use serde::Deserialize;
 
 use super::address::Address;
 use super::findings::{self, COLUMNS, Filter, Group, Series, TIMES, Tally, count};
+use super::fixes::FIXABLE;
 use super::labels::{KINDS, sign};
-use super::{Reader, array, counted, grouped, layout, listing, read, time, unchecked, values};
+use super::{
+    Reader, array, change, counted, grouped, layout, listing, read, time, unchecked, values,
+};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
 
@@ -18,12 +21,24 @@ use crate::logins::AuthenticatedRequest;
 const VALUES: usize = 8;
 const VALUES_MAX: usize = 500;
 
-pub(super) async fn page(Reader(visit): Reader, Query(filter): Query<Filter>) -> Response {
-    let body = body(&visit, &filter).await;
+/// The query parameter with the id of the change that the user has just saved.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Saved {
+    saved: String,
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Query(filter): Query<Filter>,
+    Query(Saved { saved }): Query<Saved>,
+) -> Response {
+    let saved = change::saved(&visit, &saved).await;
+    let body = body(&visit, &filter, &saved).await;
     layout::answer(&visit, "/violations", "Violations", html! {}, body).await
 }
 
-async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
+async fn body(visit: &AuthenticatedRequest, filter: &Filter, saved: &Markup) -> Result<Markup> {
     const STATE: &str = "SELECT (SELECT count(*) FROM schedule_violations),
         has_table_privilege('legs', 'INSERT') AND NOT pg_is_in_recovery()";
     let [state] = read(visit, [(STATE, Vec::new())]).await?;
@@ -32,6 +47,7 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
         return Ok(html! {
             main.page {
                 (layout::title("Violations", "", &html! {}))
+                (saved)
                 @if super::is_empty(visit).await? { p.empty.box { (super::no_legs()) } }
                 @else { (unchecked::status(visit, false).await) }
             }
@@ -53,6 +69,7 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     Ok(html! {
         main.page.split {
             (layout::title("Violations", &subtitle, &html! {}))
+            (saved)
             (status)
             (kinds(&tallies, filter))
             aside aria-label="Filters" {
@@ -89,7 +106,9 @@ fn kinds(all: &[Tally], filter: &Filter) -> Markup {
                 a href=(filter.address().with("kind", "")) aria-current=[filter.kind.is_empty().then_some("true")] {
                     "All " b { (grouped(count(all, filter, "kind", ""))) }
                 }
-                @for (kind, _, name) in KINDS {
+                // Many schedules have no maintenance periods.
+                @let has_tab = |kind: &str| kind != "maintenance" || filter.kind == kind || count(all, filter, "kind", kind) > 0;
+                @for (kind, _, name) in KINDS.into_iter().filter(|it| has_tab(it.0)) {
                     a href=(filter.address().with("kind", kind)) aria-current=[(filter.kind == kind).then_some("true")] {
                         (sign(kind)) " " (name) " " b { (grouped(count(all, filter, "kind", kind))) }
                     }
@@ -203,6 +222,10 @@ fn row(series: &Series, filter: &Filter, may_insert: bool) -> Markup {
                 (sign(&pattern.kind)) " " a.whole href={ "/?leg=" (nearest.leg) } { (pattern.description()) }
                 @if pattern.kind == "continuity" && may_insert {
                     div { a href={ "/?leg=" (nearest.leg) "&do=ferry" } { "Insert ferry flight" } }
+                }
+                @if FIXABLE.contains(&pattern.kind.as_str()) {
+                    @let fixes = Address::new("/violations/fixes", [("kind", pattern.kind.as_str()), ("leg", &nearest.leg)]);
+                    div { a href=(fixes) data-part="click" { "Show fixes" } }
                 }
             }
             td { (pattern.legs(&nearest.day, &nearest.other_day)) }

@@ -30,6 +30,8 @@ Open the console's address in a browser, or try these statements in psql:
   SELECT * FROM schedule_violations LIMIT 10;
   SELECT registration, flight_number, departure_airport, local_departure, ground_time_before
     FROM airplane_legs WHERE registration = 'D-RBAA' ORDER BY departure_time;
+  SELECT f.rank, f.description FROM (SELECT * FROM maintenance_violations LIMIT 1) v,
+    suggest_fixes('maintenance', v.leg_id) f;
   SELECT changed_by, legs, note FROM changes ORDER BY changed_at DESC LIMIT 10;
   UPDATE legs SET departure_time = departure_time + interval '30 minutes',
                   arrival_time = arrival_time + interval '30 minutes'

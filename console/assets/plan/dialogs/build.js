@@ -2,20 +2,20 @@
 
 import { button, make } from '../../board/page.js';
 import { dayOf, daysName } from '../../board/time.js';
-import { outcomeOf } from '../effects.js';
-import { chain } from '../statements.js';
+import { outcomeOf, timeOf } from '../effects.js';
+import { LONGER_TIMEOUT, chain } from '../statements.js';
 import { counted, worded } from '../words.js';
 import { showDialog } from './dialog.js';
 import { dateInput, field, fieldRow, readDay, textInput, tick } from './fields.js';
 import { Form } from './form.js';
-import { table, timeOf, warningsOf } from './preview.js';
+import { table, warningsOf } from './preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Answer} Answer */
 /** @typedef {import('../effects.js').Effects} Effects */
 
-/** Building a large season can take longer than the console's usual statement timeout. */
-const LONGER_TIMEOUT = { sql: "SET LOCAL statement_timeout = '10min'" };
+/** The start of a line in a notice's DETAIL that names a short turn. */
+const SHORT_TURN = /^short turn: /;
 
 /** The maximum number of reasons in a table, and of the names listed for one reason. */
 const REASONS_MAX = 100;
@@ -87,7 +87,10 @@ export function resultOf({ counts, rotations }, { notices }) {
         const [, count = '', text = part] = /^([\d,]+) (.*)$/.exec(part) ?? [];
         return [worded(text), count];
     });
-    const [chained, assigned] = [/ chained /, / assigned /].map(words => notices.find(it => words.test(it.message))?.detail);
+    const [explained, assigned] = [/ chained /, / assigned /].map(words => notices.find(it => words.test(it.message))?.detail);
+    const lines = explained?.split('\n') ?? [];
+    const chained = lines.filter(it => !SHORT_TURN.test(it)).join('\n');
+    const turns = lines.filter(it => SHORT_TURN.test(it)).map(it => [make('span', { class: 'wraps' }, worded(it.replace(SHORT_TURN, '')))]);
     const listed = rotations.flatMap(it => it.after ?? []);
     const rows = listed.map(({ name, legs, first_departure, last_arrival, aircraft }) => [
         name || 'Unnamed', Number(legs).toLocaleString('en'),
@@ -99,6 +102,7 @@ export function resultOf({ counts, rotations }, { notices }) {
         table('Totals', ['Result', '#Count'], totals),
         ...reasonsOf('Rotations left unassigned', ['#Count', 'Rotations'], assigned, name => ({ name, count: 1 })),
         ...reasonsOf('Links not kept', ['#Links', 'Series'], chained, readLinks),
+        ...turns.length ? [table('Short turns', ['Short turns that cost an extra aircraft'], turns)] : [],
         ...rows.length ? [make('h3', {}, 'Rotations'), table('Rotations', ['Rotation', '#Legs', 'Period', 'Aircraft'], rows, total)] : [],
     ];
 }
@@ -132,7 +136,7 @@ export function openBuild(board, changes) {
         if ([from, to].some(it => it.validity.badInput || (it.value && readDay(it.value) === null))) return 'Complete or clear the dates.';
         if (from.value && to.value && to.value < from.value) return 'The period ends before it starts.';
         return {
-            title: 'Rotations built', statements: [LONGER_TIMEOUT, ...chain(code, from.value, to.value, assign.input.checked)], moves: [],
+            title: 'Rotations built', statements: [LONGER_TIMEOUT, ...chain(code, from.value, to.value, assign.input.checked)], moves: [], isLong: true,
             actions: [{ name: 'Show result', run: answer => showResult(board, answer) }],
         };
     }, { details: resultOf }).open();

@@ -1,8 +1,9 @@
-// The context menu of a leg, a row header, a gap between legs or the empty board.
+// The context menu of a leg, a maintenance period, a row header, a gap between legs or the empty board.
 
 import { contextMenu } from '../../board/menu.js';
 import { mismatchesAround, mismatchesOf, pickedLegs } from '../actions.js';
 import { rotationFor } from '../hand.js';
+import { periodAt, periodChange } from '../periods.js';
 import { rotationInView } from '../rotations.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -39,6 +40,7 @@ function forLegs(board, actions) {
         [item(actions.edit), item(actions.retime), item(actions.copy), item(actions.new)],
         [item(actions.move), ...rows.size === 2 ? [item(actions.swap)] : [],
             ...isAssigned ? [item(actions.assign), item(actions.unassign, {}, actions.unassign.label)] : []],
+        legs[0] && board.lineOf(legs[0])?.registration ? [item(actions.ground)] : [],
         [cancel],
     ];
 }
@@ -58,7 +60,9 @@ function forBackground(board, actions, hit) {
     return [
         ferries(actions, mismatches),
         [item(actions.new, { line, time: time ?? board.span[0] + 2 * board.scale.perPixel }, 'New leg or series…')],
-        [...board.schedule.rotations.size ? [assign] : [], ...board.hasLegs ? [item(actions.build)] : []],
+        line?.registration ? [actions.maintenance, actions.ground].map(it => item(it, time === null ? { line } : { line, time })) : [],
+        [...board.schedule.rotations.size ? [assign] : [], ...board.hasLegs ? [item(actions.build)] : [],
+            ...board.sheet.lanes && board.airplanes.size ? [item(actions.fit)] : []],
     ];
 }
 
@@ -66,10 +70,17 @@ function forBackground(board, actions, hit) {
  * Opens the menu at the pointer or, for the keyboard, at the selected leg.
  * @param {Board} board
  * @param {Actions} actions
+ * @param {import('../changes.js').Changes} changes
  * @param {MouseEvent|null} event
  */
-export function openContextMenu(board, actions, event) {
+export function openContextMenu(board, actions, changes, event) {
     const hit = event && board.hit(event);
+    const maintenance = hit && periodAt(board, hit);
+    if (event && maintenance) {
+        const edit = { label: 'Edit maintenance period…', key: '', run: () => actions.maintenance.run({ maintenance }) };
+        const remove = { label: 'Delete maintenance period', key: '', isDestructive: true, run: () => void changes.make(periodChange(maintenance, null)) };
+        return contextMenu([[edit], [remove]], event.clientX, event.clientY, board.surface);
+    }
     if (hit?.leg && !board.picked.has(hit.leg.id)) board.pick([hit.leg.id]);
     const leg = hit ? hit.leg : pickedLegs(board).at(-1);
     const frame = board.surface.getBoundingClientRect();

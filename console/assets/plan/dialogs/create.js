@@ -1,5 +1,6 @@
 // Forms that add legs: a new leg or series, and a copy of a leg, a series or a selection.
 
+import { airportMinimum } from '../../board/lines.js';
 import { flightOf } from '../../board/bar.js';
 import { allLines } from '../../board/lines.js';
 import { make } from '../../board/page.js';
@@ -37,10 +38,10 @@ const FAR = 21 * DAY;
  * Returns the minimum ground time of a line's aircraft at an airport, in microseconds.
  * @param {Board} board
  * @param {Line|null} line
- * @param {string} airport
+ * @param {{ to: string, type?: string }} leg the arriving leg
  */
-export const minimumGroundTime = (board, line, airport) =>
-    Math.max(board.airports.get(airport)?.minutes ?? 0, board.airplanes.get(line?.registration ?? '')?.minutes ?? 0) * MINUTE;
+export const minimumGroundTime = (board, line, leg) =>
+    Math.max(airportMinimum(board.schedule, leg), board.airplanes.get(line?.registration ?? '')?.minutes ?? 0) * MINUTE;
 
 /**
  * Builds the change that adds legs, and selects the first one after saving.
@@ -67,7 +68,7 @@ export function openNew(board, changes, selected, { line: clicked, time }) {
     const before = last ?? (line && time !== undefined ? board.legsOf(line, time - FAR, time).at(-1) : undefined);
     const type = line?.type ?? before?.type ?? '';
     if (!before) return openCreate(board, changes, { title: 'New leg', line, leg: { type, day: dayOf(time ?? board.span[0] + 2 * board.scale.perPixel) } });
-    const departure = Math.ceil(Math.max(time ?? 0, before.arrival + minimumGroundTime(board, line, before.to)) / STEP) * STEP;
+    const departure = Math.ceil(Math.max(time ?? 0, before.arrival + minimumGroundTime(board, line, before)) / STEP) * STEP;
     const leg = { carrier: before.carrier, from: before.to, departure, departureOffset: before.arrivalOffset, type };
     const station = new Stations(board, []).of(before.to, before.arrivalOffset);
     return openCreate(board, changes, { title: 'New leg', line, leg: { ...leg, day: dayOf(departure, offsetAt(station, departure)) } });
@@ -163,7 +164,7 @@ export function openCreate(board, changes, start) {
         if (legs.some(leg => leg.arrival <= leg.departure)) return 'The STA must be later than the STD.';
         const days = typeof period === 'number' ? ` on ${dayName(period)}` : `, ${periodName(period)}`;
         delay.input.disabled = rotation === null;
-        const ready = (legs[0]?.arrival ?? 0) + minimumGroundTime(board, line, values.to);
+        const ready = (legs[0]?.arrival ?? 0) + minimumGroundTime(board, line, values);
         const isDelayed = next && rotation !== null && delay.input.checked && ready > next.departure;
         const delays = isDelayed ? push(next, Math.ceil((ready - next.departure) / MINUTE)) : [];
         return addition(board, `${routeName(values)} added${days}`, [...delays, ...insertOn(legs, line)]);

@@ -55,7 +55,7 @@ async function plan(board, before, next) {
     const [from, to] = [before.to, next.from];
     const line = board.lineOf(before);
     /** @param {string} code */
-    const minimumAt = code => minimumGroundTime(board, line, code);
+    const minimumAt = code => minimumGroundTime(board, line, { to: code, type: code === from ? before.type : line?.type ?? before.type });
     const { block, isEstimate } = await blockTime(board, from, to);
     const slack = next.departure - before.arrival - block - minimumAt(from) - minimumAt(to);
     const earliest = before.arrival + minimumAt(from);

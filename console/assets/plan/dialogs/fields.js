@@ -1,6 +1,7 @@
 // The input fields of dialogs.
 
 import { make } from '../../board/page.js';
+import { isoTime } from '../../board/time.js';
 
 const WEEKDAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 
@@ -41,6 +42,23 @@ export const dateInput = (name, value) => make('input', { type: 'date', name, va
  * @param {string} value
  */
 export const readDay = value => (/^[1-9]\d{3}-\d\d-\d\d$/.test(value) && !Number.isNaN(Date.parse(value)) ? Date.parse(value) / 86400e3 : null);
+
+/**
+ * Creates an input for a date with a time in UTC.
+ * @param {string} name
+ * @param {number} time
+ */
+export const timeInput = (name, time) => make('input', { type: 'datetime-local', name, value: isoTime(time).slice(0, 16), max: '9999-12-31T23:59' });
+
+/**
+ * Returns the timestamp in a `timeInput`, or null if it is incomplete. An unchanged input keeps the seconds of `initial`.
+ * @param {HTMLInputElement} input
+ * @param {number} initial
+ */
+export function readTime({ value, defaultValue }, initial) {
+    if (value === defaultValue) return initial;
+    return readDay(value.slice(0, 10)) === null ? null : Date.parse(`${value}Z`) * 1000;
+}
 
 /**
  * Creates a drop-down list.

@@ -22,8 +22,12 @@ import { changesOf, warningsOf } from './preview.js';
 /** The delay between the last input and the preview, in milliseconds. */
 const RESTS_AFTER = 120;
 
+/** The interval at which a running preview shows its elapsed time, in milliseconds. */
+const TICKS_EVERY = 1000;
+
 export class Form {
     #rest = 0;
+    #ticking = 0;
     #asking = new AbortController();
     /**
      * The change that the current preview describes.
@@ -97,6 +101,7 @@ export class Form {
 
     #stop() {
         clearTimeout(this.#rest);
+        clearInterval(this.#ticking);
         this.#asking.abort();
     }
 
@@ -114,6 +119,11 @@ export class Form {
     async #run() {
         this.#asking = new AbortController();
         const { signal } = this.#asking;
+        const started = Date.now();
+        this.#ticking = setInterval(() => {
+            this.#summary.textContent = `Computing for ${Math.round((Date.now() - started) / 1000)} s. Closing the dialog stops it.`;
+            if (!this.#details.querySelector('progress')) this.#details.replaceChildren(make('progress', { 'aria-label': 'Computing' }));
+        }, TICKS_EVERY);
         try {
             const change = await this.read();
             if (signal.aborted) return;
@@ -149,6 +159,7 @@ export class Form {
      * @param {Node[]} [details]
      */
     #show(style, summary, details = []) {
+        clearInterval(this.#ticking);
         this.#preview.className = `preview ${style}`;
         this.#preview.ariaBusy = 'false';
         this.#summary.textContent = summary;

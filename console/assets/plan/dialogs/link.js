@@ -4,7 +4,7 @@ import { report } from '../messages.js';
 import { DAILY, readPeriod } from './series.js';
 
 /** The actions that open a dialog. */
-const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 'assign', 'ferry', 'build']);
+const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 'assign', 'ferry', 'build', 'fit']);
 
 /**
  * @param {import('../../board/board.js').Board} board

@@ -2,7 +2,7 @@
 
 import { make } from '../../board/page.js';
 import { clock, dayName, dayOf } from '../../board/time.js';
-import { mismatchOf, sumOf } from '../effects.js';
+import { mismatchOf, sumOf, timeOf } from '../effects.js';
 import { counted, signOf, worded } from '../words.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -11,12 +11,6 @@ import { counted, signOf, worded } from '../words.js';
 
 /** The maximum number of violations, and of type mismatches, that a dialog lists. */
 const NAMED_MAX = 4;
-
-/**
- * Converts a SQL timestamp in UTC to microseconds since 1970.
- * @param {string} text
- */
-export const timeOf = text => Date.parse(`${text.replace(' ', 'T').replace(/\+00$/, '')}Z`) * 1000;
 
 /**
  * Creates a scrollable table.

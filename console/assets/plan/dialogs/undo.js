@@ -2,10 +2,10 @@
 
 import { button, make } from '../../board/page.js';
 import { clock, dayName, dayOf } from '../../board/time.js';
+import { timeOf } from '../effects.js';
 import { undo } from '../statements.js';
 import { counted } from '../words.js';
 import { Form } from './form.js';
-import { timeOf } from './preview.js';
 
 const CHANGE = 'SELECT changed_by, changed_at, note, legs, airplanes, airports FROM changes WHERE id = $1';
 

@@ -20,6 +20,12 @@ pub(super) fn steps(schedule: &Schedule) -> Vec<DemoStep> {
         steps.push(run(role, format!("SET rotabase.note = '{note}'")));
         steps.push(run(role, sql));
     };
+    let breakdown = format!(
+        "INSERT INTO maintenance_periods (registration, starts_at, ends_at, description)
+         VALUES ('D-RBCH', '{0} 03:00Z', '{0} 14:00Z', 'Engine inspection')",
+        date(schedule.today + 6)
+    );
+    change("anna", "bird strike", breakdown);
     let tomorrow = date(schedule.today + 1);
     let gate = format!(
         "UPDATE legs SET departure_time = departure_time - interval '25 minutes',

@@ -11,6 +11,15 @@ use super::generator::schedule::Schedule;
 /// The carrier of all flights.
 const CARRIER: &str = "RB";
 
+/// Gives each airplane of the largest fleet one check, in one of its nights at the hub.
+const CHECKS: &str = "\
+    INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at, description)
+    SELECT DISTINCT ON (registration) registration, departure_airport,
+        departure_time - interval '6 hours', departure_time - interval '1 hour', 'A check'
+    FROM airplane_legs
+    WHERE registration LIKE 'D-RBC%' AND departure_airport = 'FRA' AND ground_time_before >= interval '7 hours'
+    ORDER BY registration, (day_of_origin - date '1970-01-01' + 5 * ascii(right(registration, 1))) % 28, departure_time";
+
 /// One SQL script that loads part of the demo, and the role that runs it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DemoStep {
@@ -31,6 +40,7 @@ pub(crate) fn steps(today: i64) -> Vec<DemoStep> {
         copy(rows::ROTATIONS_TARGET, rows::rotations(&schedule)),
         copy(rows::LEGS_TARGET, rows::legs(&schedule, 0..schedule.legs.len())),
         copy(rows::ASSIGNMENTS_TARGET, rows::assignments(&schedule)),
+        run("rotabase", CHECKS.to_owned()),
         run("rotabase", "COMMIT".to_owned()),
         run("rotabase", changes::ROLES.to_owned()),
     ];

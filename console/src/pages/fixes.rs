@@ -1,0 +1,80 @@
+//! The fixes of one violation, which the Violations page embeds in its rows.
+
+use axum::Form;
+use axum::extract::Query;
+use axum::http::HeaderMap;
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use super::action::saved_change;
+use super::address::Address;
+use super::{Reader, layout, read, settings, values};
+use crate::error::Result;
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::ask;
+
+/// The kinds of violations that have fixes.
+pub(super) const FIXABLE: [&str; 3] = ["ground_time", "continuity", "maintenance"];
+
+/// The query parameters that identify a violation.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    kind: String,
+    leg: String,
+}
+
+/// The form that applies a fix.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Chosen {
+    fix: String,
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    headers: HeaderMap,
+    Query(asked): Query<PageParams>,
+) -> Response {
+    let body = list(&visit, &asked).await.map(|list| html! { main.page { (list) } });
+    layout::part(&visit, &headers, "/violations", "Fixes", body).await
+}
+
+async fn list(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+    const FIXES: &str =
+        "SELECT description, fix, has_table_privilege('legs', 'UPDATE') AND NOT pg_is_in_recovery()
+        FROM suggest_fixes($1, $2::uuid) ORDER BY rank";
+    let parameters = vec![Some(asked.kind.clone()), Some(asked.leg.clone())];
+    let [rows] = read(visit, [(FIXES, parameters)]).await?;
+    Ok(html! {
+        div.fixes data-part {
+            @if rows.is_empty() { p.quiet { "No single swap, delay or unassignment ends this violation." } }
+            @else { a href=(Address::new("/", [("leg", asked.leg.as_str())])) { "Compare on the board" } }
+            @for [description, fix, may_apply] in rows.into_iter().map(values) {
+                form method="post" action="/violations/fixes" {
+                    @if may_apply == "t" { button type="submit" name="fix" value=(fix) { "Apply" } " " }
+                    (description)
+                }
+            }
+        }
+    })
+}
+
+/// Applies a fix and returns to the Violations page.
+pub(super) async fn apply(Reader(visit): Reader, Form(chosen): Form<Chosen>) -> Response {
+    let correlation = crate::token(visit.console.shared.random.as_ref());
+    let mut settings = settings();
+    settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
+    let applied = visit.work(settings, move |session| {
+        Box::pin(async move {
+            ask(session, "CALL apply_fix($1::jsonb)", &[Some(chosen.fix)]).await?;
+            Ok(saved_change(session, &correlation).await)
+        })
+    });
+    let response = applied.await.map(|change| {
+        let list = Address::new("/violations", [("saved", change.value.as_str())]);
+        Redirect::to(&list.to_string()).into_response()
+    });
+    layout::or_error(&visit, "/violations", "Apply fix", response).await
+}
