@@ -44,6 +44,7 @@ mod pool;
 mod process;
 mod random_selects;
 mod report;
+mod routing;
 mod scaling;
 mod scans;
 mod scenarios;
@@ -65,7 +66,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 23] = [
+const PARTS: [&str; 24] = [
     "footprint",
     "commands",
     "lookup",
@@ -86,6 +87,7 @@ const PARTS: [&str; 23] = [
     "random",
     "tenfold",
     "planning",
+    "routing",
     "feed",
     "cluster",
     "failover",
@@ -128,6 +130,9 @@ struct Options {
     /// The Python interpreter with DuckDB for the `scans` comparison.
     #[arg(long, default_value = "python3")]
     duckdb: PathBuf,
+    /// The directory with TAP's schedule of 2009, which the `routing` benchmark then also repairs.
+    #[arg(long, value_name = "DIRECTORY")]
+    tap: Option<PathBuf>,
     /// Connect over TCP instead of Unix sockets in the benchmarks from `commands` to `validate` and from `statements`
     /// to `feed`, except `planning`.
     #[arg(long)]
@@ -266,6 +271,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("planning", &mut report) {
         planning::run(options, &mut report);
+    }
+    if options.begin("routing", &mut report) {
+        routing::run(options, &mut report);
     }
     if options.begin("feed", &mut report) {
         leg_feed::run(options, &mut report);

@@ -7,6 +7,7 @@ pub mod binary;
 pub mod browser;
 pub mod certificates;
 pub mod cluster;
+pub mod disruption;
 pub mod faulty_s3;
 pub mod http;
 pub mod isolation;

@@ -6,8 +6,9 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use rotabase_engine::schedule::{
-    AggregateId, AirportCode, BlockTime, Command, DayOfOrigin, FlightDesignator, FlightId,
-    FlightNumber, Leg, LegId, MinimumGroundTime, Registration, RotationId, Suffix, UtcTime,
+    AggregateId, AirportCode, BlockTime, ChildRow, Command, DayOfOrigin, FlightDesignator,
+    FlightId, FlightNumber, GroundTimeRule, Leg, LegId, MaintenancePeriod, MinimumGroundTime,
+    PeriodId, Registration, RotationId, Suffix, UtcTime,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::placement::shard_of;
@@ -146,7 +147,8 @@ impl Workload {
 
     /// Generates a random statement. Existing legs are picked from `seen`.
     pub(crate) fn any(&self, random: &SeededRandom, seen: &Snapshot) -> Statement {
-        match random.below(14) {
+        match random.below(15) {
+            14 => vec![self.write_child(random)],
             0..4 => self.rename_group(random),
             4 if random.chance(500) => vec![self.change_airport(*random.pick(&self.airports))],
             4 => vec![self.change_airplane(*random.pick(&self.airplanes))],
@@ -171,6 +173,36 @@ impl Workload {
                 vec![(leg.flight(), Command::ScheduleOpenLeg(Box::new(leg)))]
             }
         }
+    }
+
+    /// Adds, changes or removes a maintenance period or a ground time rule.
+    fn write_child(&self, random: &SeededRandom) -> (AggregateId, Command) {
+        let (owner, row) = if random.chance(650) {
+            let (id, leg) = (PeriodId(Uuid::from_u128(random.below(2).into())), self.leg(random));
+            let airport = random.chance(500).then_some(leg.arrival_airport);
+            let period = MaintenancePeriod {
+                id,
+                airport,
+                time: leg.block,
+                description: self.name(),
+                revision: 0,
+            };
+            (AggregateId::Airplane(*random.pick(&self.airplanes)), ChildRow::Period(period))
+        } else {
+            let aircraft_type = "320".parse().expect("an aircraft type");
+            let rule = GroundTimeRule {
+                aircraft_type,
+                minimum_ground_time: self.ground_time(),
+                revision: 0,
+            };
+            (AggregateId::Airport(*random.pick(&self.airports)), ChildRow::Rule(rule))
+        };
+        let command = match random.below(5) {
+            0 => Command::RemoveChild(row.key()),
+            1 | 2 => Command::ChangeChild(Box::new(row)),
+            _ => Command::AddChild(Box::new(row)),
+        };
+        (owner, command)
     }
 
     /// Generates statements to pipeline. No domain rule rejects them, and consecutive ones usually go to different
@@ -260,7 +292,7 @@ impl Workload {
             leg_sequence: 1,
             itinerary_variation: 1,
             service_type: "J".parse().expect("a service type"),
-            aircraft_type: None,
+            aircraft_type: random.chance(500).then(|| "320".parse().expect("an aircraft type")),
             operating_carrier: if hour % 8 == 0 { "LX".parse().ok() } else { None },
             revision: 1,
         }

@@ -79,6 +79,10 @@ fn must(command: &mut Command) {
     assert!(status.success(), "{command:?}: {status}");
 }
 
+/// A write that needs the current protocol version on all members.
+const ADD_RULE: &str = "INSERT INTO airports (code) VALUES ('XXU') ON CONFLICT DO NOTHING;
+    INSERT INTO ground_time_rules VALUES ('XXU', '320', '1 hour');";
+
 /// Returns the released binary, building it first if needed.
 fn released() -> PathBuf {
     let target = target_directory().join(format!("released-{RELEASED}"));
@@ -231,6 +235,13 @@ async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
             // The seed runs the released binary at first, and the current one afterwards.
             assert_join_is_refused(to, directory.path(), &nodes[0]);
         }
+        if at > 0 {
+            let refused = nodes[0].server().psql_with(&["-v", "VERBOSITY=verbose"], ADD_RULE).err;
+            assert!(
+                refused.contains("55000"),
+                "a rule was not refused during the upgrade: {refused}"
+            );
+        }
         let began = Instant::now();
         nodes[at].stop();
         nodes[at].start(to, &[]);
@@ -239,6 +250,7 @@ async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
     }
     let (_write_nodes, gap) = convert(to, directory.path(), &nodes, (&log, &mut clients)).await;
     log.stop(clients).await;
+    nodes[0].server().psql(ADD_RULE).expect_success();
     for node in &nodes {
         log.check(node.server());
         assert_eq!(node.server().psql(LEGS).expect_success(), legs);

@@ -101,7 +101,12 @@ impl Generator<'_> {
 
     /// Reads a table without rotation ids, because the client cannot translate generated ones during a statement.
     fn select(&self) -> Statement {
-        let table = *self.random.pick(&[Table::Airports, Table::Airplanes]);
+        let table = *self.random.pick(&[
+            Table::Airports,
+            Table::Airplanes,
+            Table::MaintenancePeriods,
+            Table::GroundTimeRules,
+        ]);
         let lock = *self.random.pick(&[None, None, Some(Lock::Update), Some(Lock::Share)]);
         Statement::Select { table, filter: self.filter(table), lock }
     }
@@ -122,17 +127,20 @@ impl Generator<'_> {
     pub(super) fn value(&self, column: Column) -> Value {
         let text = |pool: &[&str]| Value::from(*self.random.pick(pool));
         match column {
-            Code | DepartureAirport | ArrivalAirport => text(&AIRPORTS),
+            Code | DepartureAirport | ArrivalAirport | PeriodAirport | RuleAirport => {
+                text(&AIRPORTS)
+            }
             Registration => text(&AIRPLANES),
-            AircraftType => text(&["320", "359"]),
+            AircraftType | RuleType => text(&["320", "359"]),
             MinimumGroundTime => (30 * self.below(6)).into(),
             RotationKey | RotationId => self.below(ROTATION_IDS).into(),
             Name => text(&["Early", "Late", "Spare"]),
             LegKey => self.below(LEG_IDS).into(),
+            PeriodKey => self.below(3).into(),
             Carrier => text(&["RB", "RB", "RB", "XR"]),
             FlightNumber => (1 + self.below(6)).into(),
             DayOfOrigin => (i64::from(FIRST_DAY) + self.below(2)).into(),
-            DepartureTime | ArrivalTime => {
+            DepartureTime | ArrivalTime | StartsAt | EndsAt => {
                 (i64::from(FIRST_DAY - 1) * DAY + 30 * self.below(40)).into()
             }
         }
@@ -162,6 +170,9 @@ impl Generator<'_> {
                 let minutes = if self.random.chance(10) { 0 } else { 30 * (1 + self.below(3)) };
                 row.insert(ArrivalTime, (departure + minutes).into());
             }
+            if let Some(start) = row.get(&StartsAt).and_then(Value::number) {
+                row.insert(EndsAt, (start + 30 * self.below(12)).into());
+            }
             let (rows, on_conflict) = (vec![row.clone()], OnConflict::Fail);
             let insert = Write::Insert { table, rows, on_conflict, copy: false };
             if self.random.chance(150) || self.schedule().after(&insert).is_ok() {
@@ -174,7 +185,8 @@ impl Generator<'_> {
     fn insert(&self, table: Table) -> Write {
         // `COPY airplane_rotations` has rules of its own: see `Write::CopyAssignments`.
         let copy = table != Table::AirplaneRotations && self.random.chance(350);
-        let can_update = copy || matches!(table, Table::Airports | Table::Airplanes);
+        let can_update =
+            copy || !matches!(table, Table::Rotations | Table::Legs | Table::AirplaneRotations);
         let on_conflict = match self.random.below(10) {
             0..3 => OnConflict::Skip,
             3..6 if can_update => OnConflict::Update,
@@ -202,7 +214,10 @@ impl Generator<'_> {
                 vec![(RotationId, Expression::Swap(first, second))]
             }
             (Table::Legs, 4..6) => vec![self.constant(table, RotationId)],
-            (Table::Airports | Table::Airplanes, 0..4) => {
+            (Table::MaintenancePeriods, 0..5) => {
+                [StartsAt, EndsAt].map(|it| (it, Expression::Plus(minutes))).to_vec()
+            }
+            (Table::Airports | Table::Airplanes | Table::GroundTimeRules, 0..4) => {
                 vec![(MinimumGroundTime, Expression::Plus(minutes))]
             }
             _ => vec![self.constant(table, *self.random.pick(table.other_columns()))],

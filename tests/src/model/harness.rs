@@ -65,12 +65,14 @@ impl Harness {
         let stored =
             session.query("SELECT id FROM legs ORDER BY flight_number, leg_sequence").await?;
         let chosen = || std::iter::repeat_with(|| random.uuid().to_string());
-        let legs =
-            (0..LEG_IDS).zip(stored.into_iter().flatten().flatten().chain(chosen())).collect();
-        // Rotations that depart together are ordered by id, so model ids must sort as the UUIDs do.
+        let legs = (0..LEG_IDS).zip(stored.into_iter().flatten().flatten().chain(chosen()));
+        let mut legs: Vec<_> = legs.map(|it| it.1).collect();
+        // Legs and rotations that depart together are ordered by id, so model ids must sort as the UUIDs do.
         let mut rotations: Vec<_> = (0..ROTATION_IDS).zip(chosen()).map(|it| it.1).collect();
+        legs.sort();
         rotations.sort();
-        let ids = Ids { legs, rotations: (0..).zip(rotations).collect(), ..Ids::default() };
+        let [legs, rotations] = [legs, rotations].map(|ids| (0..).zip(ids).collect());
+        let ids = Ids { legs, rotations, ..Ids::default() };
         let model = Database::new(observer.read_schedule(&ids).await?);
         let transcript = format!("-- {topology:?}\n-- initial rows: {:?}\n", model.committed.rows);
         Ok(Self { deployment, model, ids, session, observer, last_label: 0, transcript })

@@ -70,7 +70,10 @@ impl Schedule {
                 let reference = row.get(&column).filter(|value| **value != Value::Null);
                 reference.is_some_and(|key| self.get(target, key).is_none())
             };
-            if dangles(RotationId, Table::Rotations) || dangles(Registration, Table::Airplanes) {
+            if dangles(RotationId, Table::Rotations)
+                || dangles(Registration, Table::Airplanes)
+                || dangles(RuleAirport, Table::Airports)
+            {
                 errors.insert("23503");
             }
         }
@@ -103,6 +106,7 @@ fn row_errors(table: Table, row: &Row) -> Errors {
     if number(MinimumGroundTime).is_some_and(|minutes| minutes < 0)
         || number(FlightNumber).is_some_and(|flight| !(1..=9999).contains(&flight))
         || number(DepartureTime).zip(number(ArrivalTime)).is_some_and(|(from, to)| to <= from)
+        || number(StartsAt).zip(number(EndsAt)).is_some_and(|(from, to)| to <= from)
     {
         errors.insert("23514");
     }
@@ -197,12 +201,13 @@ impl Draft {
             let (column, key) = match table {
                 Table::Rotations => (RotationId, &row[&RotationKey]),
                 Table::Airplanes => (Registration, &row[&Registration]),
+                Table::Airports => (RuleAirport, &row[&Code]),
                 _ => continue,
             };
             self.schedule.rows.retain(|(table, _), other| {
-                *table != Table::AirplaneRotations || other[&column] != *key
+                *table == Table::Legs || other.get(&column) != Some(key)
             });
-            // Only legs can still refer to the row. They become open.
+            // Legs remain, and become open.
             let references = self.schedule.rows.values_mut().filter_map(|it| it.get_mut(&column));
             references.filter(|value| *value == key).for_each(|value| *value = Value::Null);
         }

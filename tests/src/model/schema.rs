@@ -36,7 +36,7 @@ impl From<&str> for Value {
 pub(super) enum Kind {
     Text,
     Integer,
-    /// An index into the pool of leg ids.
+    /// An index into the pool of leg ids, which maintenance periods use too.
     LegId,
     /// An index into the pool of rotation ids, or a number from [`GENERATED_ROTATIONS`] upwards.
     RotationId,
@@ -78,6 +78,13 @@ pub(super) enum Column {
     ArrivalAirport,
     DepartureTime,
     ArrivalTime,
+    /// `maintenance_periods.id`.
+    PeriodKey,
+    PeriodAirport,
+    StartsAt,
+    EndsAt,
+    RuleAirport,
+    RuleType,
 }
 
 impl Column {
@@ -106,6 +113,11 @@ impl Column {
             Self::ArrivalAirport => ("arrival_airport", Kind::Text),
             Self::DepartureTime => ("departure_time", Kind::Timestamp),
             Self::ArrivalTime => ("arrival_time", Kind::Timestamp),
+            Self::PeriodKey => ("id", Kind::LegId),
+            Self::PeriodAirport | Self::RuleAirport => ("airport", Kind::Text),
+            Self::StartsAt => ("starts_at", Kind::Timestamp),
+            Self::EndsAt => ("ends_at", Kind::Timestamp),
+            Self::RuleType => ("aircraft_type", Kind::Text),
         }
     }
 }
@@ -117,11 +129,20 @@ pub(super) enum Table {
     Rotations,
     Legs,
     AirplaneRotations,
+    MaintenancePeriods,
+    GroundTimeRules,
 }
 
 impl Table {
-    pub(super) const ALL: [Self; 5] =
-        [Self::Airports, Self::Airplanes, Self::Rotations, Self::Legs, Self::AirplaneRotations];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Airports,
+        Self::Airplanes,
+        Self::Rotations,
+        Self::Legs,
+        Self::AirplaneRotations,
+        Self::MaintenancePeriods,
+        Self::GroundTimeRules,
+    ];
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -130,6 +151,8 @@ impl Table {
             Self::Rotations => "rotations",
             Self::Legs => "legs",
             Self::AirplaneRotations => "airplane_rotations",
+            Self::MaintenancePeriods => "maintenance_periods",
+            Self::GroundTimeRules => "ground_time_rules",
         }
     }
 
@@ -153,11 +176,17 @@ impl Table {
                 AircraftType,
             ],
             Self::AirplaneRotations => &[Registration, RotationId],
+            Self::MaintenancePeriods => &[Registration, PeriodKey, PeriodAirport, StartsAt, EndsAt],
+            Self::GroundTimeRules => &[RuleAirport, RuleType, MinimumGroundTime],
         }
     }
 
     pub(super) fn key_columns(self) -> &'static [Column] {
-        &self.columns()[..if self == Self::AirplaneRotations { 2 } else { 1 }]
+        let has_pair = matches!(
+            self,
+            Self::AirplaneRotations | Self::MaintenancePeriods | Self::GroundTimeRules
+        );
+        &self.columns()[..if has_pair { 2 } else { 1 }]
     }
 
     pub(super) fn other_columns(self) -> &'static [Column] {
@@ -165,7 +194,7 @@ impl Table {
     }
 
     pub(super) fn is_nullable(self, column: Column) -> bool {
-        matches!(column, Column::AircraftType | Column::Name)
+        matches!(column, Column::AircraftType | Column::Name | Column::PeriodAirport)
             || (self, column) == (Self::Legs, Column::RotationId)
     }
 

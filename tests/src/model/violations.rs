@@ -12,7 +12,7 @@ pub(super) struct DerivedQuery {
     pub(super) expected: fn(&Schedule) -> Vec<Vec<Value>>,
 }
 
-pub(super) const DERIVED_QUERIES: [DerivedQuery; 6] = [
+pub(super) const DERIVED_QUERIES: [DerivedQuery; 7] = [
     DerivedQuery {
         sql: "SELECT rotation_id, leg_id, next_leg_id, registration FROM continuity_violations",
         kinds: &[Kind::RotationId, Kind::LegId, Kind::LegId, Kind::Text],
@@ -33,6 +33,11 @@ pub(super) const DERIVED_QUERIES: [DerivedQuery; 6] = [
         sql: "SELECT registration, leg_id, other_leg_id FROM schedule_violations WHERE kind = 'airplane'",
         kinds: &[Kind::Text, Kind::LegId, Kind::LegId],
         expected: airplane,
+    },
+    DerivedQuery {
+        sql: "SELECT registration, period_id, leg_id, problem FROM maintenance_violations",
+        kinds: &[Kind::Text, Kind::LegId, Kind::LegId, Kind::Text],
+        expected: maintenance,
     },
     DerivedQuery {
         sql: "SELECT id, legs, first_departure, last_arrival FROM rotations",
@@ -116,11 +121,16 @@ fn ground_time(schedule: &Schedule) -> Vec<Vec<Value>> {
     for Turn { inbound, outbound, airplanes } in turns(schedule) {
         let times = outbound[&DepartureTime].number().zip(inbound[&ArrivalTime].number());
         let ground = times.map_or(0, |(departure, arrival)| departure - arrival);
-        let of_airport = minimum(Table::Airports, &inbound[&ArrivalAirport]);
+        let rule = (Table::GroundTimeRules, project(inbound, &[ArrivalAirport, AircraftType]));
+        let (of_airport, by) =
+            match schedule.rows.get(&rule).and_then(|it| it[&MinimumGroundTime].number()) {
+                Some(minutes) => (minutes, "aircraft_type"),
+                None => (minimum(Table::Airports, &inbound[&ArrivalAirport]), "airport"),
+            };
         for registration in airplanes {
             let required = of_airport.max(minimum(Table::Airplanes, &registration));
             if ground < required {
-                let source = if required == of_airport { "airport" } else { "airplane" };
+                let source = if required == of_airport { by } else { "airplane" };
                 let (leg, next) = (inbound[&LegKey].clone(), outbound[&LegKey].clone());
                 rows.push(vec![
                     leg,
@@ -158,6 +168,37 @@ fn airplane(schedule: &Schedule) -> Vec<Vec<Value>> {
             let overlapping = later.filter(|next| next[&DepartureTime] < last[&ArrivalTime]);
             rows.extend(overlapping.map(|next| row(&next[&LegKey])));
         }
+    }
+    rows
+}
+
+fn maintenance(schedule: &Schedule) -> Vec<Vec<Value>> {
+    let mut rows = Vec::new();
+    for period in schedule.table(Table::MaintenancePeriods) {
+        let rotations = schedule.rotations_of(&period[&Registration]);
+        let mut legs: Vec<&Row> = rotations.iter().flat_map(|it| schedule.legs_of(it)).collect();
+        // The legs of overlapping rotations can depart together.
+        legs.sort_by_key(|leg| (&leg[&DepartureTime], &leg[&LegKey]));
+        let row = |leg: &Row, problem: &str| {
+            let mut row = project(period, &[Registration, PeriodKey]);
+            row.extend([leg[&LegKey].clone(), problem.into()]);
+            row
+        };
+        let overlaps = |leg: &&&Row| {
+            leg[&DepartureTime] < period[&EndsAt] && leg[&ArrivalTime] > period[&StartsAt]
+        };
+        let overlapping: Vec<_> =
+            legs.iter().filter(overlaps).map(|leg| row(leg, "overlap")).collect();
+        let before = legs.iter().rfind(|leg| leg[&DepartureTime] < period[&StartsAt]);
+        let place = before
+            .map(|leg| (leg, ArrivalAirport))
+            .or(legs.first().map(|leg| (leg, DepartureAirport)));
+        let wanted = &period[&PeriodAirport];
+        let elsewhere = place.filter(|(leg, end)| {
+            overlapping.is_empty() && *wanted != Value::Null && leg[end] != *wanted
+        });
+        rows.extend(elsewhere.map(|(leg, _)| row(leg, "location")));
+        rows.extend(overlapping);
     }
     rows
 }

@@ -147,3 +147,28 @@ async fn leg_rotations_checks_overlaps_at_the_end_of_the_file() {
     assert_eq!((error.code().code(), error.where_()), ("23P01", Some("COPY, line 2")));
     assert_eq!(one.rows(assigned).await, [R1, R2]);
 }
+
+#[test]
+fn an_updating_copy_keeps_concurrent_changes_to_other_columns() {
+    const ROUNDS: u32 = 150;
+    let server = Server::start_sharded();
+    server.psql("INSERT INTO airplanes (registration) VALUES ('D-A')").expect_success();
+    let copy = |round| {
+        format!(
+            "COPY airplanes (registration, aircraft_type) FROM STDIN (ON_CONFLICT update);\nD-A\t{}\n\\.\n",
+            100 + round
+        )
+    };
+    let increment =
+        "UPDATE airplanes SET minimum_ground_time = minimum_ground_time + interval '1 minute';\n";
+    let scripts: [String; 2] =
+        [(0..ROUNDS).map(copy).collect(), (0..ROUNDS).map(|_| increment).collect()];
+    std::thread::scope(|scope| {
+        for script in &scripts {
+            scope.spawn(|| server.psql(script).expect_success());
+        }
+    });
+    let stored =
+        server.psql("SELECT aircraft_type, minimum_ground_time FROM airplanes").expect_success();
+    assert_eq!(stored.trim(), "249|02:30:00");
+}

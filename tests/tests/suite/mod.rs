@@ -85,6 +85,7 @@ mod replica;
 mod replica_connections;
 mod replication_view;
 mod rolled_back_disk;
+mod routing;
 mod row_locks;
 mod scripts;
 mod searches;

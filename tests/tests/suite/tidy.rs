@@ -10,8 +10,27 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("queries/values", &[]),
     ("queries/projection", &["rotabase-engine", "rotabase-values"]),
     ("queries/executor", &["rotabase-engine", "rotabase-values", "rotabase-projection"]),
-    ("queries/planning", BELOW_SQL),
-    ("queries/sql", BELOW_SQL),
+    ("queries/solver", &[]),
+    (
+        "queries/planning",
+        &[
+            "rotabase-engine",
+            "rotabase-values",
+            "rotabase-projection",
+            "rotabase-executor",
+            "rotabase-solver",
+        ],
+    ),
+    (
+        "queries/sql",
+        &[
+            "rotabase-engine",
+            "rotabase-values",
+            "rotabase-projection",
+            "rotabase-executor",
+            "rotabase-planning",
+        ],
+    ),
     (
         "queries",
         &[
@@ -47,9 +66,6 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
 ];
-
-const BELOW_SQL: &[&str] =
-    &["rotabase-engine", "rotabase-values", "rotabase-projection", "rotabase-executor"];
 
 /// The layers of `database/src`, from the top. Each may import only itself and later ones.
 const DATABASE_LAYERS: [&str; 5] = ["api", "session", "statement", "transaction", "state"];

@@ -24,6 +24,7 @@ mod proxy;
 mod resending;
 mod retiming;
 mod review_pages;
+mod routing;
 mod sheets;
 mod views;
 

@@ -13,11 +13,13 @@ const STATEMENTS: usize = 120;
 const AIRPORTS: [&str; 3] = ["FRA", "MUC", "LHR"];
 
 /// The relations whose rows at a past time must equal the rows that were read at that time.
-const RELATIONS: [&str; 9] = [
+const RELATIONS: [&str; 11] = [
     "changes",
     "violation_causes()",
     "changes_since('2000-01-02')",
     "schedule_violations",
+    "maintenance_periods",
+    "ground_time_rules",
     "events",
     "leg_history",
     "rotation_history",
@@ -25,9 +27,10 @@ const RELATIONS: [&str; 9] = [
     "airport_history",
 ];
 
-/// The identity of a violation `v`: its kind and legs, or its kind, leg and designator.
+/// The identity of a violation `v`: its kind and legs, or its kind and leg with its designator or period. Each
+/// airplane has at most one period at a time.
 const IDENTITY: &str = "concat_ws(' ', v.kind, v.leg_id, CASE v.kind WHEN 'designator' \
-    THEN split_part(v.detail, 'designator', 2) ELSE v.other_leg_id::text END)";
+    THEN split_part(v.detail, 'designator', 2) WHEN 'maintenance' THEN v.registration ELSE v.other_leg_id::text END)";
 
 /// The remaining columns of a violation `v`.
 const DESCRIPTION: &str = "concat_ws('|', v.rotation_id, v.other_leg_id, v.detail, v.registration)";
@@ -124,7 +127,26 @@ fn statement(random: &SplitMix, history: &[Observed]) -> String {
              ON CONFLICT ({key}) DO UPDATE SET minimum_ground_time = excluded.minimum_ground_time"
         )
     };
-    match random.below(40) {
+    let (start, place) = (40 * random.below(20), random.pick(&["NULL", "'FRA'", "'MUC'"]));
+    match random.below(49) {
+        40..=43 => format!(
+            "INSERT INTO maintenance_periods (registration, id, airport, starts_at, ends_at) \
+             SELECT '{airplane}', {}, {place}, t, t + interval '{minutes} minutes' \
+             FROM (SELECT timestamptz '2026-06-01Z' + interval '{start} minutes' AS t) s \
+             ON CONFLICT (registration, id) DO UPDATE SET airport = excluded.airport, \
+                 starts_at = excluded.starts_at, ends_at = excluded.ends_at",
+            id(200)
+        ),
+        44 => format!("DELETE FROM maintenance_periods WHERE registration = '{airplane}'"),
+        45 | 46 => format!(
+            "INSERT INTO ground_time_rules VALUES ('{airport}', '320', '{minutes} minutes') \
+             ON CONFLICT (airport, aircraft_type) DO UPDATE SET minimum_ground_time = excluded.minimum_ground_time"
+        ),
+        47 => format!("DELETE FROM ground_time_rules WHERE airport = '{airport}'"),
+        48 => format!(
+            "UPDATE legs SET aircraft_type = nullif('320', aircraft_type) WHERE id >= {}",
+            id(random.below(12))
+        ),
         0..=2 => upsert("airports", "code", airport),
         3 => format!("DELETE FROM airports WHERE code = '{airport}'"),
         4..=6 => upsert("airplanes", "registration", airplane),

@@ -98,7 +98,15 @@ fn settings_page_is_current() {
 
 #[test]
 fn tables_page_is_current() {
-    const TABLES: [&str; 5] = ["airports", "airplanes", "rotations", "airplane_rotations", "legs"];
+    const TABLES: [&str; 7] = [
+        "airports",
+        "airplanes",
+        "rotations",
+        "airplane_rotations",
+        "legs",
+        "maintenance_periods",
+        "ground_time_rules",
+    ];
     let server = Server::start();
     let mut sources = Sources::new();
     for table in TABLES {

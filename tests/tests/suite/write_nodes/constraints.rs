@@ -122,3 +122,20 @@ pub(super) fn row_locks_block_assignments(cluster: &Cluster) {
     });
     assert_fails(query, &assign, &["23505"]);
 }
+
+pub(super) fn periods_and_rules_have_keys_and_owners(cluster: &Cluster) {
+    let period = format!(
+        "INSERT INTO maintenance_periods (registration, id, starts_at, ends_at) VALUES ('D-OWN', '{}', '2026-11-02Z', '2026-11-03Z')",
+        rotation_id(1)
+    );
+    let rule = "INSERT INTO ground_time_rules VALUES ('OWN', '320', '1 hour')".to_owned();
+    for (table, insert, owner) in [
+        ("maintenance_periods", period, "INSERT INTO airplanes (registration) VALUES ('D-OWN')"),
+        ("ground_time_rules", rule, "INSERT INTO airports (code) VALUES ('OWN')"),
+    ] {
+        assert_fails(cluster.node(WRITERS[0]), &insert, &["23503"]);
+        run(cluster.node(WRITERS[1]), owner);
+        assert_one_succeeds(&race(cluster, &WRITERS.map(|node| (node, insert.clone()))));
+        super::wait_for_rows(cluster.node(QUERY), &format!("SELECT count(*) FROM {table}"), "1");
+    }
+}

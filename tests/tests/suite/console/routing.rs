@@ -1,0 +1,184 @@
+//! Tests of the console's jobs around maintenance, fixes and repairs.
+
+use rotabase_tests::browser::Browser;
+use rotabase_tests::server::Server;
+
+use super::files::{assert_rejected, empty, export, import, upload};
+use super::previews::{await_saving, open_with, preview, select};
+use super::{BOARD, asked, bar, enter, line, look, minute};
+use crate::suite::routing::schedule;
+
+const VIEW: &str = "from=2026-11-02T00:00";
+
+const TAILS: &str = "SELECT string_agg(flight_number || right(registration, 1), ' ' ORDER BY flight_number) FROM airplane_legs";
+
+const PERIODS: &str = "SELECT registration, airport, starts_at::time, ends_at::time, description FROM maintenance_periods";
+
+/// A period that overlaps the first leg of `D-A`.
+const BREAKDOWN: &str = "INSERT INTO maintenance_periods (registration, starts_at, ends_at)
+    VALUES ('D-A', '2026-11-02 07:00Z', '2026-11-02 09:00Z');";
+
+fn board_with(more: &str) -> (Server, Browser) {
+    let server = Server::start();
+    server.psql(&(schedule() + more)).expect_success();
+    let browser = enter(&server);
+    look(&server, &browser, VIEW);
+    (server, browser)
+}
+
+/// Sets a time input of the open dialog, whose keyboard input depends on the browser's locale.
+fn set_time(browser: &Browser, name: &str, time: &str) {
+    browser.run(&format!(
+        "const input = document.querySelector('dialog[open] [name={name}]'); input.value = '{time}';
+         input.dispatchEvent(new Event('input', {{ bubbles: true }}))"
+    ));
+}
+
+fn save(browser: &Browser) {
+    await_saving(browser, || browser.click("dialog[open] button[type=submit]"));
+}
+
+#[test]
+fn planner_creates_drags_and_deletes_a_period() {
+    let (server, browser) = board_with("");
+    let leg = select(&server, &browser, 1);
+    open_with(&browser, "k");
+    set_time(&browser, "start", "2026-11-02T02:00");
+    set_time(&browser, "end", "2026-11-02T06:00");
+    browser.fill("dialog[open] [name=airport]", "muc");
+    browser.fill("dialog[open] [name=description]", "A check");
+    preview(&browser, "1 new maintenance conflict");
+    save(&browser);
+    assert_eq!(asked(&server, PERIODS), "D-A|MUC|02:00:00|06:00:00|A check");
+    browser.wait(&format!(
+        "{BOARD}.drawn().marks.some(it => it.kind === 'maintenance' && it.leg === '{leg}')"
+    ));
+    let (eight, hour) = (bar(&browser, &leg).x, 60.0 * minute(&browser));
+    let at = |hours: f64, airplane: &str| (eight + (hours - 8.0) * hour, line(&browser, airplane));
+    for (from, to, expected) in [
+        (at(4.0, "D-A"), at(5.0, "D-A"), "D-A|MUC|03:00:00|07:00:00|A check"),
+        (at(6.9, "D-A"), at(5.9, "D-A"), "D-A|MUC|03:00:00|06:00:00|A check"),
+        (at(4.0, "D-A"), at(4.0, "D-B"), "D-B|MUC|03:00:00|06:00:00|A check"),
+    ] {
+        browser.grab(&[from, to]);
+        await_saving(&browser, || browser.drop());
+        assert_eq!(asked(&server, PERIODS), expected);
+    }
+    browser.click_at(at(4.0, "D-B"));
+    await_saving(&browser, || browser.press("Delete period"));
+    assert_eq!(asked(&server, PERIODS), "");
+}
+
+#[test]
+fn fixes_are_previewed_and_applied_on_the_board_and_the_violations_page() {
+    let (server, browser) = board_with(BREAKDOWN);
+    select(&server, &browser, 1);
+    let place =
+        browser.wait("document.querySelector('.fixes button')?.getBoundingClientRect().toJSON()");
+    browser.point((place["x"].as_f64().unwrap() + 9.0, place["y"].as_f64().unwrap() + 9.0));
+    browser.wait_for_text("Preview: 2 legs change aircraft · 1 maintenance conflict resolved");
+    assert_eq!(asked(&server, TAILS), "1A 2A 3A 4A 5B 6B");
+    await_saving(&browser, || browser.click(".fixes button.is-shown"));
+    assert_eq!(asked(&server, TAILS), "1B 2B 3A 4A 5B 6B");
+    await_saving(&browser, || browser.press("Undo"));
+    browser.click("nav a[href='/violations']");
+    browser.press("Show fixes");
+    browser.wait_for_text("Delay RB1/02NOV26 FRA-MUC by 60 min");
+    browser.press("Apply");
+    browser.wait_for_text("Saved: RB1, RB2 reassigned");
+    assert_eq!(asked(&server, "SELECT count(*) FROM schedule_violations"), "0");
+}
+
+#[test]
+fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_change() {
+    let (server, browser) = board_with("");
+    let changes = asked(&server, "SELECT count(*) + 1 FROM changes");
+    select(&server, &browser, 1);
+    browser.press("Take out of service");
+    browser.wait("document.querySelector('dialog[open]')");
+    preview(&browser, "1 maintenance period changed");
+    browser.wait_for_text("Legs that become unassigned");
+    set_time(&browser, "end", "2026-11-02T12:00");
+    browser.wait_for_text("2 legs moved, 0 unassigned, 0 assigned; 0 violations remain");
+    assert_eq!(asked(&server, PERIODS), "");
+    save(&browser);
+    assert_eq!(asked(&server, PERIODS), "D-A||08:00:00|12:00:00|Out of service");
+    assert_eq!(asked(&server, TAILS), "1B 2B 3A 4A 5B 6B");
+    assert_eq!(asked(&server, "SELECT count(*) FROM changes"), changes);
+}
+
+#[test]
+fn fitting_splits_a_period_above_the_limit_into_windows_of_one_change() {
+    // 500 airplanes times 600 legs exceed the limit of one window.
+    let (server, browser) = board_with(
+        "INSERT INTO airplanes (registration, aircraft_type) SELECT 'N' || g, '320' FROM generate_series(1, 498) g;
+         INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
+         SELECT 'RB', 10 + g % 2, at::date, (ARRAY['FRA', 'MUC'])[1 + g % 2], (ARRAY['MUC', 'FRA'])[1 + g % 2], at, at + interval '1 hour', '320'
+         FROM generate_series(0, 599) g, LATERAL (SELECT timestamptz '2026-11-02 19:00Z' + g / 2 * interval '1 day' + g % 2 * interval '2 hours' AS at) t;",
+    );
+    let changes = asked(&server, "SELECT count(*) + 1 FROM changes");
+    browser.press("Fit unassigned legs");
+    browser.wait("document.querySelector('dialog[open]')");
+    set_time(&browser, "end", "2027-10-01T00:00");
+    preview(&browser, "600 legs");
+    browser.wait_for_text("Window 2 of 2");
+    save(&browser);
+    assert_eq!(
+        asked(
+            &server,
+            "SELECT (SELECT count(*) FROM open_legs), (SELECT count(*) FROM schedule_violations)"
+        ),
+        "0|0"
+    );
+    assert_eq!(asked(&server, "SELECT count(*) FROM changes"), changes);
+}
+
+#[test]
+fn rules_are_edited_from_the_airports_page() {
+    let (server, client) = empty();
+    server.psql(&schedule()).expect_success();
+    let rules = client.open("/data/airports").link("find=MUC");
+    let page = client
+        .submit_form(&rules, "do=insert&airport=muc&aircraft_type=320&minimum_ground_time=90");
+    page.shows(&["Saved: rule for 320 at MUC added"]);
+    assert_eq!(asked(&server, "SELECT required_by FROM ground_time_violations"), "aircraft_type");
+    client
+        .submit_form(&rules, "do=update&key=MUC+320&revision=1&minimum_ground_time=0:50")
+        .shows(&["minimum ground time set to 0:50"]);
+    client.open("/data/airports/delete?key=MUC").shows(&["1 ground time rule would be deleted"]);
+    let delete = "/data/ground_time_rules/delete?key=MUC+320";
+    client.submit_form(delete, &client.open(delete).confirmation());
+    assert_eq!(asked(&server, "SELECT count(*) FROM ground_time_rules"), "0");
+}
+
+#[test]
+fn workbooks_and_csv_files_carry_periods_and_rules() {
+    const ROWS: &str = "SELECT * FROM maintenance_periods; SELECT * FROM ground_time_rules;";
+    let (source, client) = empty();
+    let rule = "INSERT INTO ground_time_rules VALUES ('FRA', '320', '50 minutes');";
+    source.psql(&format!("{}{BREAKDOWN}{rule}", schedule())).expect_success();
+    let (target, importer) = empty();
+    for file in [
+        "schedule.xlsx",
+        "schedule.xlsx?time_mode=local",
+        "maintenance_periods.csv",
+        "ground_time_rules.csv",
+    ] {
+        import(&importer, &export(&client, file).bytes);
+        assert_eq!(asked(&target, ROWS), asked(&source, ROWS), "{file}");
+    }
+    import(
+        &importer,
+        b"Tail;Station;From;Until;Check\nD-B;FRA;20.11.2026 22:00;21.11.2026 04:30;A check\n",
+    );
+    assert_eq!(
+        asked(&target, &format!("{PERIODS} WHERE registration = 'D-B'")),
+        "D-B|FRA|22:00:00|04:30:00|A check"
+    );
+    let local = upload(
+        &importer,
+        "",
+        b"Tail,Start (local),End (local)\nD-B,2026-11-20 22:00,2026-11-21 04:30\n",
+    );
+    assert_rejected(&local, "22007", "cannot be in local time");
+}

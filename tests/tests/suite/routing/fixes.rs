@@ -1,0 +1,125 @@
+//! Tests of `suggest_fixes` and `apply_fix`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_tests::disruption::Disruption;
+use rotabase_tests::server::Server;
+
+use super::{TAILS, TestClient, hour, id, period, two_airplanes, undo_last_change};
+
+async fn fix_of(client: &TestClient, arguments: &str, action: &str) -> String {
+    let fix = client
+        .one(&format!(
+            "SELECT fix FROM suggest_fixes({arguments}) WHERE action = '{action}' LIMIT 1"
+        ))
+        .await;
+    format!("CALL apply_fix('{fix}')")
+}
+
+#[tokio::test]
+async fn fixes_are_ranked_and_each_is_one_change() {
+    let server = Server::start_sharded();
+    let client = two_airplanes(&server).await;
+    client.run(&period("D-A", "NULL", [7, 9])).await;
+    let first = format!("'maintenance', {}", id(1));
+    let listed = async |arguments: &str| {
+        let columns = "rank, action, cost, legs_moved, legs_delayed, legs_opened";
+        client.rows(&format!("SELECT {columns} FROM suggest_fixes({arguments})")).await
+    };
+    let all = ["1|reassign|2|2|0|0", "2|swap|6|6|0|0", "3|delay|18|0|2|0", "4|open|100|0|0|1"];
+    assert_eq!(listed(&first).await, all);
+    assert_eq!(
+        listed(&format!("{first}, '59 minutes'")).await,
+        [all[0], all[1], "3|open|100|0|0|1"]
+    );
+    assert_eq!(listed(&format!("{first}, not_before => {}", hour(9))).await, [""; 0]);
+    for (action, tails) in [
+        ("reassign", "1B 2B 3A 4A 5B 6B"),
+        ("swap", "1B 2B 3B 4B 5A 6A"),
+        ("open", "2A 3A 4A 5B 6B"),
+    ] {
+        client.run(&fix_of(&client, &first, action).await).await;
+        assert_eq!(client.one(TAILS).await, tails);
+        assert_eq!(client.one("SELECT count(*) FROM schedule_violations").await, "0");
+        undo_last_change(&client).await;
+    }
+    client.refused(&format!("SELECT * FROM suggest_fixes('continuity', {})", id(1)), "P0002").await;
+}
+
+#[tokio::test]
+async fn outdated_malformed_and_unauthorised_fixes_are_refused() {
+    let server = Server::start();
+    let client = two_airplanes(&server).await;
+    client.run(&period("D-A", "NULL", [7, 9])).await;
+    let first = format!("'maintenance', {}", id(1));
+    let apply = fix_of(&client, &first, "reassign").await;
+    for change in [
+        period("D-B", "NULL", [10, 11]),
+        format!("CALL delay_leg({}, '5 minutes')", id(2)),
+        format!("UPDATE legs SET rotation_id = NULL WHERE id = {}", id(2)),
+    ] {
+        client.run(&change).await;
+        client.refused(&apply, "55000").await;
+        undo_last_change(&client).await;
+    }
+    for malformed in ["{}", "[]", "{\"legs\": []}", "{\"legs\": [{\"id\": 1}]}"] {
+        client.refused(&format!("CALL apply_fix('{malformed}')"), "22023").await;
+    }
+    client.run("CREATE ROLE reader; SET ROLE reader").await;
+    client.refused(&format!("SELECT * FROM suggest_fixes({first})"), "42501").await;
+    client.run("RESET ROLE; GRANT SELECT ON legs TO reader; SET ROLE reader").await;
+    assert_eq!(fix_of(&client, &first, "reassign").await, apply);
+    client.refused(&apply, "42501").await;
+    // A change to other columns is no obstacle.
+    client.run("RESET ROLE; UPDATE legs SET service_type = 'C'").await;
+    client.run(&apply).await;
+    client.refused(&apply, "55000").await;
+}
+
+/// Each leg's airplane and its departure in minutes.
+async fn legs(client: &TestClient) -> BTreeMap<String, (String, u64)> {
+    let sql = "SELECT id, registration, (extract(epoch FROM departure_time) / 60)::int8 FROM legs LEFT JOIN airplane_rotations USING (rotation_id)";
+    let parse = |row: &String| {
+        let fields: Vec<&str> = row.split('|').collect();
+        (fields[0].to_owned(), (fields[1].to_owned(), fields[2].parse().unwrap()))
+    };
+    client.rows(sql).await.iter().map(parse).collect()
+}
+
+#[tokio::test]
+async fn every_fix_of_a_disruption_ends_its_violation_at_the_stated_cost() {
+    const VIOLATIONS: &str =
+        "SELECT format('%L, %L', kind, leg_id), other_leg_id FROM schedule_violations";
+    let (server, instance) =
+        (Server::start(), Disruption { seed: 7, airplanes: 14, days: 1, breakdowns: 2 });
+    // The edits add short turns and breaks in continuity.
+    let edits = "UPDATE legs SET arrival_time = arrival_time + interval '30 minutes' WHERE flight_number IN (21, 22, 42);
+        INSERT INTO airplanes (registration, aircraft_type) VALUES ('SPARE', '320');
+        UPDATE legs SET rotation_id = NULL WHERE flight_number = 62 AND day_of_origin = '2026-11-03';";
+    server.psql(&(instance.schedule() + &instance.breakdowns() + edits)).expect_success();
+    let client = TestClient::to(&server).await;
+    let (before, violations) =
+        (legs(&client).await, BTreeSet::from_iter(client.rows(VIOLATIONS).await));
+    let mut actions = BTreeSet::new();
+    for subject in violations.iter().map(|it| it.split('|').next().unwrap()) {
+        for row in
+            client.rows(&format!("SELECT action, cost, fix FROM suggest_fixes({subject})")).await
+        {
+            let fields: Vec<&str> = row.split('|').collect();
+            client.run(&format!("BEGIN; CALL apply_fix('{}')", fields[2])).await;
+            let remaining = BTreeSet::from_iter(client.rows(VIOLATIONS).await);
+            assert!(remaining.is_subset(&violations), "{subject}: {row}");
+            assert!(!remaining.iter().any(|it| it.starts_with(subject)), "{subject}: {row}");
+            let after = legs(&client).await;
+            let cost = before.values().zip(after.values()).map(|(was, now)| match was.0 == now.0 {
+                true => (now.1 - was.1).div_ceil(5),
+                false if now.0.is_empty() => 100,
+                false => 1,
+            });
+            assert_eq!(cost.sum::<u64>().to_string(), fields[1], "{subject}: {row}");
+            client.run("ROLLBACK").await;
+            actions.insert(fields[0].to_owned());
+        }
+    }
+    assert_eq!(Vec::from_iter(actions), ["delay", "open", "reassign", "swap"]);
+}
