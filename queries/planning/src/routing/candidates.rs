@@ -82,19 +82,42 @@ impl<'a> CheckedLine<'a> {
     /// Returns the violations that the line would have if `legs` replaced a run.
     fn violations_with(&self, run: &Range<usize>, legs: &[RotationLeg]) -> Vec<Identity> {
         let own = &self.line.legs;
-        self.violations_of([&own[..run.start], legs, &own[run.end..]].concat())
+        let mut legs = [&own[..run.start], legs, &own[run.end..]].concat();
+        legs.sort_shared_by_key(|leg| leg.departure);
+        self.violations_of(legs)
+    }
+
+    /// Returns the runs whose legs may move.
+    fn runs(&self) -> impl Iterator<Item = Range<usize>> {
+        let starts = self.cuts.iter().filter(|start| **start >= self.first_movable);
+        starts.flat_map(|start| {
+            self.cuts.iter().filter(move |end| start < *end).map(|end| *start..*end)
+        })
+    }
+
+    fn is_removable(&self, run: &Range<usize>) -> bool {
+        self.connects(self.before(run.start), self.after(run.end))
     }
 
     /// Returns the runs that the line can do without, shortest first.
     pub(super) fn removable_runs(&self) -> Vec<Range<usize>> {
-        let starts = self.cuts.iter().filter(|start| **start >= self.first_movable);
-        let runs = starts.flat_map(|start| {
-            self.cuts.iter().filter(move |end| start < *end).map(|end| *start..*end)
-        });
-        let mut runs: Vec<_> =
-            runs.filter(|run| self.connects(self.before(run.start), self.after(run.end))).collect();
+        let mut runs: Vec<_> = self.runs().filter(|run| self.is_removable(run)).collect();
         runs.sort_shared_by_key(ExactSizeIterator::len);
         runs
+    }
+
+    /// Returns whether a run of `other` connects in place of the legs at `place`.
+    fn fits(&self, place: &Range<usize>, other: &Self, run: &Range<usize>) -> bool {
+        self.connects(self.before(place.start), other.after(run.start))
+            && self.connects(other.before(run.end), self.after(place.end))
+    }
+
+    /// Returns the empty run between two legs of this line into which a run of `other` fits.
+    fn gap_for(&self, other: &Self, run: &Range<usize>) -> Option<Range<usize>> {
+        let departure = other.line.legs[run.start].departure;
+        let at = self.line.legs.partition_point(|leg| leg.departure < departure);
+        Some(at..at)
+            .filter(|gap| self.fits(gap, other, run) && self.cuts.binary_search(&at).is_ok())
     }
 
     /// Returns whether opening a run ends the violations `targets` and adds none.
@@ -141,7 +164,23 @@ impl<'a> CheckedLine<'a> {
             .collect();
         let swaps =
             starts.flat_map(|start| ends.iter().map(move |end| [start.0..end.0, start.1..end.1]));
-        by_size(swaps.filter(|runs| !runs.iter().any(Range::is_empty)).collect())
+        let swaps = swaps.filter(|runs| !runs.iter().any(Range::is_empty));
+        let mirrored = other.displaced_swaps(self).into_iter().map(|[theirs, own]| [own, theirs]);
+        by_size(swaps.chain(self.displaced_swaps(other)).chain(mirrored).collect())
+    }
+
+    /// Returns the swaps in which this line does not fly the other's run in place of its own, but in another gap.
+    fn displaced_swaps(&self, other: &Self) -> Vec<Exchange> {
+        let (mut swaps, removable) = (Vec::new(), self.removable_runs());
+        for theirs in other.runs().filter(|run| self.gap_for(other, run).is_some()) {
+            let is_removable = other.is_removable(&theirs);
+            let fits = |own: &&Range<usize>| {
+                other.fits(&theirs, self, own)
+                    || (is_removable && other.gap_for(self, own).is_some())
+            };
+            swaps.extend(removable.iter().filter(fits).map(|own| [own.clone(), theirs.clone()]));
+        }
+        swaps
     }
 
     /// Returns the exchanges in which either line takes a run of the other into a gap, with the fewest legs first.
@@ -152,14 +191,9 @@ impl<'a> CheckedLine<'a> {
 
     /// Returns the removable runs that fit into a gap of `other`, each with that gap.
     fn handovers(&self, other: &Self) -> impl Iterator<Item = Exchange> {
-        self.removable_runs().into_iter().filter_map(move |run| {
-            let (first, last) = (&self.line.legs[run.start], &self.line.legs[run.end - 1]);
-            let gap = other.line.legs.partition_point(|leg| leg.departure < first.departure);
-            let fits = other.cuts.binary_search(&gap).is_ok()
-                && other.connects(other.before(gap), Some(first))
-                && other.connects(Some(last), other.after(gap));
-            fits.then_some([run, gap..gap])
-        })
+        self.removable_runs()
+            .into_iter()
+            .filter_map(move |run| other.gap_for(self, &run).map(|gap| [run, gap]))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_tests::disruption::Disruption;
 use rotabase_tests::server::Server;
 
-use super::{TAILS, TestClient, hour, id, period, two_airplanes, undo_last_change};
+use super::{TAILS, TestClient, hour, id, leg, period, two_airplanes, undo_last_change};
 
 async fn fix_of(client: &TestClient, arguments: &str, action: &str) -> String {
     let fix = client
@@ -44,6 +44,17 @@ async fn fixes_are_ranked_and_each_is_one_change() {
         undo_last_change(&client).await;
     }
     client.refused(&format!("SELECT * FROM suggest_fixes('continuity', {})", id(1)), "P0002").await;
+}
+
+#[tokio::test]
+async fn a_swap_can_exchange_runs_at_different_times() {
+    let server = Server::start();
+    let client = two_airplanes(&server).await;
+    // The turn at MUC is too short for D-A, but not after D-B's earlier flight there.
+    let legs = [(7, "D-B", "FRA MUC", [2, 3]), (8, "D-B", "MUC FRA", [5, 6])].map(leg).concat();
+    client.run(&format!("DELETE FROM legs WHERE flight_number > 4; {legs} UPDATE airports SET minimum_ground_time = '90 minutes'")).await;
+    client.run(&fix_of(&client, &format!("'ground_time', {}", id(1)), "swap").await).await;
+    assert_eq!(client.one(TAILS).await, "1B 2A 3A 4A 7A 8B");
 }
 
 #[tokio::test]
