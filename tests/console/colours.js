@@ -81,15 +81,15 @@ function check(name, theme) {
         least[of] = Math.min(least[of], value);
         if (value < minimum) wrong.push(`${name}: ${what} is ${value.toFixed(1)}`);
     };
-    for (const bar of BARS) {
+    for (const bar of [...BARS, 'maintenance']) {
         atLeast(`text on ${bar}`, 'text', contrast(theme.text, theme[bar].fill), TEXT_MIN);
         atLeast(`the edge of ${bar}`, 'edge', contrast(theme[bar].edge, theme.ground), EDGE_MIN);
     }
     atLeast('text on what is picked', 'text', contrast(theme.picked.text, theme.picked.fill), TEXT_MIN);
     atLeast('text on the ground', 'text', contrast(theme.text, theme.ground), TEXT_MIN);
-    // Both are of one airplane's place, and differ in form.
-    const { airplane, ...marks } = theme.marks;
-    for (const [kind, colour] of Object.entries({ ...marks, airplane, now: theme.now, focus: theme.focus, quiet: theme.quiet })) {
+    // The violations that make a rotation impossible to fly share a colour, and differ in form.
+    const { airplane, maintenance, ...marks } = theme.marks;
+    for (const [kind, colour] of Object.entries({ ...marks, airplane, maintenance, now: theme.now, focus: theme.focus, quiet: theme.quiet })) {
         atLeast(`the mark ${kind}`, 'edge', contrast(colour, theme.ground), EDGE_MIN);
     }
     const groups = {

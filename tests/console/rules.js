@@ -6,6 +6,8 @@ import { newId } from '../plan/statements.js';
 import { MINUTE, isoTime } from '../board/time.js';
 
 const AIRPORTS = { QAA: 45, QAB: 120, QAC: 0 };
+/** The minimum of every airport after a leg of type 320. */
+const RULE = 70;
 const PLACES = [...Object.keys(AIRPORTS), 'QAD'];
 const START = 20_800 * 1440 * MINUTE;
 
@@ -20,7 +22,7 @@ function randomLegs(pick, rotation, start) {
         const to = PLACES[pick(4)];
         const departure = at + pick(30) * 5 * MINUTE;
         const arrival = departure + (10 + pick(200)) * MINUTE;
-        const leg = { id: newId(), rotation, carrier: 'QQ', number: 1 + pick(40), suffix: '', from, to, departure, arrival };
+        const leg = { id: newId(), rotation, carrier: 'QQ', number: 1 + pick(40), suffix: '', from, to, departure, arrival, type: ['320', '359'][pick(2)] };
         legs.push({ ...leg, day: Math.floor(departure / 1440 / MINUTE) });
         [at, from] = [arrival, pick(5) ? to : PLACES[pick(4)]];
     }
@@ -38,24 +40,31 @@ function randomLine(pick, number) {
         // Some begin before the last one ends.
         start = legs.at(-1).arrival + (pick(4) - 1) * 60 * MINUTE;
     }
-    return { registration, rotations, minimum: pick(2) * 50 };
+    const periods = Array.from({ length: pick(3) }, () => {
+        const from = start - pick(200) * 10 * MINUTE;
+        return { start: from, end: from + (1 + pick(12)) * 10 * MINUTE, airport: PLACES[pick(5)] ?? null };
+    });
+    return { registration, rotations, periods, minimum: pick(2) * 50 };
 }
 
 const insertLegs = legs => {
     const values = legs.map(leg => `(${[leg.id, leg.rotation, leg.carrier].map(quote)}, ${leg.number}, date '1970-01-01' + ${leg.day},
-        ${[leg.from, leg.to, isoTime(leg.departure), isoTime(leg.arrival)].map(quote)})`);
+        ${[leg.from, leg.to, isoTime(leg.departure), isoTime(leg.arrival), leg.type].map(quote)})`);
     return { sql: `INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
-        departure_time, arrival_time) VALUES ${values}` };
+        departure_time, arrival_time, aircraft_type) VALUES ${values}` };
 };
 
 function store(lines) {
     const rotations = lines.flatMap(line => line.rotations.map(({ id }) => [id, line.registration]));
     const airports = Object.entries(AIRPORTS).map(([code, minutes]) => `('${code}', interval '${minutes} minutes')`);
+    const periods = lines.flatMap(line => line.periods.map(it => `(${[line.registration, it.airport, isoTime(it.start), isoTime(it.end)].map(quote)})`));
     return [
         { sql: `INSERT INTO airports (code, minimum_ground_time) VALUES ${airports}` },
         { sql: `INSERT INTO airplanes (registration, minimum_ground_time) VALUES ${lines.map(it => `('${it.registration}', interval '${it.minimum} minutes')`)}` },
         { sql: `INSERT INTO rotations (id) VALUES ${rotations.map(([id]) => `('${id}')`)}` },
         { sql: `INSERT INTO airplane_rotations (rotation_id, registration) VALUES ${rotations.map(it => `('${it[0]}', '${it[1]}')`)}` },
+        { sql: `INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) VALUES ${periods}` },
+        { sql: `INSERT INTO ground_time_rules SELECT code, '320', interval '${RULE} minutes' FROM airports WHERE code LIKE 'QA_'` },
         insertLegs(lines.flatMap(line => line.rotations.flatMap(it => it.legs))),
     ];
 }
@@ -80,7 +89,7 @@ async function overlapsAreTheSame(pick, count) {
 const found = list => list.map(it => [subject(it), it.other, it.rotation, it.stood, it.needed, it.neededBy].join(' ')).sort();
 
 const FOUND = `SELECT v.kind, v.leg_id, v.other_leg_id, v.rotation_id, extract(epoch FROM g.ground_time)::float8 / 60,
-    extract(epoch FROM g.required)::float8 / 60, g.required_by
+    extract(epoch FROM g.required)::float8 / 60, replace(g.required_by, 'aircraft_type', 'airport')
   FROM schedule_violations v LEFT JOIN ground_time_violations g
     ON v.kind = 'ground_time' AND g.leg_id = v.leg_id AND g.next_leg_id = v.other_leg_id
   WHERE v.leg_id IN (SELECT id FROM legs WHERE carrier = 'QQ')`;
@@ -94,7 +103,8 @@ export async function run({ seed = 1, count = 60 } = {}) {
         const expected = found((await rows(FOUND)).map(([kind, leg, other, rotation, stood, needed, neededBy]) => ({
             kind, leg, other, rotation, stood: stood && Number(stood), needed: needed && Number(needed), neededBy,
         })));
-        const own = lines.flatMap(line => violationsOf(line, { airport: code => AIRPORTS[code] ?? 0, airplane: line.minimum }));
+        const airport = (code, type) => (type === '320' && code in AIRPORTS ? RULE : AIRPORTS[code] ?? 0);
+        const own = lines.flatMap(line => violationsOf(line, { airport, airplane: line.minimum }));
         const legs = lines.flatMap(line => line.rotations.flatMap(it => it.legs));
         const actual = found([...own, ...sharedDesignators(legs)]);
         const missing = expected.filter(it => !actual.includes(it));

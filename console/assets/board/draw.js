@@ -4,7 +4,7 @@ import { coloursOf, drawBar, font, saysAirports, widthOf } from './bar.js';
 import { drawNumber, drawTimes, numberStart, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
 import { drawMark, isMismatch } from './marks.js';
-import { drawPeriod } from './periods.js';
+import { drawPeriod, periodsIn } from './periods.js';
 import { LEVEL, hasDays, hoursStep, levelOf } from './scale.js';
 import { DAY, HOUR, MINUTE, dayOf, duration, weekday } from './time.js';
 
@@ -100,7 +100,8 @@ export function drawLegs(context, part, content, y, height, look) {
         if (next && turns.length) drawBand(context, turns, x + width, next.departure / perPixel - left, y + row.top, row.bar, look);
         if (next && level >= LEVEL.numbers && !content.isPool && !drawStations(context, turns, leg, next, part, y, row, look)) {
             const reserved = content.simultaneous?.has(next.id) ? (MARKER + 4) * look.em : 0;
-            drawGap(context, leg, next, part, y, row, look, turns.length > 0, reserved);
+            const hasPeriod = periodsIn({ periods: content.periods ?? [] }, leg.arrival, next.departure).length > 0;
+            if (!hasPeriod) drawGap(context, leg, next, part, y, row, look, turns.length > 0, reserved);
         }
         drawBar(context, leg, x, y + row.top, width, row.bar, { look });
         if (track.count > 1) {

@@ -39,7 +39,7 @@ export function attachLegend(board) {
     let shown = '';
     const fill = () => {
         const { colours, marks } = legendOf(board);
-        const state = JSON.stringify([colours, look.theme.ground]);
+        const state = JSON.stringify([colours, look.theme.ground, board.schedule.hidesPeriods]);
         if (state === shown) return;
         shown = state;
         board.parts.legend.replaceChildren(...colours.map(([colour, name]) => {
@@ -48,6 +48,7 @@ export function attachLegend(board) {
             Object.assign(bar.style, { background: fill, borderColor: edge, borderStyle: isDashed ? 'dashed' : 'solid' });
             return make('li', {}, bar, name);
         }), ...marks.map(({ kind, name, title }) => make('li', { title }, marker(kind), name)));
+        if (board.schedule.hidesPeriods) board.parts.legend.append(make('li', {}, 'Maintenance periods are hidden from your role'));
     };
     // Carriers get their colours while they are drawn.
     for (const name of ['lines', 'findings', 'rest', 'legs']) board.addEventListener(name, () => (board.colours === 'carrier' ? void board.settled().then(fill) : fill()));

@@ -12,8 +12,9 @@ import { DAY } from './time.js';
  * @typedef {{ airports: Map<string, { minutes: number, zone: string|null }>, rules: Map<string, number>, periods: Map<string, Period[]>,
  *    airplanes: Map<string, { type: string|null, minutes: number }>, rotations: Map<string, Rotation>,
  *    flown: Map<string, string[]>, sums: Map<string, Sum>, condition: string|null, poolCondition: string|null,
- *    hasMore: boolean, season: [number, number]|null }} Schedule
+ *    hasMore: boolean, hidesPeriods: boolean, season: [number, number]|null }} Schedule
  *    rules: minimum ground times in minutes, by airport and aircraft type; periods: by registration;
+ *    hidesPeriods: the role may not read them;
  *    condition: the filter in SQL; poolCondition: the part of it that applies to unassigned legs; season: the first
  *    departure and the last arrival
  * @typedef {'name'|'type'|'departure'|'violations'|'hours'} Sorting
@@ -27,14 +28,15 @@ export function readSchedule(answer) {
     /** @type {Schedule} */
     const schedule = {
         airports: new Map(), airplanes: new Map(), rotations: new Map(), flown: new Map(), sums: new Map(), rules: new Map(), periods: new Map(),
-        condition: answer.condition, poolCondition: answer.unassigned_condition ?? null, hasMore: answer.has_more, season: null,
+        condition: answer.condition, poolCondition: answer.unassigned_condition ?? null, hasMore: answer.has_more, hidesPeriods: answer.periods === null, season: null,
     };
     for (const [code, minutes, zone] of answer.airports) schedule.airports.set(code, { minutes, zone });
     for (const [registration, type, minutes] of answer.airplanes) schedule.airplanes.set(registration, { type, minutes });
     for (const [airport, type, minutes] of answer.rules ?? []) schedule.rules.set(`${airport} ${type}`, minutes);
     for (const [registration, id, airport, start, end, description, revision] of answer.periods ?? []) {
         const periods = schedule.periods.get(registration) ?? [];
-        periods.push({ registration, id, airport, start: Math.round(start * 1e6), end: Math.round(end * 1e6), description, revision });
+        // JSON has no infinity.
+        periods.push({ registration, id, airport, start: Math.round((start ?? -Infinity) * 1e6), end: Math.round((end ?? Infinity) * 1e6), description, revision });
         schedule.periods.set(registration, periods);
     }
     for (const [id, name, , first, last] of answer.rotations) {

@@ -4,7 +4,7 @@ import { font, widthOf } from './bar.js';
 import { clock, dayName, dayOf } from './time.js';
 
 /**
- * A time in which an aircraft cannot fly. Timestamps are microseconds since 1970.
+ * A time in which an aircraft cannot fly. Timestamps are microseconds since 1970, and can be infinite.
  * @typedef {{ registration: string, id: string, airport: string|null, start: number, end: number,
  *    description: string|null, revision: number }} Period
  */
@@ -29,8 +29,9 @@ export const periodTitle = ({ description, airport }) => `${description || 'Main
  * @param {Pick<Period, 'start'|'end'>} period
  */
 export function periodTimes({ start, end }) {
-    const endDay = dayOf(end) === dayOf(start) ? '' : `${dayName(dayOf(end))} `;
-    return `${dayName(dayOf(start))} ${clock(start)} – ${endDay}${clock(end)} UTC`;
+    /** @param {number} time */
+    const name = time => (Number.isFinite(time) ? `${dayName(dayOf(time))} ${clock(time)}` : 'unlimited');
+    return `${name(start)} – ${dayOf(end) === dayOf(start) ? clock(end) : name(end)} UTC`;
 }
 
 /**
@@ -39,7 +40,7 @@ export function periodTimes({ start, end }) {
  * @param {number} y @param {number} height of the line @param {import('./theme.js').Look} look
  */
 export function drawPeriod(context, { left, width, perPixel }, period, y, height, look) {
-    const start = Math.round(period.start / perPixel) - left;
+    const start = Math.round((Number.isFinite(period.start) ? period.start : 0) / perPixel) - left;
     const end = Math.max(start + 3, Math.round(period.end / perPixel) - left);
     // A long period can be millions of pixels wide.
     const [from, to] = [Math.max(start, -2), Math.min(end, width + 2)];

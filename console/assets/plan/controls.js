@@ -41,7 +41,7 @@ export function attachCard(board, actions, access) {
         element.hidden = access.refusal !== '';
         unassign.disabled = legs.every(leg => leg.rotation === null);
         assign.disabled = unassign.disabled;
-        ground.hidden = !legs[0] || !board.lineOf(legs[0])?.registration;
+        ground.hidden = board.schedule.hidesPeriods || !legs[0] || !board.lineOf(legs[0])?.registration;
         const label = legs.length > 1 ? 'Cancel legs' : 'Cancel leg';
         if (cancel.textContent !== label) cancel.textContent = label;
         const mismatches = legs[0] && legs.length === 1 ? mismatchesOf(board, legs[0]) : [];

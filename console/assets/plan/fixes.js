@@ -19,6 +19,10 @@ import { worded } from './words.js';
 
 const FIXABLE = /** @type {const} */ (['continuity', 'ground_time', 'maintenance']);
 
+/** The fixes of a future leg leave departed legs alone. */
+const FIXES = `SELECT description, fix FROM legs,
+    suggest_fixes($1, id, not_before => CASE WHEN departure_time > now() THEN now() END) WHERE id = $2::uuid ORDER BY rank`;
+
 /** The time for which a selection or the pointer must rest before the server is asked, in milliseconds. */
 const RESTS_AFTER = 120;
 
@@ -87,7 +91,7 @@ export class Fixes {
         const content = [];
         try {
             for (const { kind, leg } of subjects) {
-                const rows = await this.board.remote.rows('SELECT description, fix FROM suggest_fixes($1, $2::uuid) ORDER BY rank', [kind, leg], signal);
+                const rows = await this.board.remote.rows(FIXES, [kind, leg], signal);
                 content.push(make('h3', {}, `Fixes: ${KINDS[kind].name}`), ...rows.map(([text, fix]) => this.#button(worded(text ?? ''), fix ?? '')));
                 if (!rows.length) content.push(make('p', { class: 'quiet' }, 'No single swap, delay or unassignment ends it.'));
             }
@@ -161,7 +165,7 @@ export class Fixes {
     }
 
     /**
-     * Fades the changed legs in their present places, and draws them where the fix puts them.
+     * Outlines the changed legs in their present places, and draws them where the fix puts them.
      * @param {CanvasRenderingContext2D} context
      */
     #paint(context) {
@@ -176,9 +180,7 @@ export class Fixes {
         context.clip();
         for (const place of moves.flatMap(it => board.layout.place(it.leg) ?? [])) {
             context.fillStyle = look.theme.ground;
-            context.globalAlpha = 0.85;
             context.fillRect(place.x - 1, place.y - 1, place.width + 2, place.height + 2);
-            context.globalAlpha = 1;
             context.strokeStyle = look.theme.focus;
             context.setLineDash([3, 3]);
             context.strokeRect(place.x + 0.5, place.y + 0.5, place.width - 1, place.height - 1);

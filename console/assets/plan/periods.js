@@ -21,6 +21,9 @@ const STEP = 5 * MINUTE;
 /** @param {string|null} text */
 const textOrNull = text => (text ? quoted(text) : 'NULL');
 
+/** @param {number} time */
+const bound = time => (Number.isFinite(time) ? instant(time) : quoted(String(time)));
+
 /**
  * Returns a condition that matches a period only if it is unchanged.
  * @param {Period} period
@@ -35,7 +38,7 @@ const asSeen = ({ registration, id, revision }) => `registration = ${quoted(regi
  * @returns {Change}
  */
 export function periodChange(before, after) {
-    const values = after ? [textOrNull(after.airport), instant(after.start), instant(after.end), textOrNull(after.description)] : [];
+    const values = after ? [textOrNull(after.airport), bound(after.start), bound(after.end), textOrNull(after.description)] : [];
     const columns = ['airport', 'starts_at', 'ends_at', 'description'];
     const statements = [];
     if (before && before.registration === after?.registration) {
@@ -65,7 +68,7 @@ export function periodAt(board, { line, leg, time, x, y }) {
 
 export class PeriodDrag {
     /**
-     * `ends` says whether the start and the end follow the pointer.
+     * `ends` holds whether the start and the end follow the pointer.
      * @type {{ period: Period, ends: [boolean, boolean], time: number, x: number, y: number, pointer: number }|null}
      */
     #press = null;

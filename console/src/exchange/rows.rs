@@ -363,10 +363,7 @@ impl<'a, W: Write> RowConverter<'a, W> {
                     let date = context.date(cells, name, cells.required(name)?)?;
                     values.set(name, context.times.date_text(date));
                 }
-                (Kind::Instant, _) => {
-                    let time = context.instant(cells, name)?;
-                    values.set(name, context.times.time_text(time));
-                }
+                (Kind::Instant, _) => values.set(name, context.instant(cells, name)?),
                 (Kind::Date | Kind::Time(_), _) => {}
             }
         }
@@ -415,9 +412,12 @@ impl Context {
         Ok(date)
     }
 
-    /// Parses the cell of a column as a date with a time, in UTC unless it has an offset.
-    fn instant(&mut self, cells: &Cells<'_>, name: &str) -> Result<i64> {
+    /// Converts the cell of a column to a timestamp for COPY. It is in UTC unless it has an offset.
+    fn instant(&mut self, cells: &Cells<'_>, name: &str) -> Result<String> {
         let text = cells.required(name)?;
+        if matches!(text, "infinity" | "-infinity") {
+            return Ok(text.to_owned());
+        }
         let mode = cells.heading(name).and_then(|it| it.time_mode).or(self.legs.time_mode);
         let time = match self.times.moment(text).map_err(|cause| cells.invalid(name, &cause))? {
             Moment::Clock(..) => return Err(cells.invalid(name, "the time has no date")),
@@ -427,11 +427,12 @@ impl Context {
             }
             Moment::Dated(time) | Moment::Instant(time) => time,
         };
+        let read = self.times.time_text(time);
         if self.times.has_guessed {
-            let (place, read) = (cells.place(name), self.times.time_text(time));
+            let place = cells.place(name);
             self.findings.interpreted.add(format!("{place}: {} was read as {read}", quoted(text)));
         }
-        Ok(time)
+        Ok(read)
     }
 
     /// Sets the carrier, the number and the suffix. The cell of the number can hold all three.

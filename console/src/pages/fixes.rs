@@ -42,9 +42,11 @@ pub(super) async fn page(
 }
 
 async fn list(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+    // The fixes of a future leg leave departed legs alone.
     const FIXES: &str =
         "SELECT description, fix, has_table_privilege('legs', 'UPDATE') AND NOT pg_is_in_recovery()
-        FROM suggest_fixes($1, $2::uuid) ORDER BY rank";
+        FROM legs, suggest_fixes($1, id, not_before => CASE WHEN departure_time > now() THEN now() END)
+        WHERE id = $2::uuid ORDER BY rank";
     let parameters = vec![Some(asked.kind.clone()), Some(asked.leg.clone())];
     let [rows] = read(visit, [(FIXES, parameters)]).await?;
     Ok(html! {

@@ -48,10 +48,11 @@ export const readDay = value => (/^[1-9]\d{3}-\d\d-\d\d$/.test(value) && !Number
  * @param {string} name
  * @param {number} time
  */
-export const timeInput = (name, time) => make('input', { type: 'datetime-local', name, value: isoTime(time).slice(0, 16), max: '9999-12-31T23:59' });
+export const timeInput = (name, time) => make('input', { type: 'datetime-local', name, value: Number.isFinite(time) ? isoTime(time).slice(0, 16) : '', max: '9999-12-31T23:59' });
 
 /**
- * Returns the timestamp in a `timeInput`, or null if it is incomplete. An unchanged input keeps the seconds of `initial`.
+ * Returns the timestamp in a `timeInput`, or null if it is incomplete. An unchanged input returns `initial`, which can have
+ * seconds or be infinite.
  * @param {HTMLInputElement} input
  * @param {number} initial
  */

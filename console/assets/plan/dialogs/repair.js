@@ -2,7 +2,7 @@
 
 import { make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
-import { DAY, HOUR } from '../../board/time.js';
+import { DAY, HOUR, MINUTE } from '../../board/time.js';
 import { periodChange } from '../periods.js';
 import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
 import { counted, worded } from '../words.js';
@@ -82,11 +82,15 @@ function resultOf(board, effects, { notices }) {
         const rows = lines.filter(it => prefix.test(it)).map(it => [make('span', { class: 'wraps' }, worded(it.replace(prefix, '')))]);
         return rows.length ? [table(title, [title], rows)] : [];
     };
-    const totals = calls.map((it, at) => make('p', {}, `${calls.length > 1 ? `Window ${at + 1} of ${calls.length}: ` : ''}${it.message.replace(' opened', ' unassigned')}`));
+    const totals = calls.map(({ message, detail }, at) => {
+        const [, left] = /^still open: (.*)$/m.exec(detail ?? '') ?? [];
+        const label = calls.length > 1 ? `Window ${at + 1} of ${calls.length}: ` : '';
+        return make('p', {}, `${label}${message.replace(' opened', ' unassigned')}${left ? `; no place for ${left}` : ''}`);
+    });
     return [
         ...totals,
         ...list('Legs that become unassigned', /^opened: /), ...list('Remaining violations', /^remains: /),
-        ...list('Notes', /^(?!opened: |remains: )/), ...changesOf(board, effects),
+        ...list('Notes', /^(?!opened: |remains: |still open: )/), ...changesOf(board, effects),
     ];
 }
 
@@ -103,7 +107,8 @@ export function openOutOfService(board, changes, leg, context) {
     const { elements, read } = periodFields(board, { ...period, description: 'Out of service' });
     const choices = [1, 2, 3, 7, 14].map(days => /** @type {const} */ ([String(days), `${counted(days, 'day')} after the end`]));
     const days = selectInput('days', choices, '2');
-    const fields = [...elements, field('Repair until', days, 'By then, every aircraft must be back on its own legs.')];
+    const fields = [...elements, field('Repair until', days, 'By then, every aircraft must be back on its own legs.'),
+        make('p', { class: 'quiet' }, 'The repair also ends the other violations of this aircraft type in that time, if necessary by unassigning legs.')];
     new Form(board, changes, 'Take out of service', fields, async () => {
         const entered = read();
         if (typeof entered === 'string') return entered;
@@ -122,8 +127,11 @@ export function openOutOfService(board, changes, leg, context) {
  * @param {Leg[]} legs the selected legs, by departure
  */
 export function openFit(board, changes, legs) {
-    const [first, last] = [legs[0]?.departure ?? board.span[0], legs.at(-1)?.arrival ?? board.span[1]];
-    const [initialFrom, initialTo] = [Math.floor(first / DAY) * DAY, Math.ceil(last / DAY) * DAY];
+    const [first, last] = [legs[0]?.departure ?? board.span[0] + 2 * board.scale.perPixel, legs.at(-1)?.arrival ?? board.span[1]];
+    const [firstDay, initialTo] = [Math.floor(first / DAY) * DAY, Math.ceil(last / DAY) * DAY];
+    // If the period has begun, start it now, so that departed legs keep their aircraft.
+    const now = Math.ceil(Date.now() / 60e3) * MINUTE;
+    const initialFrom = now > firstDay && now < initialTo ? now : firstDay;
     const [start, end] = [timeInput('start', initialFrom), timeInput('end', initialTo)];
     const hint = make('p', { class: 'quiet' }, 'Other legs change aircraft only to make room or to end a violation.');
     new Form(board, changes, 'Fit unassigned legs', [fieldRow(field('Departures from (UTC)', start), field('Until (UTC)', end)), hint], async () => {

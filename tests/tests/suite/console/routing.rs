@@ -64,7 +64,15 @@ fn planner_creates_drags_and_deletes_a_period() {
         await_saving(&browser, || browser.drop());
         assert_eq!(asked(&server, PERIODS), expected);
     }
-    browser.click_at(at(4.0, "D-B"));
+    asked(&server, "UPDATE maintenance_periods SET ends_at = 'infinity'");
+    browser.wait(&format!("{BOARD}.schedule.periods.get('D-B')[0].end === Infinity"));
+    browser.grab(&[at(11.0, "D-B"), at(12.0, "D-B")]);
+    await_saving(&browser, || browser.drop());
+    assert_eq!(
+        asked(&server, "SELECT starts_at::time, ends_at FROM maintenance_periods"),
+        "04:00:00|infinity"
+    );
+    browser.click_at(at(5.0, "D-B"));
     await_saving(&browser, || browser.press("Delete period"));
     assert_eq!(asked(&server, PERIODS), "");
 }
@@ -155,7 +163,8 @@ fn rules_are_edited_from_the_airports_page() {
 fn workbooks_and_csv_files_carry_periods_and_rules() {
     const ROWS: &str = "SELECT * FROM maintenance_periods; SELECT * FROM ground_time_rules;";
     let (source, client) = empty();
-    let rule = "INSERT INTO ground_time_rules VALUES ('FRA', '320', '50 minutes');";
+    let rule = "INSERT INTO ground_time_rules VALUES ('FRA', '320', '50 minutes');
+        INSERT INTO maintenance_periods (registration, starts_at, ends_at) VALUES ('D-A', '-infinity', 'infinity');";
     source.psql(&format!("{}{BREAKDOWN}{rule}", schedule())).expect_success();
     let (target, importer) = empty();
     for file in [
