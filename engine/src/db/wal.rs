@@ -82,7 +82,7 @@ pub(crate) struct DurableLengths {
     /// Whether all WAL records had also been flushed to table files, as after a clean shutdown. Recovery can then skip
     /// reading the WAL.
     is_flushed: bool,
-    /// The format version that the log's entries need. Zero stands for [`NOTE_FORMAT`].
+    /// The format version that the log's entries need. Zero means [`NOTE_FORMAT`].
     format: u8,
 }
 

@@ -118,7 +118,7 @@ const CHAINED: &str = "SELECT r.name, string_agg(flight_number::text, ' ' ORDER 
     FROM legs JOIN rotations r ON r.id = rotation_id GROUP BY r.id, r.name ORDER BY 1";
 
 #[tokio::test]
-async fn open_legs_are_chained_first_in_first_out() {
+async fn open_legs_are_chained_to_the_latest_arrival_on_the_reverse_route() {
     let server = Server::start();
     let talk = TestClient::to(&server).await;
     talk.run("INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '30 minutes')").await;
@@ -136,7 +136,7 @@ async fn open_legs_are_chained_first_in_first_out() {
     talk.run("UPDATE legs SET operating_carrier = 'UA' WHERE flight_number = 6").await;
     talk.run("BEGIN").await;
     talk.run("CALL chain_open_legs()").await;
-    let expected = ["LH1 MUC 2026-11-02|1 5", "LH2 MUC 2026-11-02|2 3 7", "LH4 FRA 2026-11-02|4"];
+    let expected = ["LH1 MUC 2026-11-02|1 5 7", "LH2 MUC 2026-11-02|2 3", "LH4 FRA 2026-11-02|4"];
     assert_eq!(talk.rows(CHAINED).await, expected);
     assert_eq!(talk.one("SELECT count(*) FROM schedule_violations").await, "0");
     talk.run("ROLLBACK").await;

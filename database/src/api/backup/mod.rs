@@ -3,7 +3,7 @@
 //! - [`take`] streams the log from a node, as a read replica does, and appends it to a backup ([`rotabase_backup`]).
 //! - [`restore()`] creates a data directory from a backup, up to a recovery target.
 //! - [`promotion`] converts the directory of a read replica or a surviving cluster member into a single-node database.
-//! - [`completeness`] records up to when a node's log is complete, which bounds the data loss of such a conversion.
+//!   `state::node::completeness` records up to when a node's log is complete, which bounds the data loss.
 //! - [`archive`] moves the oldest log entries to an archive.
 //! - [`client`] runs statements over the same kind of connection, for `rotabase workload`.
 
