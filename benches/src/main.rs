@@ -55,6 +55,7 @@ mod svg;
 mod system_pair;
 mod tenfold;
 mod verdict;
+mod what_if;
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -66,7 +67,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 24] = [
+const PARTS: [&str; 25] = [
     "footprint",
     "commands",
     "lookup",
@@ -88,6 +89,7 @@ const PARTS: [&str; 24] = [
     "tenfold",
     "planning",
     "routing",
+    "scenarios",
     "feed",
     "cluster",
     "failover",
@@ -274,6 +276,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("routing", &mut report) {
         routing::run(options, &mut report);
+    }
+    if options.begin("scenarios", &mut report) {
+        what_if::run(options, &mut report);
     }
     if options.begin("feed", &mut report) {
         leg_feed::run(options, &mut report);

@@ -35,9 +35,10 @@ pub mod projection {
         MaintenanceProblem, MaintenanceViolation, NEW_VIOLATIONS_MAX, NewLegIds, OnFailure,
         OtherEnds, PACKED_BYTES_DEFAULT, PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION,
         PastError, Period, ProjectionOptions, ProjectionStatus, Projections, Ready, Report,
-        RequiredBy, Retention, Reversal, RotationLeg, RotationRow, Since, Snapshot, Stepped,
-        TimeZones, TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
-        check_continuity, check_ground_time, child_part, delete_projections, key_lock_aggregate,
-        packed, part_of, past_directory, recompute, recompute_with, verify, verify_rows,
+        RequiredBy, Retention, Reversal, RotationLeg, RotationRow, ScenarioRow, Since, Snapshot,
+        Stepped, TimeZones, TooManyWaiters, Touched, Verdict, ViolationListener, Violations,
+        WaitGuard, check_continuity, check_ground_time, child_part, delete_projections,
+        key_lock_aggregate, packed, part_of, past_directory, recompute, recompute_with, verify,
+        verify_rows,
     };
 }

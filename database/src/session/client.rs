@@ -7,26 +7,19 @@
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::future::BoxFuture;
-use rotabase_queries::catalog::quote;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{RequestedSetting, Settings};
-use rotabase_queries::sql::{self, Bound, BoundQuery, Effect};
+use rotabase_queries::exec::RequestedSetting;
+use rotabase_queries::sql::{self, Bound, BoundQuery};
 use rotabase_queries::types::Datum;
 
-use super::prepare::unbound;
 use super::server_defaults::AdoptedDefaults;
 use crate::state::node::channels::SessionChannels;
 use crate::state::node::session_registry::SessionEntry;
-use crate::state::panics::{catch_async_panic, catch_panic};
 use crate::state::session::access::Access;
 use crate::state::session::api::{
-    CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi,
-    StatementLog, Statements,
+    ExecuteOptions, Execution, Prepared, SessionApi as _, Statements,
 };
 use crate::state::session::bound::{BoundStatement, SessionStatement};
 use crate::state::session::parts::StatementParts;
@@ -34,15 +27,15 @@ use crate::state::session::portals::Portals;
 use crate::state::session::redaction::redact_violation;
 use crate::state::session::running::CancelState;
 use crate::state::session::settings::IDEMPOTENCY_KEY;
-use crate::state::session::transaction::Status;
 use crate::state::session::visibility::reveals_concurrent_write;
 use crate::state::session::wakeup::Wakeup;
 use crate::state::write_node::{refusal, time_zones};
-use crate::statement::bind::templates::{instantiate, parse_query_string};
+use crate::statement::bind::templates::instantiate;
 use crate::statement::bind::{bound_form, current_form};
 use crate::statement::copy::{CopyIn, copy_from, copy_to, finish_copy};
 use crate::statement::procedures::call;
 use crate::statement::read::{declare_cursor, query, query_locking, run_locking_queries};
+use crate::statement::scope;
 use crate::statement::utility::create_view;
 use crate::statement::write::{
     can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
@@ -50,6 +43,9 @@ use crate::statement::write::{
 };
 use crate::transaction::idempotency::statements as idempotency;
 use crate::transaction::{check_writable, set_mode};
+
+/// The maximum number of times that a single statement in a scenario runs.
+const SCENARIO_ATTEMPTS_MAX: usize = 4;
 
 /// One client's session.
 #[derive(Debug)]
@@ -74,7 +70,7 @@ pub struct Session {
 impl Session {
     /// Executes one statement, applies its `set_config` calls, sends its notifications, and commits if it ends an
     /// implicit transaction.
-    async fn execute_one(
+    pub(super) async fn execute_one(
         &mut self,
         prepared: &Prepared<SessionStatement>,
         parameters: Vec<Datum>,
@@ -91,16 +87,11 @@ impl Session {
         // An earlier statement may have called `set_config` while its rows were being streamed.
         self.apply_requested()?;
         let earlier_notices = self.access.notices.count();
-        let mut result = self.run_prepared(prepared, parameters, !options.ends_transaction).await;
-        if idempotency::end_statement(&mut self.access, result.is_ok()) {
-            result = Box::pin(self.finish_keyed(result)).await;
-        }
-        // A streamed result can still fail, and with it the whole transaction, so do not commit yet.
-        if result.as_ref().is_ok_and(|execution| !execution.is_streamed())
-            && let Err(error) = self.end_statement(options).await
-        {
-            result = Err(error);
-        }
+        let mut result = if self.access.settings.scenario().is_some() && !was_open {
+            Box::pin(self.run_in_scenario(prepared, parameters, options)).await
+        } else {
+            self.run_and_end(prepared, parameters, options).await
+        };
         match &mut result {
             Ok(_) => {
                 self.notify()?;
@@ -118,6 +109,47 @@ impl Session {
         let transaction = self.access.transaction.open().map(|txn| txn.started);
         self.entry.end(self.transaction_status(), transaction, self.access.now());
         result
+    }
+
+    /// Runs a statement, and commits if it ends an implicit transaction.
+    async fn run_and_end(
+        &mut self,
+        prepared: &Prepared<SessionStatement>,
+        parameters: Vec<Datum>,
+        options: ExecuteOptions,
+    ) -> Result<Execution> {
+        let mut result = self.run_prepared(prepared, parameters, !options.ends_transaction).await;
+        if idempotency::end_statement(&mut self.access, result.is_ok()) {
+            result = Box::pin(self.finish_keyed(result)).await;
+        }
+        // A streamed result can still fail, and with it the whole transaction, so do not commit yet.
+        if result.as_ref().is_ok_and(|execution| !execution.is_streamed()) {
+            self.end_statement(options).await?;
+        }
+        result
+    }
+
+    /// Like [`Self::run_and_end`], for a statement in a scenario that begins its own transaction. Its commit conflicts only if
+    /// a leader change has released its lock on the scenario. It then runs again.
+    async fn run_in_scenario(
+        &mut self,
+        prepared: &Prepared<SessionStatement>,
+        parameters: Vec<Datum>,
+        options: ExecuteOptions,
+    ) -> Result<Execution> {
+        let earlier_notices = self.access.notices.count();
+        for _ in 1..SCENARIO_ATTEMPTS_MAX {
+            match self.run_and_end(prepared, parameters.clone(), options).await {
+                Err(error)
+                    if error.state == SqlState::SERIALIZATION_FAILURE
+                        && !self.access.in_transaction() =>
+                {
+                    self.access.notices.discard_since(earlier_notices);
+                }
+                result => return result,
+            }
+        }
+        self.run_and_end(prepared, parameters, options).await
     }
 
     /// Records the idempotency key of a write that stored nothing, or reports that it is used.
@@ -154,6 +186,7 @@ impl Session {
     ) -> Result<Execution> {
         self.access.database.check_data_directory()?;
         self.access.follow_role();
+        scope::check_supported(&self.access, bound)?;
         check_may_write(&self.access, &bound.bound)?;
         self.access.names.check_statement(&bound.privileges)?;
         refusal::check_statement(&self.access.database, bound)?;
@@ -161,12 +194,16 @@ impl Session {
         // writes are stored and checks that no lock was lost.
         let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
         self.begin_implicit(&bound.bound, in_sequence || locks_and_writes);
+        self.begin_in_scenario(bound);
         let access = &mut self.access;
         if let Some(txn) = access.transaction.open_mut() {
             txn.queried |= accesses_data(&bound.bound);
         }
         idempotency::begin(access, &bound.bound)?;
         let statement = self.running.begin(access.settings.statement_timeout());
+        if access.transaction.open().is_some() && scope::uses_tables(bound) {
+            scope::enter(access, bound, &statement).await?;
+        }
         let resolved;
         let bound = if bound.has_locking_queries {
             resolved =
@@ -241,7 +278,7 @@ impl Session {
 
     /// Applies pending `set_config` calls. A local setting is ignored outside a transaction, because it would end with
     /// its statement.
-    fn apply_requested(&mut self) -> Result<()> {
+    pub(super) fn apply_requested(&mut self) -> Result<()> {
         let access = &mut self.access;
         for RequestedSetting { name, value, local } in access.settings.shared().requested.take() {
             if local && !access.settings.in_transaction() {
@@ -288,7 +325,7 @@ impl Session {
     }
 
     /// Completes a write that the statement has stored, if any, before it is acknowledged.
-    async fn after_write(&mut self) {
+    pub(super) async fn after_write(&mut self) {
         if self.access.visibility.take_stored_time_zones() {
             let statement = self.running.begin(self.access.settings.statement_timeout());
             Box::pin(time_zones::send_change(&self.access, &statement)).await;
@@ -308,7 +345,7 @@ impl Session {
 
     /// Discards the state that a statement left behind when it panicked, and fails its transaction.
     #[cold]
-    fn recover_from_panic(&mut self, mut error: SqlError) -> SqlError {
+    pub(super) fn recover_from_panic(&mut self, mut error: SqlError) -> SqlError {
         self.access.parts = StatementParts::default();
         self.access.measuring = None;
         self.access.key.running = None;
@@ -322,7 +359,7 @@ impl Session {
         error
     }
 
-    fn fail_transaction(&mut self) {
+    pub(super) fn fail_transaction(&mut self) {
         // Discard the `set_config` calls of the failed statement.
         self.access.settings.shared().requested.take();
         if self.access.transaction.is_idle() {
@@ -333,13 +370,17 @@ impl Session {
     }
 
     /// Returns the bound statement if its pipelined executions, each in its own transaction, may be in flight together.
-    fn pipelined_form(&self, prepared: &Prepared<SessionStatement>) -> Option<Arc<BoundStatement>> {
+    pub(super) fn pipelined_form(
+        &self,
+        prepared: &Prepared<SessionStatement>,
+    ) -> Option<Arc<BoundStatement>> {
         let access = &self.access;
         let is_autocommit = access.transaction.is_idle() && access.transaction.open().is_none();
         let has_timeout = access.settings.statement_timeout().is_some();
         if !is_autocommit
             || has_timeout
             || access.settings.wants_verdict()
+            || access.settings.scenario().is_some()
             || access.settings.idempotency_key().is_some()
             || self.copy.is_some()
             || !access.database.node().supports_pipelining()
@@ -352,7 +393,7 @@ impl Session {
         (allowed && can_pipeline(&bound)).then_some(bound)
     }
 
-    async fn execute_runs(
+    pub(super) async fn execute_runs(
         &mut self,
         prepared: &Prepared<SessionStatement>,
         runs: &mut VecDeque<Vec<Datum>>,
@@ -380,7 +421,7 @@ impl Session {
         results
     }
 
-    async fn end_copy(&mut self, options: ExecuteOptions) -> Result<String> {
+    pub(super) async fn end_copy(&mut self, options: ExecuteOptions) -> Result<String> {
         let earlier_notices = self.access.notices.count();
         let mut result = self.carry_out_copy().await;
         if idempotency::end_statement(&mut self.access, result.is_ok()) {
@@ -407,11 +448,12 @@ impl Session {
         let copy = self.copy.take().ok_or_else(none)?;
         idempotency::begin_write(&mut self.access)?;
         let statement = self.running.begin(self.access.settings.statement_timeout());
+        scope::open_scenario(&mut self.access, true, &statement).await?;
         finish_copy(&mut self.access, copy, &statement).await
     }
 
     /// Closes portals, releases advisory locks and sends notifications after the implicit transaction has ended.
-    fn after_sync(&mut self, ended: Result<()>) -> Result<()> {
+    pub(super) fn after_sync(&mut self, ended: Result<()>) -> Result<()> {
         if self.access.transaction.is_idle() {
             self.portals.end_statement();
         }
@@ -424,82 +466,6 @@ impl Session {
         }
         // A statement may have called `pg_notify` while its rows were being streamed.
         self.notify()
-    }
-}
-
-/// The entry points that the protocol layer awaits. Their futures are boxed, because the server crate would otherwise
-/// compile the whole session again. Each converts a panic into an error.
-impl Session {
-    #[inline(never)]
-    fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<SessionStatement>>> {
-        Box::pin(async move {
-            catch_async_panic(parse_query_string(&self.access, &self.running, text)).await?
-        })
-    }
-
-    #[inline(never)]
-    fn preparing<'s>(
-        &'s mut self,
-        text: &'s str,
-        parameter_oids: &'s [u32],
-    ) -> BoxFuture<'s, Result<Arc<Prepared<SessionStatement>>>> {
-        Box::pin(async move { catch_async_panic(self.prepare_text(text, parameter_oids)).await? })
-    }
-
-    #[inline(never)]
-    fn executing<'s>(
-        &'s mut self,
-        prepared: &'s Prepared<SessionStatement>,
-        parameters: Vec<Datum>,
-        options: ExecuteOptions,
-    ) -> BoxFuture<'s, Result<Execution>> {
-        Box::pin(async move {
-            let result =
-                catch_async_panic(pin!(self.execute_one(prepared, parameters, options))).await;
-            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
-        })
-    }
-
-    #[inline(never)]
-    fn executing_pipelined<'s>(
-        &'s mut self,
-        prepared: &'s Prepared<SessionStatement>,
-        runs: &'s mut VecDeque<Vec<Datum>>,
-    ) -> BoxFuture<'s, Vec<Result<Execution>>> {
-        Box::pin(async move {
-            let waiting = runs.len();
-            let results = catch_async_panic(self.execute_runs(prepared, runs)).await;
-            results.unwrap_or_else(|error| {
-                // Return the error for every parameter set that was taken from `runs`. Take at least one, so that the
-                // caller makes progress.
-                if runs.len() == waiting {
-                    runs.pop_front();
-                }
-                let error = self.recover_from_panic(error);
-                (runs.len()..waiting).map(|_| Err(error.clone())).collect()
-            })
-        })
-    }
-
-    #[inline(never)]
-    fn ending_copy(&mut self, options: ExecuteOptions) -> BoxFuture<'_, Result<String>> {
-        Box::pin(async move {
-            let result = catch_async_panic(self.end_copy(options)).await;
-            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
-        })
-    }
-
-    #[inline(never)]
-    fn committing_implicit(&mut self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(async move {
-            let commit = async {
-                self.commit_implicit().await?;
-                self.after_write().await;
-                Ok(())
-            };
-            let result = catch_async_panic(commit).await;
-            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
-        })
     }
 }
 
@@ -532,185 +498,4 @@ fn accesses_data(bound: &Bound) -> bool {
             | Bound::Explain(_)
             | Bound::DeclareCursor(_)
     )
-}
-
-impl SessionApi for Session {
-    type Statement = SessionStatement;
-
-    fn parse(&mut self, text: &str) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
-        let parsed = catch_panic(|| sql::parse(text)).flatten();
-        let statements = parsed.inspect_err(|_| self.fail_transaction())?;
-        let statements = statements.into_iter().filter(|statement| !statement.is_empty());
-        Ok(statements.map(SessionStatement::unbound).map(unbound).collect())
-    }
-
-    async fn parse_cancellable(
-        &mut self,
-        text: &str,
-    ) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
-        let statements = self.parsing(text).await.inspect_err(|_| self.fail_transaction())?;
-        Ok(statements.into_iter().map(unbound).collect())
-    }
-
-    async fn prepare(
-        &mut self,
-        text: &str,
-        parameter_oids: &[u32],
-    ) -> Result<Arc<Prepared<SessionStatement>>> {
-        self.preparing(text, parameter_oids).await
-    }
-
-    fn statements(&mut self) -> &mut Statements<SessionStatement> {
-        &mut self.statements
-    }
-
-    async fn execute(
-        &mut self,
-        prepared: &Arc<Prepared<SessionStatement>>,
-        parameters: Vec<Datum>,
-        options: ExecuteOptions,
-    ) -> Result<Execution> {
-        self.executing(prepared, parameters, options).await
-    }
-
-    fn can_pipeline(&self, prepared: &Arc<Prepared<SessionStatement>>) -> bool {
-        self.pipelined_form(prepared).is_some()
-    }
-
-    async fn execute_pipelined(
-        &mut self,
-        prepared: &Arc<Prepared<SessionStatement>>,
-        runs: &mut VecDeque<Vec<Datum>>,
-    ) -> Vec<Result<Execution>> {
-        self.executing_pipelined(prepared, runs).await
-    }
-
-    fn copy_data(&mut self, data: &[u8]) -> Result<bool> {
-        let Some(copy) = &mut self.copy else { return Ok(false) };
-        let result = catch_panic(|| copy.spool(data)).flatten();
-        if result.is_err() {
-            self.fail();
-        }
-        result.map(|()| false)
-    }
-
-    async fn copy_drain(&mut self) -> Result<()> {
-        Ok(())
-    }
-
-    async fn copy_done(&mut self, options: ExecuteOptions) -> Result<String> {
-        self.ending_copy(options).await
-    }
-
-    fn copy_abort(&mut self) {
-        self.copy = None;
-    }
-
-    async fn sync(&mut self) -> Result<()> {
-        let mut ended = self.apply_requested();
-        if ended.is_ok() && self.access.in_transaction() {
-            ended = self.committing_implicit().await;
-        }
-        self.after_sync(ended)
-    }
-
-    fn fail(&mut self) {
-        self.copy = None;
-        self.fail_transaction();
-    }
-
-    fn transaction_status(&self) -> u8 {
-        match self.access.transaction.status() {
-            Status::Idle => b'I',
-            Status::Open => b'T',
-            Status::Failed => b'E',
-        }
-    }
-
-    fn transaction_time(&self) -> i64 {
-        self.access.transaction_time()
-    }
-
-    fn settings(&self) -> Arc<Settings> {
-        self.access.settings.shared()
-    }
-
-    fn take_notices(&mut self) -> Vec<Notice> {
-        self.access.notices.take()
-    }
-
-    fn reported_parameters(&self) -> Vec<(String, String)> {
-        self.access.settings.reportable()
-    }
-
-    fn take_parameter_changes(&mut self) -> Vec<(String, String)> {
-        let changes = self.access.settings.take_changes();
-        if let Some((_, name)) = changes.iter().find(|(setting, _)| setting == "application_name") {
-            self.entry.rename(name);
-        }
-        changes
-    }
-
-    fn take_notifications(&mut self) -> Vec<Notification> {
-        let (notifications, lost) = self.listening.take();
-        if lost > 0 {
-            let message =
-                format!("{lost} notifications were dropped because this session's queue was full");
-            self.access.notices.warn(SqlState::WARNING, &message);
-        }
-        notifications
-    }
-
-    fn wakeup(&self) -> Arc<Wakeup> {
-        Arc::clone(&self.wakeup)
-    }
-
-    fn cancel_handle(&self) -> CancelHandle {
-        let running = Arc::clone(&self.running);
-        Arc::new(move || running.cancel())
-    }
-
-    fn client_waits(&self, waits: bool) {
-        self.running.client_waits(waits);
-    }
-
-    fn statement_timeout(&self) -> Option<Duration> {
-        self.access.settings.statement_timeout()
-    }
-
-    fn portals(&mut self) -> &mut Portals<SessionStatement> {
-        &mut self.portals
-    }
-
-    async fn fetch(&mut self, cursor: &str, options: ExecuteOptions) -> Result<Execution> {
-        let rows = match options.row_limit {
-            0 => "ALL".to_owned(),
-            limit => limit.to_string(),
-        };
-        let fetch = sql::parse(&format!("FETCH {rows} FROM {}", quote(cursor)))?.pop();
-        let fetch = fetch.ok_or_else(|| SqlError::internal("query text contains no statement"))?;
-        self.executing(&unbound(SessionStatement::unbound(fetch)), Vec::new(), options).await
-    }
-
-    fn follow_server(&mut self) {
-        self.follow();
-    }
-
-    fn statement_log(&self) -> StatementLog {
-        self.access.settings.statement_log()
-    }
-
-    fn logged_form(&self, prepared: &Prepared<SessionStatement>) -> (Effect, String) {
-        self.logged(&prepared.statement)
-    }
-
-    fn log(&self, message: &str, detail: Option<&str>) {
-        self.write_log(message, detail);
-    }
-
-    async fn close(self) {
-        self.log_disconnection();
-        // An open transaction has stored nothing, so dropping the session rolls it back.
-        drop(self);
-    }
 }

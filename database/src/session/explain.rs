@@ -17,6 +17,7 @@ use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
 use crate::statement::bind::plan_part;
 use crate::statement::read::reading;
+use crate::statement::scope;
 
 impl Session {
     /// Executes EXPLAIN. `bound` is the whole statement, including the EXPLAIN.
@@ -59,6 +60,7 @@ impl Session {
         let Some(rows) = &shown.rows else {
             return Err(SqlError::unsupported("this statement has no plan to explain"));
         };
+        scope::check_supported(&self.access, bound)?;
         self.access.names.check_statement(&bound.privileges)?;
         let mut options = explain_options(asked);
         options.planning_microseconds = bound.planning_microseconds;
@@ -76,6 +78,10 @@ impl Session {
             _ => None,
         };
         let statement = self.running.begin(self.access.settings.statement_timeout());
+        if scope::uses_tables(bound) {
+            self.begin_in_scenario(bound);
+            scope::enter(&mut self.access, bound, &statement).await?;
+        }
         let context = reading(&mut self.access, &rows.instants, &statement, parameters).await?;
         let plan = Arc::clone(&rows.plan);
         let explained = move || match run {

@@ -1,13 +1,30 @@
-//! Lets the console measure the effects of an open transaction before it commits or rolls back.
+//! Lets the console measure the effects of an open transaction before it commits or rolls back, and edit a
+//! scenario in ways that SQL cannot express.
 
 use futures::future::BoxFuture;
+use rotabase_engine::schedule::ScenarioEntry;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::planning::scenario::replay::Replay;
 
 use super::client::Session;
 use super::embedded::Reply;
+use crate::state::blocking::blocking;
 pub use crate::state::session::open_transaction::{Side, WrittenRows};
+use crate::statement::procedures::replay;
 
 impl Session {
+    /// Returns whether `rotabase.scenario` names a scenario.
+    #[doc(hidden)]
+    pub fn is_in_scenario(&self) -> bool {
+        self.access.settings.scenario().is_some()
+    }
+
+    /// Sets whether statements are kept from changing `rotabase.scenario`.
+    #[doc(hidden)]
+    pub fn pin_scenario(&mut self, is_pinned: bool) {
+        self.access.settings.pin_scenario(is_pinned);
+    }
+
     /// Returns the keys of the rows that the open transaction has written.
     #[doc(hidden)]
     pub fn written_rows(&self) -> WrittenRows {
@@ -15,6 +32,38 @@ impl Session {
             Some(open) => open.written_rows(),
             None => WrittenRows::default(),
         }
+    }
+
+    /// Returns both states of each row that the open transaction has changed, or `None` if it has more than `events_max`
+    /// events. The caller must await the future to its end.
+    #[doc(hidden)]
+    pub fn changed_rows(
+        &mut self,
+        events_max: usize,
+    ) -> BoxFuture<'_, Result<Option<Vec<ScenarioEntry>>>> {
+        Box::pin(async move {
+            if self.access.transaction.open().is_some_and(|open| open.events() > events_max) {
+                return Ok(None);
+            }
+            let (now, Some(mut txn)) = (self.access.now(), self.access.transaction.lend_open())
+            else {
+                return Ok(None);
+            };
+            let (rows, txn) = blocking(move || Ok((txn.changed_rows(now), txn))).await?;
+            self.access.transaction.put_back(txn);
+            rows.map(Some)
+        })
+    }
+
+    /// Adds an edit to the open transaction, which must belong to a scenario. After an error, the caller must roll back.
+    #[doc(hidden)]
+    pub fn replay(&mut self, edit: Replay) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            // A write of no rows enters the scenario with all checks of a statement.
+            self.run_text("DELETE FROM legs WHERE false", &[], 0).await?;
+            let statement = self.running.begin(self.access.settings.statement_timeout());
+            replay(&mut self.access, edit, &statement).await
+        })
     }
 
     /// Runs one SELECT on a state of the open transaction, with the session's privileges. Consecutive inspections read

@@ -6,6 +6,7 @@
 pub mod client;
 mod connect;
 pub mod embedded;
+mod entry_points;
 pub(crate) mod explain;
 mod fetch;
 #[doc(hidden)]

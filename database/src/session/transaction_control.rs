@@ -8,9 +8,11 @@ use rotabase_queries::sql::{Bound, TransactionModes, Utility};
 
 use crate::session::client::Session;
 use crate::state::session::api::Execution;
+use crate::state::session::bound::BoundStatement;
 use crate::state::session::open_transaction::{Modes, OpenTransaction, SavepointState};
 use crate::state::session::running;
 use crate::state::session::transaction::Status;
+use crate::statement::scope::uses_tables;
 use crate::transaction::idempotency::statements::{clear_if_spent, warn_if_unused};
 use crate::transaction::modes::{default_modes, set_modes, show_modes};
 use crate::transaction::store::store_transaction;
@@ -52,6 +54,14 @@ impl Session {
             self.open_transaction(default_modes(&self.access), true);
         } else if in_sequence && sets_something(bound) {
             self.access.settings.enter_transaction();
+        }
+    }
+
+    /// Starts an implicit transaction for a statement that uses tables in a scenario, unless one is open.
+    pub(crate) fn begin_in_scenario(&mut self, bound: &BoundStatement) {
+        let access = &self.access;
+        if access.names.in_scenario && access.transaction.open().is_none() && uses_tables(bound) {
+            self.open_transaction(default_modes(&self.access), true);
         }
     }
 

@@ -271,6 +271,7 @@ fn key_of(id: &AggregateId) -> (&'static str, &'static str) {
         AggregateId::Rotation(_) => ("rotations", "id"),
         AggregateId::Flight(_) => ("legs", "flight"),
         AggregateId::IdempotencyKey(_) => ("changes", "idempotency_key"),
+        AggregateId::Scenario(_) => ("scenarios", "name"),
     }
 }
 
@@ -298,6 +299,7 @@ fn noun(id: &AggregateId) -> &'static str {
         AggregateId::Rotation(_) => "rotation",
         AggregateId::Flight(_) => "flight",
         AggregateId::IdempotencyKey(_) => "idempotency key",
+        AggregateId::Scenario(_) => "scenario",
     }
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod copy;
 pub(crate) mod flight_series;
 pub(crate) mod procedures;
 pub(crate) mod read;
+pub(crate) mod scope;
 pub(crate) mod ssim_merge;
 pub(crate) mod subscriptions;
 pub(crate) mod utility;

@@ -38,6 +38,7 @@ use super::submit::note_stored;
 use crate::state::blocking::blocking;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::access::Access;
+use crate::state::session::api::Severity;
 use crate::state::session::open_transaction::{
     CommitRequest, OpenTransaction, PendingEvent, command_of,
 };
@@ -100,12 +101,27 @@ pub(crate) async fn commit_transaction(
     if !txn.deferred().is_empty() {
         return Box::pin(super::deferred::commit(access, txn, statement)).await;
     }
-    let Some(mut finished) = txn.finish() else { return Ok(()) };
+    let in_scenario = txn.in_scenario();
+    let finished = if in_scenario && txn.has_written() {
+        let now = access.now();
+        if let Some(warning) = txn.replaced_conflicts() {
+            access.notices.add(Severity::Warning, warning);
+        }
+        blocking(move || txn.finish_scenario(now)).await?
+    } else {
+        txn.finish()
+    };
+    let Some(mut finished) = finished else { return Ok(()) };
     finished.adds_rotations &= access.cluster_supports_planning();
     let finished = Arc::new(finished);
     match store_finished(access, &finished, statement).await {
         Ok(outcome) => {
             note_stored(access, &outcome);
+            if in_scenario && access.take_stored().is_some() {
+                let message =
+                    "rotabase.verdict does not report the effects of a change in a scenario";
+                access.notices.warn(SqlState::WARNING, message);
+            }
             Ok(())
         }
         Err(error) => {
@@ -418,6 +434,10 @@ fn describe(found: Conflict, newest: &Snapshot) -> SqlError {
         Conflict::Aggregate(id @ (AggregateId::Flight(_) | AggregateId::IdempotencyKey(_))) => {
             format!("{} {id} has", id.type_name())
         }
+        Conflict::Aggregate(AggregateId::Scenario(id)) => match newest.scenario(id) {
+            Ok(Some(row)) => format!("Scenario \"{}\" has", row.attributes.name),
+            Ok(None) | Err(_) => "The scenario has".to_owned(),
+        },
         Conflict::Aggregate(AggregateId::Rotation(id)) => {
             match newest.rotation(id).ok().flatten().and_then(|row| row.name) {
                 Some(name) => format!("Rotation \"{name}\" ({id}) has"),

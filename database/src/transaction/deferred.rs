@@ -10,7 +10,7 @@ use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Decided, Request, WriteError};
 
 use super::commit::serial_aggregate;
-use super::submit::{Commands, submit};
+use super::submit::{Commands, dispatch};
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::access::Access;
 use crate::state::session::open_transaction::OpenTransaction;
@@ -32,7 +32,7 @@ pub(super) async fn commit(
         let id = serial_aggregate(node.shard_of(&first.id), &|id| node.shard_of(id));
         requests.push(Request { id, expected_version: None, command: None });
     }
-    let stored = submit(access, Commands { requests, ..Commands::default() }, statement).await;
+    let stored = dispatch(access, Commands { requests, ..Commands::default() }, statement).await;
     stored.map(drop).map_err(|error| client_error(error, txn.deferred(), statement))
 }
 

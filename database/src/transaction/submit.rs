@@ -8,7 +8,7 @@
 
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::schedule::{Command, Schedule};
-use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_raft::{Decided, Feature, Outcome, Request};
@@ -44,6 +44,27 @@ pub(crate) struct Commands<'s> {
 
 /// Decides commands. Adds their events to the statement's open write or to the open transaction, or else stores them.
 pub(crate) async fn submit(
+    access: &mut Access,
+    commands: Commands<'_>,
+    statement: &running::Statement,
+) -> Result<Decided, SubmitError> {
+    check_destination(access)?;
+    dispatch(access, commands, statement).await
+}
+
+/// Refuses the commands of a statement in a scenario unless they go to a transaction in that scenario, and the reverse.
+/// Whichever path a statement takes, it then cannot change the plan from a scenario.
+fn check_destination(access: &Access) -> Result<()> {
+    let goes_to_scenario = access.transaction.open().is_some_and(OpenTransaction::in_scenario)
+        && !access.parts.are_open();
+    if goes_to_scenario == access.names.in_scenario {
+        return Ok(());
+    }
+    Err(SqlError::internal("a statement's commands are not for the schedule that it runs in"))
+}
+
+/// Like [`submit`], for commands whose destination has been checked.
+pub(super) async fn dispatch(
     access: &mut Access,
     commands: Commands<'_>,
     statement: &running::Statement,
@@ -89,6 +110,7 @@ impl Pipeline {
         access: &mut Access,
         requests: Vec<Request<Schedule>>,
     ) -> Result<()> {
+        check_destination(access)?;
         self.admitted.push((requests.len(), admit(access, &requests)?));
         self.statements.push((requests, access.metadata()));
         Ok(())

@@ -39,7 +39,7 @@ const KEYED_NOTE_FORMAT: u8 = 2;
 /// The format version once the log contains an event type from [`ROUTING_EVENT_TYPES`]. The layout is again the same.
 const ROUTING_NOTE_FORMAT: u8 = 3;
 
-/// The first type number of the events of maintenance periods and ground time rules.
+/// The first type number of the events of maintenance periods, ground time rules and scenarios.
 const ROUTING_EVENT_TYPES: u16 = 96;
 
 /// The block size of RocksDB's WAL format. A record fragment never crosses a block boundary.

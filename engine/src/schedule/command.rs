@@ -1,6 +1,7 @@
 //! Commands: requests to change one aggregate. An aggregate may refuse a command. Commands are not stored.
 
 use super::child::{ChildKey, ChildRow};
+use super::event::Event;
 use super::filing::Filing;
 use super::leg::Leg;
 use super::value::{AircraftType, LegId, MinimumGroundTime, RotationId, TimeZoneName};
@@ -107,6 +108,8 @@ pub enum Command {
     ChangeChild(Box<ChildRow>),
     /// Removes such a row.
     RemoveChild(ChildKey),
+    /// Records an event of a scenario. Refused if it creates an existing scenario, or changes a missing one.
+    ChangeScenario(Box<Event>),
 }
 
 impl Command {

@@ -4,11 +4,13 @@ use smallvec::SmallVec;
 
 use super::airplane::Airplane;
 use super::airport::Airport;
-use super::codec;
 use super::flight::Flight;
 use super::leg::Leg;
 use super::rotation::Rotation;
-use super::{AggregateId, ChildKey, Children, Command, Event, LegId, Refusal, RotationId, UtcTime};
+use super::{
+    AggregateId, ChildKey, Children, Command, Event, LegId, Refusal, RotationId, UtcTime, codec,
+    scenario,
+};
 use crate::domain::{DecodeError, Domain, EventKind, Events};
 
 /// The events of one command.
@@ -31,6 +33,11 @@ pub enum AggregateState {
     Flight(Flight),
     /// An idempotency key, which has no state.
     IdempotencyKey,
+    /// The state of a scenario. Only the projections hold its entries.
+    Scenario {
+        /// Whether it has been created and not dropped.
+        exists: bool,
+    },
 }
 
 /// Defines the accessors for one aggregate type. On a type mismatch, the accessor for commands returns a refusal. The
@@ -67,12 +74,19 @@ impl AggregateState {
         }
     }
 
+    fn change_scenario(&self, id: AggregateId, event: &Event) -> Result<Decision, Refusal> {
+        let Self::Scenario { exists } = self else { return Err(Refusal::WrongAggregate(id)) };
+        scenario::decide(id, *exists, event)
+    }
+
     fn revise(&self, id: AggregateId, revision: i64) -> Result<Decision, Refusal> {
         match self {
             Self::Airport(airport) => airport.revise(id, revision),
             Self::Airplane(airplane) => airplane.revise(id, revision),
             Self::Rotation(rotation) => rotation.revise(id, revision),
-            Self::Flight(_) | Self::IdempotencyKey => Err(Refusal::WrongAggregate(id)),
+            Self::Flight(_) | Self::IdempotencyKey | Self::Scenario { .. } => {
+                Err(Refusal::WrongAggregate(id))
+            }
         }
     }
 }
@@ -106,6 +120,7 @@ impl Domain for Schedule {
             AggregateId::Rotation(_) => AggregateState::Rotation(Rotation::default()),
             AggregateId::Flight(_) => AggregateState::Flight(Flight::default()),
             AggregateId::IdempotencyKey(_) => AggregateState::IdempotencyKey,
+            AggregateId::Scenario(_) => AggregateState::Scenario { exists: false },
         }
     }
 
@@ -163,6 +178,7 @@ impl Domain for Schedule {
                 state.flight(id)?.file(id, filing, *replaced)
             }
             Command::RecordKey => record_key(id),
+            Command::ChangeScenario(event) => state.change_scenario(id, event),
 
             Command::AddChild(row) => state.children(id, row.key())?.add(id, row),
             Command::ChangeChild(row) => state.children(id, row.key())?.change(id, row),
@@ -221,7 +237,9 @@ impl Domain for Schedule {
                 AggregateState::Airport(airport) => airport.revised(*revision),
                 AggregateState::Airplane(airplane) => airplane.revised(*revision),
                 AggregateState::Rotation(rotation) => rotation.revised(*revision),
-                AggregateState::Flight(_) | AggregateState::IdempotencyKey => {
+                AggregateState::Flight(_)
+                | AggregateState::IdempotencyKey
+                | AggregateState::Scenario { .. } => {
                     unreachable!("the aggregate has no revision")
                 }
             },
@@ -243,7 +261,12 @@ impl Domain for Schedule {
             }
             Event::OpenLegCancelled { id } => state.flight_mut().cancelled(*id),
             Event::FlightFiled(filing) => state.flight_mut().filed(filing.clone()),
-            Event::KeyRecorded => {}
+            Event::KeyRecorded
+            | Event::ScenarioEntryStored(_)
+            | Event::ScenarioEntryRemoved(_)
+            | Event::ScenarioMerged => {}
+            Event::ScenarioCreated(_) => *state = AggregateState::Scenario { exists: true },
+            Event::ScenarioDropped => *state = AggregateState::Scenario { exists: false },
 
             Event::MaintenancePeriodAdded(_)
             | Event::MaintenancePeriodChanged(_)
@@ -301,7 +324,7 @@ impl Domain for Schedule {
             (size_of::<(UtcTime, Leg)>() + size_of::<(LegId, UtcTime)>()) * 11 / 6;
         const FLIGHT_LEG_BYTES: usize = size_of::<Leg>() * 11 / 6;
         let owned = match state {
-            AggregateState::IdempotencyKey => 0,
+            AggregateState::IdempotencyKey | AggregateState::Scenario { .. } => 0,
             AggregateState::Airport(airport) => airport.rules.bytes(),
             AggregateState::Airplane(airplane) => {
                 let spilled = airplane.registered().filter(|it| it.rotations.spilled());

@@ -4,6 +4,8 @@
 use super::child::{ChildKey, ChildRow, GroundTimeRule, MaintenancePeriod};
 use super::filing::Filing;
 use super::leg::Leg;
+use super::row::RowKey;
+use super::scenario::{NewScenario, ScenarioEntry};
 use super::value::{AircraftType, LegId, MinimumGroundTime, PeriodId, RotationId, TimeZoneName};
 
 /// An event of one schedule aggregate, in its latest schema version.
@@ -120,9 +122,31 @@ pub enum Event {
         /// The aircraft type of the rule.
         aircraft_type: AircraftType,
     },
+    /// A scenario was created.
+    ScenarioCreated(Box<NewScenario>),
+    /// A row was edited in a scenario. The entry replaces any earlier one for that row.
+    ScenarioEntryStored(Box<ScenarioEntry>),
+    /// A scenario no longer changes a row.
+    ScenarioEntryRemoved(RowKey),
+    /// A scenario's entries were applied to the plan, and removed.
+    ScenarioMerged,
+    /// A scenario was removed with its entries.
+    ScenarioDropped,
 }
 
 impl Event {
+    /// Returns whether the event belongs to a scenario, and so leaves the plan unchanged.
+    pub fn is_of_scenario(&self) -> bool {
+        matches!(
+            self,
+            Self::ScenarioCreated(_)
+                | Self::ScenarioEntryStored(_)
+                | Self::ScenarioEntryRemoved(_)
+                | Self::ScenarioMerged
+                | Self::ScenarioDropped
+        )
+    }
+
     /// Returns the new value of a maintenance period or ground time rule, if the event holds one.
     pub fn child(&self) -> Option<ChildRow> {
         match self {

@@ -3,10 +3,14 @@
 
 use std::fmt::Write as _;
 
-use super::{Event, FiledLegs, FilingLayer, Leg, RotationId};
+use super::{Event, FiledLegs, FilingLayer, Leg, RotationId, RowKey, RowState};
 
 /// Appends the payload of an event as a JSON object, in the form in which PostgreSQL prints `jsonb`.
 pub fn payload_json(event: &Event, out: &mut String) {
+    payload(event).write(out);
+}
+
+fn payload(event: &Event) -> Object {
     let mut object = Object { fields: Vec::new() };
     match event {
         Event::AirportRegistered { minimum_ground_time }
@@ -24,7 +28,19 @@ pub fn payload_json(event: &Event, out: &mut String) {
         Event::AirportRemoved
         | Event::AirplaneRemoved
         | Event::RotationRemoved
-        | Event::KeyRecorded => {}
+        | Event::KeyRecorded
+        | Event::ScenarioMerged
+        | Event::ScenarioDropped => {}
+        Event::ScenarioCreated(scenario) => {
+            object.text("name", &scenario.name);
+            object.optional("comment", scenario.comment.as_ref());
+        }
+        Event::ScenarioEntryStored(entry) => {
+            object.row_key(entry.key);
+            object.row("before", entry.before.as_ref());
+            object.row("after", entry.after.as_ref());
+        }
+        Event::ScenarioEntryRemoved(key) => object.row_key(*key),
         Event::RotationAssigned { rotation, .. } | Event::RotationUnassigned { rotation, .. } => {
             object.text("rotation_id", rotation);
         }
@@ -64,6 +80,38 @@ pub fn payload_json(event: &Event, out: &mut String) {
             object.text("aircraft_type", aircraft_type);
         }
     }
+    object
+}
+
+/// Appends a row in the form of the histories: the payload of the event that would create it, with its rotations or time
+/// zone. The revision only counts changes, and is omitted.
+pub fn row_json(row: &RowState, out: &mut String) {
+    let mut object = payload(&match row.clone() {
+        RowState::Airport { minimum_ground_time, .. } => {
+            Event::AirportRegistered { minimum_ground_time }
+        }
+        RowState::Airplane { aircraft_type, minimum_ground_time, .. } => {
+            Event::AirplaneRegistered { aircraft_type, minimum_ground_time }
+        }
+        RowState::Rotation { name, .. } => Event::RotationCreated { name },
+        RowState::Leg(_, leg) => Event::LegAdded(leg),
+        RowState::Child(row) => row.added(),
+        RowState::Filing(filing) => Event::FlightFiled(filing),
+    });
+    match row {
+        RowState::Airport { time_zone: Some(zone), .. } => object.text("time_zone", zone),
+        RowState::Airplane { rotations, .. } => {
+            // A history lists the oldest assignment first, so that assigning another rotation does not change this field.
+            object.optional("rotation_id", rotations.first());
+            if rotations.len() > 1 {
+                let ids: Vec<String> = rotations.iter().map(|id| quoted(&id.to_string())).collect();
+                object.fields.push(("rotations", format!("[{}]", ids.join(", "))));
+            }
+        }
+        RowState::Leg(rotation, _) => object.optional("rotation_id", *rotation),
+        _ => {}
+    }
+    object.fields.retain(|(key, _)| *key != "revision");
     object.write(out);
 }
 
@@ -140,6 +188,20 @@ impl Object {
             key,
             value.map_or_else(|| "null".to_owned(), |value| quoted(&value.to_string())),
         ));
+    }
+
+    fn row_key(&mut self, key: RowKey) {
+        self.text("relation", &key.table());
+        self.text("key", &key);
+    }
+
+    fn row(&mut self, key: &'static str, row: Option<&RowState>) {
+        let mut text = String::new();
+        match row {
+            Some(row) => row_json(row, &mut text),
+            None => text.push_str("null"),
+        }
+        self.fields.push((key, text));
     }
 
     fn write(mut self, out: &mut String) {

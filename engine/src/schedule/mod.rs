@@ -1,7 +1,7 @@
 //! The flight schedule domain: its values, aggregates, commands and events.
 //!
 //! An aggregate checks a [`Command`] against its own [`AggregateState`] only, and returns [`Event`]s or a [`Refusal`].
-//! Applying its events in order yields its state. [`Schedule`] dispatches to the four aggregate types, each of which
+//! Applying its events in order yields its state. [`Schedule`] dispatches to the aggregate types, each of which
 //! has its rules in its own file. `codec` defines the binary encodings, and `json` renders event payloads for display.
 //!
 //! The module consists of values and pure functions. It does not depend on the log or on storage.
@@ -21,6 +21,8 @@ mod leg;
 mod leg_label;
 mod refusal;
 mod rotation;
+mod row;
+mod scenario;
 mod value;
 
 pub use airplane::{Airplane, RegisteredAirplane};
@@ -33,11 +35,13 @@ pub use domain::{AggregateState, Schedule};
 pub use event::Event;
 pub use filing::{FiledLegs, Filing, FilingLayer};
 pub use flight::Flight;
-pub use json::{leg_json, payload_json};
+pub use json::{leg_json, payload_json, row_json};
 pub use leg::{FlightDesignator, Leg, OnwardFlight};
 pub use leg_label::LegLabel;
 pub use refusal::Refusal;
 pub use rotation::Rotation;
+pub use row::{RowKey, RowState};
+pub use scenario::{NewScenario, ScenarioEntry, ScenarioId};
 pub use value::{
     AircraftType, AirportCode, BlockTime, Carrier, DayOfOrigin, FlightNumber, LegId,
     MinimumGroundTime, PeriodId, Registration, RotationId, ServiceType, Suffix, TimeZoneName,
@@ -89,6 +93,8 @@ pub enum AggregateId {
     Flight(FlightId),
     /// An idempotency key, by the hash of its role and text. It has events only for writes that changed nothing.
     IdempotencyKey(Uuid),
+    /// A scenario.
+    Scenario(ScenarioId),
 }
 
 impl AggregateId {
@@ -100,6 +106,7 @@ impl AggregateId {
             Self::Rotation(_) => "Rotation",
             Self::Flight(_) => "Flight",
             Self::IdempotencyKey(_) => "IdempotencyKey",
+            Self::Scenario(_) => "Scenario",
         }
     }
 }
@@ -111,7 +118,7 @@ impl fmt::Display for AggregateId {
             Self::Airport(code) => code.fmt(f),
             Self::Airplane(registration) => registration.fmt(f),
             Self::Rotation(id) => id.fmt(f),
-            Self::IdempotencyKey(hash) => hash.fmt(f),
+            Self::IdempotencyKey(hash) | Self::Scenario(ScenarioId(hash)) => hash.fmt(f),
             Self::Flight(FlightId { carrier, number, suffix }) => {
                 write!(f, "{carrier}{number}{suffix}")
             }

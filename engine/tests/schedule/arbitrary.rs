@@ -5,8 +5,8 @@ use proptest::prelude::*;
 use rotabase_engine::schedule::{
     AggregateId, AircraftType, AirportCode, BlockTime, Carrier, ChildRow, Command, DayOfOrigin,
     Event, FiledLegs, Filing, FlightDesignator, FlightId, FlightNumber, GroundTimeRule, Leg, LegId,
-    MaintenancePeriod, MinimumGroundTime, PeriodId, Registration, RotationId, ServiceType, Suffix,
-    TimeZoneName, UtcTime,
+    MaintenancePeriod, MinimumGroundTime, PeriodId, Registration, RotationId, RowKey, RowState,
+    ScenarioEntry, ServiceType, Suffix, TimeZoneName, UtcTime,
 };
 use uuid::Uuid;
 
@@ -139,7 +139,46 @@ pub(crate) fn event() -> impl Strategy<Value = Event> {
         filing().prop_map(Event::FlightFiled),
         child().prop_map(ChildRow::added),
         uuid().prop_map(|id| Event::MaintenancePeriodRemoved { id: PeriodId(id) }),
+        entry().prop_map(|it| Event::ScenarioEntryStored(Box::new(it))),
+        entry().prop_map(|it| Event::ScenarioEntryRemoved(it.key)),
     ]
+}
+
+/// Generates an entry of a scenario, for a row of any table.
+fn entry() -> impl Strategy<Value = ScenarioEntry> {
+    let values = (leg(), ground_time(), time_zone(), option::of(".{0,9}"), child(), filing(), 0..6);
+    let row =
+        values.prop_map(|(leg, minimum_ground_time, time_zone, name, child, filing, table)| {
+            let (code, tail, revision) =
+                (leg.arrival_airport, "D-AIZA".parse().unwrap(), leg.revision);
+            let (rotation, aircraft_type) = (RotationId(leg.id.0), leg.aircraft_type);
+            match (table, &child) {
+                (0, _) => (
+                    RowKey::Airport(code),
+                    RowState::Airport { minimum_ground_time, time_zone, revision },
+                ),
+                (1, _) => (
+                    RowKey::Airplane(tail),
+                    RowState::Airplane {
+                        aircraft_type,
+                        minimum_ground_time,
+                        rotations: vec![rotation],
+                        revision,
+                    },
+                ),
+                (2, _) => (RowKey::Rotation(rotation), RowState::Rotation { name, revision }),
+                (3, _) => (RowKey::Leg(leg.id), RowState::Leg(name.map(|_| rotation), leg.into())),
+                (4, _) => (RowKey::Filing(leg.designator.flight), RowState::Filing(filing)),
+                (_, ChildRow::Period(it)) => (RowKey::Period(tail, it.id), RowState::Child(child)),
+                (_, ChildRow::Rule(it)) => {
+                    (RowKey::Rule(code, it.aircraft_type), RowState::Child(child))
+                }
+            }
+        });
+    (row, any::<[bool; 2]>()).prop_map(|((key, row), exists)| {
+        let [before, after] = exists.map(|exists| exists.then(|| row.clone()));
+        ScenarioEntry { key, before, after }
+    })
 }
 
 /// Generates a maintenance period or a ground time rule, with one of two keys each.

@@ -10,7 +10,8 @@ use rotabase_engine::domain::{Domain, EventKind};
 use rotabase_engine::schedule::{
     BlockTime, DayOfOrigin, EVENT_TYPES, Event, EventType, FiledLegs, Filing, FlightDesignator,
     FlightId, FlightNumber, GroundTimeRule, Leg, LegId, MaintenancePeriod, MinimumGroundTime,
-    PeriodId, RotationId, Schedule, UtcTime, leg_of_event, payload_json,
+    NewScenario, PeriodId, RotationId, RowKey, RowState, ScenarioEntry, Schedule, UtcTime,
+    leg_of_event, payload_json,
 };
 use uuid::Uuid;
 
@@ -104,6 +105,27 @@ fn newest(event_type: &EventType) -> Event {
         "GroundTimeRuleRemoved" => {
             Event::GroundTimeRuleRemoved { aircraft_type: rule.aircraft_type }
         }
+        other => of_scenario(other, rotation, period.id),
+    }
+}
+
+fn of_scenario(name: &str, rotation: RotationId, period: PeriodId) -> Event {
+    match name {
+        "ScenarioCreated" => Event::ScenarioCreated(Box::new(NewScenario {
+            name: "one_less".to_owned(),
+            comment: Some("Asia".to_owned()),
+            created_by: "planner".to_owned(),
+        })),
+        "ScenarioEntryStored" => Event::ScenarioEntryStored(Box::new(ScenarioEntry {
+            key: RowKey::Leg(leg().id),
+            before: Some(RowState::Leg(None, Box::new(leg()))),
+            after: Some(RowState::Leg(Some(rotation), Box::new(leg()))),
+        })),
+        "ScenarioEntryRemoved" => {
+            Event::ScenarioEntryRemoved(RowKey::Period("D-AIZA".parse().unwrap(), period))
+        }
+        "ScenarioMerged" => Event::ScenarioMerged,
+        "ScenarioDropped" => Event::ScenarioDropped,
         unknown => panic!("{unknown} has no golden event: add one"),
     }
 }

@@ -265,7 +265,7 @@ fn event_text(event: &Event) -> String {
 
 fn state_text(state: &AggregateState, version: Version) -> String {
     let lines = match state {
-        AggregateState::IdempotencyKey => Vec::new(),
+        AggregateState::IdempotencyKey | AggregateState::Scenario { .. } => Vec::new(),
         AggregateState::Airport(airport) => {
             vec![format!("{:?}", airport.minimum_ground_time().map(|it| it.to_string()))]
         }

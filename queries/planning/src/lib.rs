@@ -1,5 +1,6 @@
 //! The algorithms behind the planning procedures: propagating a delay, chaining open legs into rotations, assigning
-//! airplanes to rotations, and ending violations (`routing`). [`undo`] reverses earlier changes.
+//! airplanes to rotations, and ending violations (`routing`). [`undo`] reverses earlier changes, and [`scenario`]
+//! applies the entries of a scenario.
 //!
 //! Each one reads a snapshot and returns the proposed changes. The caller stores them.
 
@@ -13,6 +14,7 @@ mod open_rotations;
 mod proposals;
 mod ready_queue;
 mod routing;
+pub mod scenario;
 pub mod undo;
 
 pub use assign::{Assigned, LeftBecause, assign};

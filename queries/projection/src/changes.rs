@@ -50,6 +50,9 @@ impl Changes {
                 continue;
             }
             self.aggregates.insert(id);
+            if matches!(id, AggregateId::Scenario(_)) {
+                continue;
+            }
             if let Some(metadata) = committed.entry.metadata.get(usize::from(event.metadata)) {
                 self.has_undo |= !metadata.undoes.is_empty();
                 let has_capacity = self.transactions.len() < Self::TRANSACTIONS_MAX;

@@ -22,7 +22,10 @@ pub(crate) fn prefix_of(owner: AggregateId) -> Option<(Key, Count)> {
         AggregateId::Airport(it) => {
             Some((Key::table(table::RULES).code(it.as_str(), 3), Count::GroundTimeRules))
         }
-        AggregateId::Rotation(_) | AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => None,
+        AggregateId::Rotation(_)
+        | AggregateId::Flight(_)
+        | AggregateId::IdempotencyKey(_)
+        | AggregateId::Scenario(_) => None,
     }
 }
 

@@ -52,6 +52,7 @@ mod past;
 mod projections;
 mod recompute;
 mod row_cache;
+mod scenarios;
 pub(crate) mod snapshot_caches;
 mod sorted_changes;
 pub mod statistics;
@@ -127,6 +128,7 @@ pub use projections::{
 };
 pub use recompute::{Violations, recompute, recompute_with};
 pub use row::{AirplaneRow, AirportRow, LegOwner, LegRow, RotationLeg, RotationRow};
+pub use scenarios::ScenarioRow;
 pub use snapshot::Snapshot;
 pub use store::PROJECTION_VERSION;
 pub use time_zones::TimeZones;

@@ -35,6 +35,8 @@ struct SnapshotInner {
     // The point in time of a past snapshot.
     as_of: Option<Timestamp>,
     feed: Option<Arc<dyn Feed>>,
+    // The plan beneath a scenario's rows.
+    plan: Option<Snapshot>,
 }
 
 /// The stored rows beneath a snapshot's pending changes. `Nothing` means that all rows are in memory.
@@ -63,6 +65,7 @@ impl Snapshot {
             newest: Timestamp::default(),
             as_of: None,
             feed: None,
+            plan: None,
         }))
     }
 
@@ -94,6 +97,7 @@ impl Snapshot {
             newest,
             as_of: None,
             feed: Some(feed),
+            plan: None,
         }))
     }
 
@@ -112,6 +116,7 @@ impl Snapshot {
             newest: *newest,
             as_of: None,
             feed: feed.clone(),
+            plan: None,
         }))
     }
 
@@ -147,6 +152,18 @@ impl Snapshot {
         let rows = Overlay { base: base.clone(), pending: std::mem::take(pending) };
         *pending = fold_uncommitted(rows, timestamp, events, caches)?.pending;
         Ok(self)
+    }
+
+    /// Marks this snapshot as the view of a scenario on top of `plan`.
+    #[must_use]
+    pub fn above_plan(mut self, plan: Self) -> Self {
+        Arc::make_mut(&mut self.0).plan = Some(plan);
+        self
+    }
+
+    /// Returns the plan if this snapshot shows a scenario, and otherwise this snapshot.
+    pub fn plan(&self) -> &Self {
+        self.0.plan.as_ref().unwrap_or(self)
     }
 
     /// Returns the in-memory changes.

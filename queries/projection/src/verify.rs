@@ -17,6 +17,7 @@ use super::lookup::rotation_legs;
 use super::recompute::{all, maintained, recomputed};
 use super::row::{AirplaneRow, LegRow, RotationLeg, RotationRow};
 use super::rows::{Direction, MemoryRows, Range, ReadRows, Result};
+use super::scenarios;
 use super::snapshot::Snapshot;
 
 /// The maximum number of problems listed in a report. Further ones are only counted.
@@ -95,6 +96,7 @@ pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
     }
     check_indexes(source, &mut report)?;
     check_counts(source, &mut report)?;
+    scenarios::verify(source, &mut |finding| report.add(|| finding))?;
     Ok(report)
 }
 

@@ -41,6 +41,7 @@ fn relkind_distinguishes_tables_from_views() {
             "open_legs",
             "planned",
             "rotation_history",
+            "scenarios",
             "schedule_violations",
             "type_mismatches",
             "unregistered_airports"

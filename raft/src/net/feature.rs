@@ -24,6 +24,8 @@ pub enum Feature {
     TruncatePrivilege,
     /// Maintenance periods and ground time rules.
     Routing,
+    /// The events of scenarios.
+    Scenarios,
 }
 
 impl Feature {
@@ -32,7 +34,11 @@ impl Feature {
         match self {
             Self::Planning => 5,
             Self::IdempotencyKeys | Self::AdHocFilings | Self::Pacing | Self::WriteNodes => 6,
-            Self::StoredLevel | Self::RecordedKeys | Self::TruncatePrivilege | Self::Routing => 7,
+            Self::StoredLevel
+            | Self::RecordedKeys
+            | Self::TruncatePrivilege
+            | Self::Routing
+            | Self::Scenarios => 7,
         }
     }
 }

@@ -185,7 +185,10 @@ impl Model {
             let leg = match state {
                 State::Rotation(rotation) => rotation.leg(id),
                 State::Flight(flight) => flight.leg(id),
-                State::Airport(_) | State::Airplane(_) | State::IdempotencyKey => None,
+                State::Airport(_)
+                | State::Airplane(_)
+                | State::IdempotencyKey
+                | State::Scenario { .. } => None,
             };
             leg.map(|leg| (*aggregate, *leg))
         })

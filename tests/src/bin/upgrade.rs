@@ -83,6 +83,8 @@ fn must(command: &mut Command) {
 const ADD_RULE: &str = "INSERT INTO airports (code) VALUES ('XXU') ON CONFLICT DO NOTHING;
     INSERT INTO ground_time_rules VALUES ('XXU', '320', '1 hour');";
 
+const CREATE_SCENARIO: &str = "CALL create_scenario('upgraded');";
+
 /// Returns the released binary, building it first if needed.
 fn released() -> PathBuf {
     let target = target_directory().join(format!("released-{RELEASED}"));
@@ -235,11 +237,11 @@ async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
             // The seed runs the released binary at first, and the current one afterwards.
             assert_join_is_refused(to, directory.path(), &nodes[0]);
         }
-        if at > 0 {
-            let refused = nodes[0].server().psql_with(&["-v", "VERBOSITY=verbose"], ADD_RULE).err;
+        for write in [ADD_RULE, CREATE_SCENARIO].into_iter().filter(|_| at > 0) {
+            let refused = nodes[0].server().psql_with(&["-v", "VERBOSITY=verbose"], write).err;
             assert!(
                 refused.contains("55000"),
-                "a rule was not refused during the upgrade: {refused}"
+                "{write} was not refused during the upgrade: {refused}"
             );
         }
         let began = Instant::now();
@@ -250,7 +252,11 @@ async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
     }
     let (_write_nodes, gap) = convert(to, directory.path(), &nodes, (&log, &mut clients)).await;
     log.stop(clients).await;
-    nodes[0].server().psql(ADD_RULE).expect_success();
+    nodes[0]
+        .server()
+        .psql(&format!("{CREATE_SCENARIO} SET rotabase.scenario = upgraded; {ADD_RULE}"))
+        .expect_success();
+    nodes[1].server().psql("CALL merge_scenario('upgraded')").expect_success();
     for node in &nodes {
         log.check(node.server());
         assert_eq!(node.server().psql(LEGS).expect_success(), legs);

@@ -182,7 +182,7 @@ impl Client {
     }
 
     /// Adds the ids of the rotations that `COPY leg_rotations` has created. Their names contain their model ids.
-    async fn with_generated_rotations(&self, ids: &Ids) -> Result<Ids, Failure> {
+    pub(super) async fn with_generated_rotations(&self, ids: &Ids) -> Result<Ids, Failure> {
         let mut ids = ids.clone();
         let sql = "SELECT substr(name, 6), id FROM rotations WHERE name LIKE 'Line %'";
         for (number, id) in self.numbered(sql).await? {

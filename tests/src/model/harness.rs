@@ -140,7 +140,7 @@ impl Harness {
     }
 }
 
-fn compare(actual: &Schedule, expected: &Schedule) -> Result<(), Failure> {
+pub(super) fn compare(actual: &Schedule, expected: &Schedule) -> Result<(), Failure> {
     let Some(key) = actual.differences(expected).pop_first() else { return Ok(()) };
     let (actual, expected) = (actual.rows.get(&key), expected.rows.get(&key));
     Err(format!("row {key:?} differs\n server: {actual:?}\n model:  {expected:?}"))

@@ -7,6 +7,7 @@
 //!
 //! - [`sequential`] runs one client and checks every statement.
 //! - [`concurrent`] runs rounds of competing transactions and searches for a serial order that explains each round.
+//! - [`scenarios`] edits a scenario and the plan in turn, and merges the scenario.
 //! - [`imports`] loads SSIM files concurrently. The server derives those leg ids, so it checks invariants instead.
 //!
 //! A seed determines the statements and their planned interleaving. The server's timing and the ids that it generates
@@ -19,6 +20,7 @@ mod deployment;
 mod generator;
 mod harness;
 pub mod imports;
+pub mod scenarios;
 mod schedule;
 mod schema;
 pub mod sequential;

@@ -87,6 +87,7 @@ mod replication_view;
 mod rolled_back_disk;
 mod routing;
 mod row_locks;
+mod scenarios;
 mod scripts;
 mod searches;
 mod serializable_reads;

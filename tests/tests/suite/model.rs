@@ -1,7 +1,9 @@
 //! Random statements against an independent model. `MODEL_SEEDS=A..B` selects other seeds.
 
+use std::cell::Cell;
+
 use rotabase_tests::model::concurrent::{self, Workload};
-use rotabase_tests::model::{Topology, for_each_seed, imports, sequential};
+use rotabase_tests::model::{Topology, for_each_seed, imports, scenarios, sequential};
 
 const SINGLE_NODES: [Topology; 2] = [Topology::SingleNode(1), Topology::SingleNode(16)];
 
@@ -19,6 +21,23 @@ async fn one_client_matches_the_model_on_one_shard() {
 #[tokio::test]
 async fn one_client_matches_the_model_on_sixteen_shards() {
     for_each_seed(6..10, async |seed| sequential::run(SINGLE_NODES[1], seed, STEPS).await).await;
+}
+
+#[tokio::test]
+async fn scenarios_follow_the_plan_and_merge_as_the_model_predicts() {
+    let reached = Cell::new([0; 3]);
+    let test = async |seed: u64| {
+        let found = scenarios::run(SINGLE_NODES[usize::from(seed % 2 == 1)], seed, STEPS).await?;
+        let [values, constraints, merges] = reached.get();
+        reached.set([
+            values + found.value_conflicts,
+            constraints + found.constraint_conflicts,
+            merges + found.merges,
+        ]);
+        Ok(())
+    };
+    for_each_seed(0..4, test).await;
+    assert!(!reached.get().contains(&0), "the seeds missed conflicts or merges: {reached:?}");
 }
 
 async fn contend(workload: Workload, topologies: &[Topology], rounds: u32) {

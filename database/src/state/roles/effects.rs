@@ -28,12 +28,14 @@ pub(crate) struct Effects {
     added_legs: Vec<LegId>,
     removed_legs: Vec<LegId>,
     changes_filings: bool,
+    /// Whether the statement changes a scenario, for which the privileges on its tables do not count.
+    in_scenario: bool,
 }
 
 impl Effects {
     /// Starts collecting the effects of a role that is not a superuser.
-    pub(crate) fn of_role(objects: Arc<Objects>, role: &str) -> Self {
-        Self { role: Some((objects, role.to_owned())), ..Self::default() }
+    pub(crate) fn of_role(objects: Arc<Objects>, role: &str, in_scenario: bool) -> Self {
+        Self { role: Some((objects, role.to_owned())), in_scenario, ..Self::default() }
     }
 
     /// Returns whether the role can read a table.
@@ -62,7 +64,7 @@ impl Effects {
                 return self.require(Target::Legs, Update);
             }
             Command::FileFlight { .. } => return self.changes_filings = true,
-            Command::RequireRotation | Command::RecordKey => return,
+            Command::RequireRotation | Command::RecordKey | Command::ChangeScenario(_) => return,
             Command::AddChild(row) => return self.require(Target::of_child(row.key()), Insert),
             Command::ChangeChild(row) => return self.require(Target::of_child(row.key()), Update),
             Command::RemoveChild(key) => return self.require(Target::of_child(*key), Delete),
@@ -89,7 +91,9 @@ impl Effects {
             AggregateId::Airport(_) => Target::Airports,
             AggregateId::Airplane(_) => Target::Airplanes,
             AggregateId::Rotation(_) => Target::Rotations,
-            AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => Target::Legs,
+            AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_) => {
+                Target::Legs
+            }
         };
         self.require(table, privilege);
     }
@@ -101,7 +105,9 @@ impl Effects {
 
     /// Fails with 42501 unless the role has the privileges for all effects.
     pub(crate) fn check(mut self) -> Result<()> {
-        let Some((objects, role)) = self.role.take() else { return Ok(()) };
+        let Some((objects, role)) = self.role.take().filter(|_| !self.in_scenario) else {
+            return Ok(());
+        };
         self.classify_legs();
         self.needed.into_iter().try_for_each(|(table, privilege)| {
             objects.check_write(&role, privilege, table).map_err(|error| {

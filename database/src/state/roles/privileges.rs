@@ -14,9 +14,15 @@ use rotabase_queries::tables::Target;
 use super::{Objects, Privilege};
 
 impl Objects {
-    /// Returns 42501 unless `role` may run a statement with these requirements.
-    pub(crate) fn check_statement(&self, role: &str, required: &RequiredPrivileges) -> Result<()> {
-        let mut check = StatementCheck { objects: self, required, checked: BTreeMap::new() };
+    /// Returns 42501 unless `role` may run a statement with these requirements. In a scenario, only its reads count.
+    pub(crate) fn check_statement(
+        &self,
+        role: &str,
+        required: &RequiredPrivileges,
+        in_scenario: bool,
+    ) -> Result<()> {
+        let mut check =
+            StatementCheck { objects: self, required, in_scenario, checked: BTreeMap::new() };
         check.requirements(role, required.of_caller())
     }
 
@@ -71,6 +77,7 @@ impl Privilege {
 struct StatementCheck<'a> {
     objects: &'a Objects,
     required: &'a RequiredPrivileges,
+    in_scenario: bool,
     /// The result for each role and view query, so that a view which many other views read is checked once.
     checked: BTreeMap<(&'a str, &'a str), Result<()>>,
 }
@@ -78,11 +85,19 @@ struct StatementCheck<'a> {
 impl<'a> StatementCheck<'a> {
     fn requirements(&mut self, role: &'a str, requirements: &'a [Requirement]) -> Result<()> {
         requirements.iter().try_for_each(|requirement| match requirement {
+            Requirement::Relation(privilege, _)
+                if self.in_scenario && *privilege != sql::Privilege::Select =>
+            {
+                Ok(())
+            }
             Requirement::Relation(privilege, schema) => self.relation(role, *privilege, schema),
             Requirement::View(view) if view.built_in.is_some() => {
                 self.objects.check_table(role, Privilege::Select, &view.name)
             }
             Requirement::View(view) => self.view(role, view),
+            Requirement::Function("scenario_changes") => {
+                self.objects.check_table(role, Privilege::Select, "scenarios")
+            }
             Requirement::Function(_) if self.objects.allows(role, Privilege::Select, "legs") => {
                 Ok(())
             }

@@ -147,8 +147,9 @@ impl Access {
             .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."))
     }
 
-    /// Switches privilege checks to the role that the settings currently select.
+    /// Switches privilege checks to the role and the scenario that the settings currently select.
     pub(crate) fn follow_role(&mut self) {
+        self.names.in_scenario = self.settings.scenario().is_some();
         let (user, session_user) = self.settings.identity();
         if self.names.act_as(user, session_user) {
             self.show_role();

@@ -37,6 +37,9 @@ pub(crate) struct SessionCatalog {
     superuser: Mutex<Option<(u64, bool)>>,
     /// The transaction's uncommitted catalog changes.
     changed: Option<CatalogChanges>,
+    /// Whether the running statement is in a scenario. UPDATE on `scenarios` then replaces the privileges to write a
+    /// table, and [`crate::transaction::submit()`] refuses commands for the plan.
+    pub(crate) in_scenario: bool,
 }
 
 /// A transaction's uncommitted changes to roles and views, and the private catalog that results from them.
@@ -74,6 +77,7 @@ impl SessionCatalog {
             may_follow,
             superuser: Mutex::default(),
             changed: None,
+            in_scenario: false,
         }
     }
 
@@ -206,11 +210,17 @@ impl SessionCatalog {
         if self.is_superuser() {
             return Ok(());
         }
+        if self.in_scenario && privilege != Privilege::Select {
+            return self.objects().check_table(&self.user, Privilege::Update, "scenarios");
+        }
         self.objects().check_table(&self.user, privilege, table)
     }
 
     /// Fails with 42501 unless a COPY or a procedure of the current role may have this effect.
     pub(crate) fn check_write(&self, privilege: Privilege, table: Target) -> Result<()> {
+        if self.in_scenario {
+            return self.check_privilege(privilege, PUBLIC, table.table());
+        }
         self.objects().check_write(&self.user, privilege, table)
     }
 
@@ -219,7 +229,7 @@ impl SessionCatalog {
         if self.is_superuser() {
             return Effects::default();
         }
-        Effects::of_role(self.objects(), &self.user)
+        Effects::of_role(self.objects(), &self.user, self.in_scenario)
     }
 
     /// Returns 42501 unless the session's role and the owners of views have the privileges that a statement requires.
@@ -229,7 +239,7 @@ impl SessionCatalog {
         if !required.involves_owners() && self.is_superuser() {
             return Ok(());
         }
-        self.objects().check_statement(&self.user, required)
+        self.objects().check_statement(&self.user, required, self.in_scenario)
     }
 
     /// Returns whether the transaction has changed roles, grants or views.

@@ -40,8 +40,13 @@ impl Notices {
     /// write that stored nothing.
     pub(crate) fn discard_if_duplicate(&mut self, count: usize, error: &SqlError) {
         if crate::state::sqlstate::is_used_key(error) {
-            self.0.truncate(count);
+            self.discard_since(count);
         }
+    }
+
+    /// Drops the notices after the first `count`.
+    pub(crate) fn discard_since(&mut self, count: usize) {
+        self.0.truncate(count);
     }
 
     /// Removes and returns all queued notices.

@@ -8,6 +8,7 @@ mod assign;
 mod chain;
 mod delay;
 mod routing;
+mod scenarios;
 mod store;
 mod undo;
 
@@ -25,6 +26,7 @@ use rotabase_queries::tables::CommandRequest;
 use rotabase_queries::types::Datum;
 use rotabase_raft::Request;
 
+pub(crate) use self::scenarios::replay;
 use crate::state::roles::Privilege;
 use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, Severity};
@@ -56,6 +58,10 @@ pub(crate) async fn call(
         "assign_open_rotations" => assign::assign_open_rotations(access, statement).await?,
         "apply_fix" => routing::apply_fix(access, &arguments, statement).await?,
         "repair_routing" => routing::repair_routing(access, &arguments, statement).await?,
+        "create_scenario" => scenarios::create(access, &arguments, statement).await?,
+        "drop_scenario" => scenarios::drop(access, &arguments, statement).await?,
+        "drop_scenario_change" => scenarios::drop_change(access, &arguments, statement).await?,
+        "merge_scenario" => scenarios::merge(access, &arguments, statement).await?,
         name => return Err(SqlError::internal(format!("procedure {name} has no implementation"))),
     }
     Ok(Execution::Done("CALL".to_owned()))
@@ -69,6 +75,8 @@ fn kinds_read(procedure: &str) -> &'static [AggregateKind] {
         "delay_leg" => &[Airport, Airplane],
         // `apply_fix` records every aggregate that its result depends on.
         "apply_fix" => &[],
+        // These procedures require the version of their scenario.
+        "create_scenario" | "drop_scenario" | "drop_scenario_change" => &[],
         "assign_open_rotations" => &[Airport, Airplane, Rotation],
         _ => &[Airport, Airplane, Rotation, Flight],
     }

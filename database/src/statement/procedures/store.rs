@@ -1,11 +1,11 @@
-//! Stores the commands that undo has computed from a snapshot, by themselves or in the open transaction.
+//! Stores the commands that an undo or a procedure of scenarios has computed from a snapshot, by themselves or in the open transaction.
 //!
 //! The snapshot may be stale by the time the aggregates decide. Like an UPDATE, the procedure is then recomputed.
 
 use std::sync::Arc;
 
 use rotabase_engine::domain::Domain as _;
-use rotabase_engine::schedule::Schedule;
+use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::Snapshot;
@@ -28,13 +28,14 @@ use crate::transaction::{Commands, submit};
 pub(super) type Compute =
     Arc<dyn Fn(&Snapshot, &Cancel) -> Result<Vec<CommandRequest>> + Send + Sync>;
 
-/// The undoing of the changes with the ids `changes`.
-pub(super) struct Undo {
-    pub(super) changes: Vec<Uuid>,
+/// A change whose commands are computed from a snapshot.
+pub(super) struct ComputedChange {
+    /// The ids of the changes that it undoes.
+    pub(super) undoes: Vec<Uuid>,
     pub(super) compute: Compute,
 }
 
-impl Undo {
+impl ComputedChange {
     /// Computes the commands and stores them, or adds them to the open transaction.
     pub(super) async fn store(
         self,
@@ -49,12 +50,16 @@ impl Undo {
         if commands.is_empty() {
             return Ok(());
         }
-        // COMMIT validates the whole transaction, so the commands carry no expected versions.
-        let requests = commands.into_iter().map(|it| Request::new(it.id, it.command)).collect();
+        // COMMIT validates the whole transaction, so only the commands for a scenario carry an expected version.
+        let request = |it: CommandRequest| {
+            let version = it.expected_version.filter(|_| matches!(it.id, AggregateId::Scenario(_)));
+            Request::new(it.id, it.command).expecting(version)
+        };
+        let requests = commands.into_iter().map(request).collect();
         let submitted = submit(access, restoring(requests), statement).await;
         submitted.map_err(|error| error.into_sql_error(statement))?;
         if let Some(txn) = access.transaction.open_mut() {
-            txn.note_undone(events, &self.changes);
+            txn.note_undone(events, &self.undoes);
         }
         Ok(())
     }
@@ -78,17 +83,17 @@ impl Undo {
     }
 }
 
-/// Wraps the commands of an undo, which restores legs under their former ids.
+/// Wraps commands that may insert legs under ids which exist in the history or in a scenario.
 fn restoring(requests: Vec<Request<Schedule>>) -> Commands<'static> {
     Commands { requests, computed: true, leg_ids: LegIdSource::FoundFree, source: None }
 }
 
-impl Attempt for Undo {
+impl Attempt for ComputedChange {
     type Done = ();
     const IS_BULK: bool = true;
 
     fn undoes(&self) -> &[Uuid] {
-        &self.changes
+        &self.undoes
     }
 
     async fn run(

@@ -12,7 +12,7 @@ use rotabase_queries::types::Datum;
 use rotabase_queries::undo::{self, Obstacle, Statement};
 use uuid::Uuid;
 
-use super::store::Undo;
+use super::store::ComputedChange;
 use crate::state::roles::Privilege;
 use crate::state::session::access::Access;
 use crate::state::session::open_transaction::OpenTransaction;
@@ -47,7 +47,7 @@ pub(super) async fn undo(
             }
         }
     });
-    Undo { changes, compute }.store(access, statement).await
+    ComputedChange { undoes: changes, compute }.store(access, statement).await
 }
 
 /// The privileges of the session's role that decide how an obstacle to an undo is reported.

@@ -193,7 +193,7 @@ fn note_locked(
 /// cannot be recomputed if its commit finds a conflict. It is limited to single nodes, because each lock would cost a
 /// round trip in a cluster.
 pub(crate) fn locks_written(access: &Access) -> bool {
-    access.transaction.open().is_some_and(|txn| txn.implicit)
+    access.transaction.open().is_some_and(|txn| txn.implicit && !txn.in_scenario())
         && access.parts.snapshot().is_none()
         && access.database.shared().is_single_node()
 }

@@ -22,7 +22,7 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
     // A view may shadow a built-in view, and the relations whose names earlier releases left free.
     let is_built_in =
         matches!(catalog.find(Some(&view.schema), &view.name, &[]), Some(Entry::Relation(_)))
-            && !["maintenance_periods", "maintenance_violations", "ground_time_rules"]
+            && !["maintenance_periods", "maintenance_violations", "ground_time_rules", "scenarios"]
                 .contains(&&*view.name);
     let replace = create.replace;
     access.define(move |objects| {

@@ -59,6 +59,6 @@ fn exists(id: &AggregateId, child: Option<ChildKey>, snapshot: &Snapshot) -> Res
         AggregateId::Airport(code) => snapshot.airport(*code)?.is_some(),
         AggregateId::Airplane(registration) => snapshot.airplane(*registration)?.is_some(),
         AggregateId::Rotation(rotation) => snapshot.rotation(*rotation)?.is_some(),
-        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => false,
+        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_) => false,
     })
 }

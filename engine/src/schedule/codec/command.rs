@@ -4,13 +4,13 @@
 use uuid::Uuid;
 
 use super::{
-    child, id, leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
-    write_ground_time, write_time_zone,
+    child, event, id, leg, read_aircraft_type, read_ground_time, read_option, read_time_zone,
+    write_aircraft_type, write_ground_time, write_time_zone,
 };
-use crate::domain::DecodeError;
+use crate::domain::{DecodeError, EventKind};
 use crate::schedule::value::{LegId, RotationId};
 use crate::schedule::{AggregateId, Command, Filing, Leg, Refusal};
-use crate::varint::{Reader, write_bytes, write_signed};
+use crate::varint::{Reader, write_bytes, write_signed, write_unsigned};
 
 pub(in crate::schedule) fn encode(command: &Command, out: &mut Vec<u8>) {
     out.push(tag_of(command));
@@ -58,6 +58,13 @@ pub(in crate::schedule) fn encode(command: &Command, out: &mut Vec<u8>) {
         }
         Command::AddChild(row) | Command::ChangeChild(row) => child::write_row(row, out),
         Command::RemoveChild(key) => child::write_key(*key, out),
+        Command::ChangeScenario(change) => {
+            let mut payload = Vec::new();
+            let kind = event::encode(change, &mut payload);
+            write_unsigned(kind.event_type.into(), out);
+            write_unsigned(kind.schema_version.into(), out);
+            write_bytes(&payload, out);
+        }
     }
 }
 
@@ -89,6 +96,7 @@ fn tag_of(command: &Command) -> u8 {
         Command::AddChild(_) => 96,
         Command::ChangeChild(_) => 97,
         Command::RemoveChild(_) => 98,
+        Command::ChangeScenario(_) => 112,
     }
 }
 
@@ -140,6 +148,11 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<Command, DecodeError> 
         96 => Command::AddChild(Box::new(child::read_row(from)?)),
         97 => Command::ChangeChild(Box::new(child::read_row(from)?)),
         98 => Command::RemoveChild(child::read_key(from)?),
+        112 => {
+            let kind =
+                EventKind { event_type: from.unsigned_as()?, schema_version: from.unsigned_as()? };
+            Command::ChangeScenario(Box::new(event::decode(kind, from.bytes()?)?))
+        }
         tag => return Err(from.error(format!("unknown command tag {tag}"))),
     };
     reader.finish()?;
@@ -217,17 +230,6 @@ fn write_option<T>(value: Option<&T>, out: &mut Vec<u8>, write: impl FnOnce(&T, 
 
 fn write_rotation(rotation: Option<&RotationId>, out: &mut Vec<u8>) {
     write_option(rotation, out, |it, out| out.extend_from_slice(it.0.as_bytes()));
-}
-
-fn read_option<T>(
-    reader: &mut Reader<'_>,
-    read: impl FnOnce(&mut Reader<'_>) -> Result<T, DecodeError>,
-) -> Result<Option<T>, DecodeError> {
-    match reader.byte()? {
-        0 => Ok(None),
-        1 => read(reader).map(Some),
-        flag => Err(reader.error(format!("invalid boolean {flag}"))),
-    }
 }
 
 fn read_leg(reader: &mut Reader<'_>) -> Result<Box<Leg>, DecodeError> {

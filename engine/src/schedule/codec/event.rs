@@ -4,12 +4,12 @@
 use uuid::Uuid;
 
 use super::{
-    child, leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
-    write_ground_time, write_time_zone,
+    child, leg, read_aircraft_type, read_ground_time, read_time_zone, scenario,
+    write_aircraft_type, write_ground_time, write_time_zone,
 };
 use crate::domain::{DecodeError, EventKind};
 use crate::schedule::value::{LegId, PeriodId, RotationId};
-use crate::schedule::{Event, Filing, Leg};
+use crate::schedule::{Event, Filing, Leg, NewScenario, ScenarioEntry};
 use crate::varint::{Reader, write_signed};
 
 /// The description of a stored event type.
@@ -71,6 +71,11 @@ event_types! {
     GroundTimeRuleAdded = 99 version 1;
     GroundTimeRuleChanged = 100 version 1;
     GroundTimeRuleRemoved = 101 version 1;
+    ScenarioCreated = 112 version 1;
+    ScenarioEntryStored = 113 version 1;
+    ScenarioEntryRemoved = 114 version 1;
+    ScenarioMerged = 115 version 1;
+    ScenarioDropped = 116 version 1;
 }
 
 /// Returns the name of an event type, as shown in `events.event_type`.
@@ -93,7 +98,12 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
         Event::AirportRemoved
         | Event::AirplaneRemoved
         | Event::RotationRemoved
-        | Event::KeyRecorded => {}
+        | Event::KeyRecorded
+        | Event::ScenarioMerged
+        | Event::ScenarioDropped => {}
+        Event::ScenarioCreated(scenario) => scenario.encode(out),
+        Event::ScenarioEntryStored(entry) => entry.encode(out),
+        Event::ScenarioEntryRemoved(key) => key.encode(out),
         Event::RotationAssigned { rotation, beside } => {
             out.extend_from_slice(rotation.0.as_bytes());
             // Schema versions 1 and 2 have the same payload. The version number itself encodes `beside`, so that older
@@ -178,6 +188,11 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
         (101, 1) => {
             Event::GroundTimeRuleRemoved { aircraft_type: child::read_rule_type(&mut reader)? }
         }
+        (112, 1) => return Ok(Event::ScenarioCreated(Box::new(NewScenario::decode(payload)?))),
+        (113, 1) => return Ok(Event::ScenarioEntryStored(ScenarioEntry::decode(payload)?.into())),
+        (114, 1) => Event::ScenarioEntryRemoved(scenario::read_key(&mut reader)?),
+        (115, 1) => Event::ScenarioMerged,
+        (116, 1) => Event::ScenarioDropped,
         _ => {
             return Err(
                 reader.error(format!("unknown event type {event_type} version {schema_version}"))

@@ -6,7 +6,7 @@ use crate::domain::DecodeError;
 use crate::schedule::value::{
     AirportCode, Carrier, FlightNumber, Registration, RotationId, Suffix,
 };
-use crate::schedule::{AggregateId, FlightId};
+use crate::schedule::{AggregateId, FlightId, ScenarioId};
 use crate::varint::Reader;
 
 const AIRPORT: u8 = 1;
@@ -14,6 +14,7 @@ const AIRPLANE: u8 = 2;
 const ROTATION: u8 = 3;
 const FLIGHT: u8 = 4;
 const IDEMPOTENCY_KEY: u8 = 5;
+const SCENARIO: u8 = 6;
 
 pub(in crate::schedule) fn encode(id: &AggregateId, out: &mut Vec<u8>) {
     match id {
@@ -34,6 +35,10 @@ pub(in crate::schedule) fn encode(id: &AggregateId, out: &mut Vec<u8>) {
             out.extend_from_slice(&carrier.stored());
             out.extend_from_slice(&number.get().to_be_bytes());
             out.push(suffix.stored());
+        }
+        AggregateId::Scenario(ScenarioId(uuid)) => {
+            out.push(SCENARIO);
+            out.extend_from_slice(uuid.as_bytes());
         }
         AggregateId::IdempotencyKey(hash) => {
             out.push(IDEMPOTENCY_KEY);
@@ -56,6 +61,7 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<AggregateId, DecodeErr
         ROTATION => Some(AggregateId::Rotation(RotationId(Uuid::from_bytes(reader.array()?)))),
         FLIGHT => read_flight(&mut reader)?.map(AggregateId::Flight),
         IDEMPOTENCY_KEY => Some(AggregateId::IdempotencyKey(Uuid::from_bytes(reader.array()?))),
+        SCENARIO => Some(AggregateId::Scenario(ScenarioId(Uuid::from_bytes(reader.array()?)))),
         tag => return Err(reader.error(format!("unknown aggregate type {tag}"))),
     };
     let id = id.ok_or_else(|| reader.error("a code is malformed"))?;

@@ -10,6 +10,7 @@ pub(super) mod event;
 pub(super) mod filing;
 pub(super) mod id;
 mod leg;
+mod scenario;
 pub(super) mod state;
 
 use super::value::{AircraftType, MinimumGroundTime, TimeZoneName};
@@ -54,5 +55,16 @@ fn read_time_zone(reader: &mut Reader<'_>) -> Result<Option<TimeZoneName>, Decod
         name => TimeZoneName::from_stored(name)
             .map(Some)
             .ok_or_else(|| reader.error("invalid time zone name")),
+    }
+}
+
+fn read_option<T>(
+    reader: &mut Reader<'_>,
+    read: impl FnOnce(&mut Reader<'_>) -> Result<T, DecodeError>,
+) -> Result<Option<T>, DecodeError> {
+    match reader.byte()? {
+        0 => Ok(None),
+        1 => read(reader).map(Some),
+        flag => Err(reader.error(format!("invalid boolean {flag}"))),
     }
 }

@@ -97,6 +97,7 @@ pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
             }
         }
         AggregateState::IdempotencyKey => {}
+        AggregateState::Scenario { exists } => out.push(if *exists { PRESENT } else { ABSENT }),
     }
     if let Some(children) = children {
         write_unsigned(u64::try_from(children.rows().len()).expect("usize fits in u64"), out);
@@ -141,6 +142,9 @@ pub(in crate::schedule) fn decode(
             AggregateState::Flight(read_flight(flight, is_filed, &mut reader)?)
         }
         AggregateState::IdempotencyKey => AggregateState::IdempotencyKey,
+        AggregateState::Scenario { .. } => {
+            AggregateState::Scenario { exists: presence(&mut reader)? != ABSENT }
+        }
     };
     for _ in 0..if version == VERSION_CHILDREN { reader.unsigned()? } else { 0 } {
         let command = Command::AddChild(Box::new(child::read_row(&mut reader)?));

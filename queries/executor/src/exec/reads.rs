@@ -33,7 +33,7 @@ pub const READ_ROWS_MAX: usize = 50_000;
 pub const CONDITIONS_MAX: usize = 10_000;
 
 /// The number of [`AggregateKind`] variants.
-const KINDS: usize = 5;
+const KINDS: usize = 6;
 
 /// The type of a schedule aggregate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +48,8 @@ pub enum AggregateKind {
     Flight,
     /// Idempotency keys, which no relation reads.
     IdempotencyKey,
+    /// Scenarios.
+    Scenario,
 }
 
 impl AggregateKind {
@@ -59,6 +61,7 @@ impl AggregateKind {
             AggregateId::Rotation(_) => Self::Rotation,
             AggregateId::Flight(_) => Self::Flight,
             AggregateId::IdempotencyKey(_) => Self::IdempotencyKey,
+            AggregateId::Scenario(_) => Self::Scenario,
         }
     }
 
@@ -69,6 +72,7 @@ impl AggregateKind {
             Self::Rotation => 2,
             Self::Flight => 3,
             Self::IdempotencyKey => 4,
+            Self::Scenario => 5,
         }
     }
 }

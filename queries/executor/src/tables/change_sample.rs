@@ -8,7 +8,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Children, LegId, RotationId, Schedule, leg_of_event};
+use rotabase_engine::schedule::{Children, LegId, RotationId, RowState, Schedule, leg_of_event};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::read::states;
 use rotabase_projection::history::state::HistoricalState;
@@ -20,7 +20,7 @@ use rotabase_values::json;
 use uuid::Uuid;
 
 use super::command::Target;
-use super::history::{SubjectState, shown};
+use super::history::{fields, shown};
 
 /// The number of affected rows after which no further log entry of a change is read.
 const SCANNED_MAX: usize = 20_000;
@@ -67,8 +67,7 @@ pub fn sample_change(snapshot: &Snapshot, id: Uuid, rows_max: usize) -> Result<V
         let [was, is] = states.map(|it| it.and_then(HistoricalState::children).unwrap_or(&none));
         let [before, after] = states.map(|it| it.and_then(shown));
         for (child, was, is) in was.differences(is).take(rows_max) {
-            let [before, after] =
-                [was, is].map(|row| as_json(row.cloned().map(SubjectState::Child)));
+            let [before, after] = [was, is].map(|row| as_json(row.cloned().map(RowState::Child)));
             let (table, key) = (Target::of_child(child).table(), key.clone());
             changed.push(ChangedRow { table, key, before: before?, after: after? });
         }
@@ -84,9 +83,9 @@ pub fn sample_change(snapshot: &Snapshot, id: Uuid, rows_max: usize) -> Result<V
     Ok(changed)
 }
 
-fn as_json(state: Option<SubjectState>) -> rows::Result<Option<String>> {
+fn as_json(state: Option<RowState>) -> rows::Result<Option<String>> {
     let Some(state) = state else { return Ok(None) };
-    Ok(Some(json::object(state.fields()?).to_string()))
+    Ok(Some(json::object(fields(&state)?).to_string()))
 }
 
 /// The reason why a scan of a change's log entries ended early.

@@ -200,7 +200,7 @@ impl Relation for EventsRelation {
     }
 
     fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
-        Ok(Some(context.snapshot.count(Count::Events)?))
+        Ok(Some(context.snapshot.committed().count(Count::Events)?))
     }
 
     fn estimate(&self) -> u64 {

@@ -8,9 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{
-    ChildRow, Event, Leg, LegId, RotationId, event_name, payload_json,
-};
+use rotabase_engine::schedule::{Leg, LegId, RotationId, RowState, event_name, row_json};
 use rotabase_projection::count::{Count, Estimates};
 use rotabase_projection::history::read::records;
 use rotabase_projection::history::state::{self, HistoricalState, NamedRotation};
@@ -204,24 +202,13 @@ impl HistoryRelation {
 /// The internal column number of `rotation_history.leg_id`.
 const LEG: usize = usize::MAX;
 
-/// The state of a subject at one point in its history.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum SubjectState {
-    Leg(Option<RotationId>, Box<Leg>),
-    Rotation(NamedRotation),
-    Airplane(AirplaneRow, Vec<RotationId>),
-    Airport(AirportRow),
-    /// A maintenance period in the history of its airplane, or a ground time rule in that of its airport.
-    Child(ChildRow),
-}
-
 /// A history row: an event, with the state of its subject before and after it.
 pub(super) struct Fact {
     pub(super) subject: Subject,
     pub(super) record: Record,
     pub(super) leg: Option<LegId>,
-    pub(super) before: Option<SubjectState>,
-    pub(super) after: Option<SubjectState>,
+    pub(super) before: Option<RowState>,
+    pub(super) after: Option<RowState>,
 }
 
 /// A scan that returns the history of one subject after another.
@@ -324,15 +311,22 @@ impl HistoryScan {
 
 /// Returns the state that a history row shows for a subject, or `None` if the subject does not exist at that point.
 /// During a move, two aggregates may both hold a leg, and the one that received it last is shown.
-pub(super) fn shown(then: &HistoricalState) -> Option<SubjectState> {
+pub(super) fn shown(then: &HistoricalState) -> Option<RowState> {
     match then {
         HistoricalState::Leg(claims) => state::newest(claims)
-            .map(|(owner, _, leg)| SubjectState::Leg(owner.rotation(), Box::new(leg))),
-        HistoricalState::Rotation(rotation) => rotation.clone().map(SubjectState::Rotation),
-        HistoricalState::Airplane(_, it) => {
-            it.as_ref().map(|it| SubjectState::Airplane(it.row, it.rotations.clone()))
-        }
-        HistoricalState::Airport(it) => it.as_ref().map(|it| SubjectState::Airport(it.row)),
+            .map(|(owner, _, leg)| RowState::Leg(owner.rotation(), Box::new(leg))),
+        HistoricalState::Rotation(rotation) => rotation
+            .clone()
+            .map(|NamedRotation { name, revision }| RowState::Rotation { name, revision }),
+        HistoricalState::Airplane(_, it) => it.as_ref().map(|it| {
+            let AirplaneRow { aircraft_type, minimum_ground_time, revision, .. } = it.row;
+            let rotations = it.rotations.clone();
+            RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision }
+        }),
+        HistoricalState::Airport(it) => it.as_ref().map(|it| {
+            let AirportRow { minimum_ground_time, time_zone, revision, .. } = it.row;
+            RowState::Airport { minimum_ground_time, time_zone, revision }
+        }),
         // Filings have no history relation.
         HistoricalState::Filing(_) => None,
     }
@@ -355,8 +349,8 @@ impl Fact {
             5 => metadata.transaction.map_or(Datum::Null, Datum::Uuid),
             6 => metadata.correlation.as_ref().map_or(Datum::Null, Datum::text),
             7 => Datum::text(event_name(self.record.event_type).unwrap_or("unknown")),
-            8 => jsonb(self.before.as_ref())?,
-            9 => jsonb(self.after.as_ref())?,
+            8 => row_jsonb(self.before.as_ref())?,
+            9 => row_jsonb(self.after.as_ref())?,
             10 => self.change()?,
             LEG => self.leg.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
             _ => return Err(no_column(column)),
@@ -369,7 +363,7 @@ impl Fact {
         let (Some(before), Some(after)) = (&self.before, &self.after) else {
             return Ok(Datum::Null);
         };
-        let (before, mut after) = (before.fields()?, after.fields()?);
+        let (before, mut after) = (fields(before)?, fields(after)?);
         // A field without a value may be omitted, so treat it as null.
         let left_out = |(key, _): &&(String, Jsonb)| after.iter().all(|(it, _)| it != key);
         let gone: Vec<_> = before.iter().filter(left_out).cloned().collect();
@@ -389,58 +383,21 @@ impl Fact {
 
 /// Converts a leg to the `jsonb` form of the `before` and `after` columns.
 pub(super) fn leg_jsonb(rotation: Option<RotationId>, leg: &Leg) -> rows::Result<Datum> {
-    jsonb(Some(&SubjectState::Leg(rotation, Box::new(*leg))))
+    row_jsonb(Some(&RowState::Leg(rotation, Box::new(*leg))))
 }
 
-fn jsonb(state: Option<&SubjectState>) -> rows::Result<Datum> {
+/// Converts a row to the form of the `before` and `after` columns. An absent row is null.
+pub fn row_jsonb(state: Option<&RowState>) -> rows::Result<Datum> {
     let Some(state) = state else { return Ok(Datum::Null) };
-    Ok(Datum::Jsonb(Arc::new(json::object(state.fields()?))))
+    Ok(Datum::Jsonb(Arc::new(json::object(fields(state)?))))
 }
 
-impl SubjectState {
-    /// Returns the JSON fields of the state: the payload of the event that would create it, plus its rotations or time
-    /// zone.
-    pub(super) fn fields(&self) -> rows::Result<Vec<(String, Jsonb)>> {
-        let rotation_of = |rotation: &Option<RotationId>| {
-            ("rotation_id", rotation.map_or(Jsonb::Null, |id| Jsonb::String(id.to_string())))
-        };
-        let (event, beside) = match self {
-            Self::Leg(rotation, leg) => (Event::LegAdded(leg.clone()), Some(rotation_of(rotation))),
-            Self::Rotation(rotation) => {
-                (Event::RotationCreated { name: rotation.name.clone() }, None)
-            }
-            Self::Child(row) => (row.clone().added(), None),
-            Self::Airplane(row, rotations) => {
-                let AirplaneRow { aircraft_type, minimum_ground_time, .. } = *row;
-                let event = Event::AirplaneRegistered { aircraft_type, minimum_ground_time };
-                // Show the airplane's oldest assignment as `rotation_id`, so that assigning another rotation does not
-                // change that field.
-                (event, Some(rotation_of(&rotations.first().copied())))
-            }
-            Self::Airport(AirportRow { minimum_ground_time, time_zone, .. }) => {
-                let event = Event::AirportRegistered { minimum_ground_time: *minimum_ground_time };
-                // Omitted if unset, to keep the output for airports without a time zone unchanged.
-                let time_zone = time_zone.map(|it| Jsonb::String(it.to_string()));
-                (event, time_zone.map(|it| ("time_zone", it)))
-            }
-        };
-        let mut text = String::new();
-        payload_json(&event, &mut text);
-        let value = json::read_stored(&text)
-            .map_err(|error| corrupted(&format!("event payload is not valid JSON: {error}")))?;
-        let Jsonb::Object(map) = value else {
-            return Err(corrupted("event payload is not a JSON object"));
-        };
-        let mut fields: Vec<(String, Jsonb)> = map.into_iter().collect();
-        fields.extend(beside.map(|(name, value)| (name.to_owned(), value)));
-        if let Self::Airplane(_, rotations) = self
-            && rotations.len() > 1
-        {
-            let ids = rotations.iter().map(|id| Jsonb::String(id.to_string())).collect();
-            fields.push(("rotations".to_owned(), Jsonb::Array(ids)));
-        }
-        // The revision only counts changes, so it is not reported as one.
-        fields.retain(|(key, _)| key != "revision");
-        Ok(fields)
+/// Returns the fields of a row's `jsonb` form.
+pub(super) fn fields(row: &RowState) -> rows::Result<Vec<(String, Jsonb)>> {
+    let mut text = String::new();
+    row_json(row, &mut text);
+    match json::read_stored(&text) {
+        Ok(Jsonb::Object(map)) => Ok(map.into_iter().collect()),
+        _ => Err(corrupted("a row is not a JSON object")),
     }
 }

@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Event, Leg, LegId};
+use rotabase_engine::schedule::{Event, Leg, LegId, RowState};
 use rotabase_projection::history::state::HistoricalState;
 use rotabase_projection::history::{Record, Subject};
 use uuid::Uuid;
 
-use super::history::{Fact, SubjectState, shown};
+use super::history::{Fact, shown};
 
 /// The maximum number of a rotation's rows that are buffered until their transaction ends. Beyond it, a leg's removal
 /// is not merged with a later addition.
@@ -77,13 +77,11 @@ impl Walk {
         self.release(None, facts);
     }
 
-    fn apply(&mut self, record: Record, before: Option<SubjectState>, facts: &mut VecDeque<Fact>) {
+    fn apply(&mut self, record: Record, before: Option<RowState>, facts: &mut VecDeque<Fact>) {
         let child = record.event.child_key().map(|key| self.now.children()?.get(key).cloned());
         self.now.apply(&record);
         let (before, after) = match child {
-            Some(was) => {
-                (was.map(SubjectState::Child), record.event.child().map(SubjectState::Child))
-            }
+            Some(was) => (was.map(RowState::Child), record.event.child().map(RowState::Child)),
             None => (before, shown(&self.now)),
         };
         // Hide the removal of a leg that another aggregate has already taken over, and events that only set the
@@ -117,13 +115,13 @@ impl Walk {
         if after.is_none() {
             self.left.insert(id, self.held.len());
         } else if let Some(place) = self.left.remove(&id)
-            && let Some(Fact { before: Some(SubjectState::Leg(_, was)), .. }) =
+            && let Some(Fact { before: Some(RowState::Leg(_, was)), .. }) =
                 self.held.get_mut(place).and_then(Option::take)
         {
             before = Some(was);
         }
         let rotation = if let Subject::Rotation(id) = self.subject { Some(id) } else { None };
-        let here = |leg: Option<Box<Leg>>| leg.map(|leg| SubjectState::Leg(rotation, leg));
+        let here = |leg: Option<Box<Leg>>| leg.map(|leg| RowState::Leg(rotation, leg));
         let (before, after) = (here(before), here(after));
         self.give(Fact { subject: self.subject, record, leg: Some(id), before, after }, facts);
     }

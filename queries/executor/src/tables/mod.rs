@@ -27,6 +27,7 @@ pub mod order;
 pub mod overruled_edits;
 pub mod references;
 pub mod rotations;
+mod scenarios;
 mod schedule_violations;
 mod stored;
 #[cfg(test)]
@@ -44,6 +45,7 @@ pub(crate) use events::{event_row, heartbeat_row};
 pub use flight_cursor::FlightCursor;
 pub use functions::{FUNCTIONS, FunctionRelation, function_relation, only_in_from};
 pub use given::InsertRow;
+pub use history::row_jsonb;
 use history::{HistoryRelation, Kind};
 pub use local_time::{fill_in_offsets, follow_clocks, follow_clocks_of_leg, leaves_out_offsets};
 use rotabase_projection::Projections;
@@ -87,6 +89,7 @@ pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
         Arc::new(HistoryRelation::of(Kind::Airplane, estimates)),
         Arc::new(HistoryRelation::of(Kind::Airport, estimates)),
         Arc::new(unregistered_airports::UnregisteredAirportsRelation::of(estimates)),
+        Arc::new(scenarios::ScenariosRelation::new()),
         Arc::new(changes::ChangesRelation::of("public", estimates)),
         Arc::new(changes::ChangesRelation::of("rotabase", estimates)),
     ]

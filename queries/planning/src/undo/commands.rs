@@ -12,7 +12,7 @@ use rotabase_executor::tables::legs::{add_leg, change_leg, remove_leg};
 use rotabase_executor::tables::order::arrange;
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::{Record, Subject};
-use rotabase_values::error::Result;
+use rotabase_values::error::{Result, SqlError};
 
 use super::fields::{Airplane, Airport, PlacedLeg, Rotation, changed_children};
 use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
@@ -27,7 +27,7 @@ pub(super) fn commands(
     works: &SubjectUndos,
     stopped: Stopped<'_>,
 ) -> Result<std::result::Result<UndoPlan, Obstacle>> {
-    let mut plan = Plan::default();
+    let mut plan = Plan { restores: true, ..Plan::default() };
     for (subject, work) in works.iter().filter(|(_, work)| work.now != work.back) {
         if let Err(what) = plan.take(*subject, work) {
             let by = culprit(snapshot, *subject, &is_moved)?;
@@ -41,9 +41,23 @@ pub(super) fn commands(
     plan.finish(snapshot).map(Ok)
 }
 
+/// Like [`commands`], for target states that are known to be valid. A new row keeps its revision.
+pub(crate) fn valid_commands(
+    snapshot: &Snapshot,
+    works: &SubjectUndos,
+) -> Result<Vec<CommandRequest>> {
+    let mut plan = Plan::default();
+    for (subject, work) in works {
+        plan.take(*subject, work).map_err(SqlError::internal)?;
+    }
+    Ok(plan.finish(snapshot)?.commands)
+}
+
 /// The commands of an undo, grouped into phases in execution order.
 #[derive(Default)]
 struct Plan {
+    /// Whether a row that is created has existed before, so that its revision grows.
+    restores: bool,
     /// Commands for airports, and commands that create or rename rotations.
     first: Vec<CommandRequest>,
     legs: Vec<CommandRequests>,
@@ -95,20 +109,20 @@ impl Plan {
             if now.is_none_or(|now| now.time_zone != time_zone) {
                 self.first.push(request(id, Command::SetAirportTimeZone(time_zone)));
             }
-            self.first.push(revise(id, Some(now.unwrap_or(back).revision)));
+            self.first.push(self.revise(id, now.map(|it| it.revision), back.revision));
         }
         self.children(id, now.map(|it| &it.rules), &back.rules);
     }
 
     fn children(&mut self, id: AggregateId, now: Option<&Children>, back: &Children) {
-        let none = Children::default();
+        let (none, step) = (Children::default(), i64::from(self.restores));
         let commands =
             changed_children(now.unwrap_or(&none), back).map(|(key, now, back)| {
                 match (now, back) {
                     (_, None) => Command::RemoveChild(key),
                     (Some(_), Some(row)) => Command::ChangeChild(Box::new(row.clone())),
                     (None, Some(row)) => Command::AddChild(Box::new(
-                        row.clone().with_revision(row.revision().wrapping_add(1)),
+                        row.clone().with_revision(row.revision().wrapping_add(step)),
                     )),
                 }
             });
@@ -116,14 +130,14 @@ impl Plan {
     }
 
     fn rotation(&mut self, id: AggregateId, now: Option<&Rotation>, back: Option<&Rotation>) {
-        let Some(Rotation { name, .. }) = back.cloned() else {
+        let Some(Rotation { name, revision }) = back.cloned() else {
             return self.last.push(request(id, Command::RemoveRotation));
         };
         self.first.push(match now {
             None => request(id, Command::CreateRotation(name)),
             Some(_) => request(id, Command::RenameRotation(name)),
         });
-        self.first.push(revise(id, now.or(back).map(|it| it.revision)));
+        self.first.push(self.revise(id, now.map(|it| it.revision), revision));
     }
 
     fn airplane(&mut self, id: AggregateId, now: Option<&Airplane>, back: Option<&Airplane>) {
@@ -153,7 +167,7 @@ impl Plan {
             self.then.push(request(id, Command::AddRotation(*rotation)));
         }
         if now.is_none_or(|now| !now.has_columns_of(back) || now.rotations != *rotations) {
-            self.then.push(revise(id, Some(now.unwrap_or(back).revision)));
+            self.then.push(self.revise(id, now.map(|it| it.revision), back.revision));
         }
         self.children(id, now.map(|it| &it.periods), &back.periods);
     }
@@ -181,11 +195,18 @@ impl Plan {
         self.legs.push(match now {
             Some(now) => change_leg(&now.leg, now.rotation, &leg, back.rotation),
             None => {
-                let leg = Leg { revision: leg.next_revision(), ..leg };
+                let leg = Leg { revision: leg.revision.wrapping_add(self.restores.into()), ..leg };
                 CommandRequests::from_iter([add_leg(&leg, back.rotation)])
             }
         });
         Ok(())
+    }
+
+    /// Returns a command that sets a row's revision, so that all its commands count as one change. `now` is its current
+    /// revision, if it exists.
+    fn revise(&self, id: AggregateId, now: Option<i64>, back: i64) -> CommandRequest {
+        let step = i64::from(self.restores || now.is_some());
+        request(id, Command::Revise(now.unwrap_or(back).wrapping_add(step)))
     }
 
     fn filing(&mut self, flight: FlightId, now: &Filing, back: &Filing) {
@@ -270,13 +291,8 @@ impl Plan {
     }
 }
 
-/// Returns a command that sets the revision to `revision + 1`, so that the undo counts as one change of the row.
-fn revise(id: AggregateId, revision: Option<i64>) -> CommandRequest {
-    request(id, Command::Revise(revision.unwrap_or_default().wrapping_add(1)))
-}
-
 /// Builds the restored leg. Fails if a later change to one of its times would make it arrive no later than it departs.
-fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
+pub(crate) fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
     let leg = back.leg;
     let block = BlockTime::new(back.departure, back.arrival).ok_or_else(|| {
         let leg = obstacle::leg(&leg);

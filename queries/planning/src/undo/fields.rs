@@ -3,22 +3,22 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    AircraftType, ChildKey, ChildRow, Children, GroundTimeRule, Leg, MaintenancePeriod,
+    AircraftType, BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, MaintenancePeriod,
     MinimumGroundTime, RotationId, TimeZoneName, UtcTime,
 };
 
 /// A leg and its rotation. Departure and arrival are separate fields here, so that each can be undone independently.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct PlacedLeg {
+pub(crate) struct PlacedLeg {
     /// `None` for an open leg.
-    pub(super) rotation: Option<RotationId>,
-    pub(super) departure: UtcTime,
-    pub(super) arrival: UtcTime,
-    pub(super) leg: Leg,
+    pub(crate) rotation: Option<RotationId>,
+    pub(crate) departure: UtcTime,
+    pub(crate) arrival: UtcTime,
+    pub(crate) leg: Leg,
 }
 
 impl PlacedLeg {
-    pub(super) fn of(leg: &Leg, rotation: Option<RotationId>) -> Self {
+    pub(crate) fn of(leg: &Leg, rotation: Option<RotationId>) -> Self {
         let (departure, arrival) = (leg.block.departure(), leg.block.arrival());
         Self { rotation, departure, arrival, leg: *leg }
     }
@@ -26,34 +26,34 @@ impl PlacedLeg {
 
 /// The fields of an airport.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Airport {
-    pub(super) minimum_ground_time: MinimumGroundTime,
-    pub(super) time_zone: Option<TimeZoneName>,
-    pub(super) rules: Children,
-    pub(super) revision: i64,
+pub(crate) struct Airport {
+    pub(crate) minimum_ground_time: MinimumGroundTime,
+    pub(crate) time_zone: Option<TimeZoneName>,
+    pub(crate) rules: Children,
+    pub(crate) revision: i64,
 }
 
 /// The fields of an airplane.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Airplane {
-    pub(super) aircraft_type: Option<AircraftType>,
-    pub(super) minimum_ground_time: MinimumGroundTime,
-    pub(super) rotations: BTreeSet<RotationId>,
-    pub(super) periods: Children,
-    pub(super) revision: i64,
+pub(crate) struct Airplane {
+    pub(crate) aircraft_type: Option<AircraftType>,
+    pub(crate) minimum_ground_time: MinimumGroundTime,
+    pub(crate) rotations: BTreeSet<RotationId>,
+    pub(crate) periods: Children,
+    pub(crate) revision: i64,
 }
 
 /// The fields of a rotation, without its legs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Rotation {
-    pub(super) name: Option<String>,
-    pub(super) revision: i64,
+pub(crate) struct Rotation {
+    pub(crate) name: Option<String>,
+    pub(crate) revision: i64,
 }
 
 /// A field that can be undone, named after its column. `revision` is not one, because it only counts changes.
-pub(super) struct Field<T> {
-    pub(super) name: &'static str,
-    pub(super) is_same: fn(&T, &T) -> bool,
+pub(crate) struct Field<T> {
+    pub(crate) name: &'static str,
+    pub(crate) is_same: fn(&T, &T) -> bool,
     /// Reverts this field in the row passed as the second argument. Returns false if the field no longer has the value
     /// that the change gave it.
     revert: fn(&RowVersions<'_, T>, &mut T) -> bool,
@@ -64,10 +64,33 @@ struct RowVersions<'a, T> {
     found: &'a T,
     left: &'a T,
     now: &'a T,
+    tolerance: Tolerance,
+}
+
+/// Which current values of a field allow it to be set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tolerance {
+    /// Only the expected value, as in an undo.
+    Expected,
+    /// The expected value or the target value, as in a scenario.
+    ExpectedOrTarget,
+    /// Any value, as when a planner decides a conflict for the scenario.
+    Any,
+}
+
+impl<T> RowVersions<'_, T> {
+    /// Returns the reverted value of a part of the row, or `None` on a conflict.
+    fn reverted<V: PartialEq>(&self, part: fn(&T) -> V) -> Option<V> {
+        let [found, left, now] = [self.found, self.left, self.now].map(part);
+        if found == left || (self.tolerance == Tolerance::ExpectedOrTarget && found == now) {
+            return Some(now);
+        }
+        (left == now || self.tolerance == Tolerance::Any).then_some(found)
+    }
 }
 
 /// A row type that can be undone field by field.
-pub(super) trait Fields: Clone + 'static {
+pub(crate) trait Fields: Clone + 'static {
     const FIELDS: &'static [Field<Self>];
 }
 
@@ -91,15 +114,23 @@ macro_rules! children {
             name: $name,
             is_same: |one, other| changed_children(&one.$field, &other.$field).next().is_none(),
             revert: |change, back| {
-                revert_children(&change.found.$field, &change.left.$field, &mut back.$field)
+                revert_children(
+                    &change.found.$field,
+                    &change.left.$field,
+                    &mut back.$field,
+                    change.tolerance,
+                )
             },
         }
     };
 }
 
 impl Fields for MaintenancePeriod {
-    const FIELDS: &'static [Field<Self>] =
-        &[field!("airport".airport), field!("times".time), field!("description".description)];
+    const FIELDS: &'static [Field<Self>] = &[
+        field!("airport".airport),
+        Field { name: "times", is_same: |one, other| one.time == other.time, revert: revert_times },
+        field!("description".description),
+    ];
 }
 
 impl Fields for GroundTimeRule {
@@ -152,6 +183,13 @@ impl Fields for PlacedLeg {
     ];
 }
 
+/// Reverts the start and the end of a period independently. Fails if the period would not end after its start.
+fn revert_times(change: &RowVersions<'_, MaintenancePeriod>, back: &mut MaintenancePeriod) -> bool {
+    let times =
+        change.reverted(|it| it.time.departure()).zip(change.reverted(|it| it.time.arrival()));
+    times.and_then(|(start, end)| BlockTime::new(start, end)).map(|time| back.time = time).is_some()
+}
+
 /// Reverts an airplane's assignments. With at most one rotation, the assignment is a single field. With several, each
 /// assignment is reverted independently.
 fn revert_rotations(change: &RowVersions<'_, Airplane>, back: &mut Airplane) -> bool {
@@ -164,11 +202,11 @@ fn revert_rotations(change: &RowVersions<'_, Airplane>, back: &mut Airplane) -> 
     let fits = came.all(|it| now.contains(it)) && went.clone().all(|it| !now.contains(it));
     back.rotations.retain(|it| found.contains(it) || !left.contains(it));
     back.rotations.extend(went);
-    fits
+    fits || change.tolerance == Tolerance::ExpectedOrTarget
 }
 
 /// Returns the child rows that differ in more than their revision: each before and after.
-pub(super) fn changed_children<'a>(
+pub(crate) fn changed_children<'a>(
     before: &'a Children,
     after: &'a Children,
 ) -> impl Iterator<Item = (ChildKey, Option<&'a ChildRow>, Option<&'a ChildRow>)> {
@@ -177,30 +215,43 @@ pub(super) fn changed_children<'a>(
 }
 
 /// Reverts the rows that differ between `found` and `left` in the current rows `back`.
-fn revert_children(found: &Children, left: &Children, back: &mut Children) -> bool {
+fn revert_children(
+    found: &Children,
+    left: &Children,
+    back: &mut Children,
+    tolerance: Tolerance,
+) -> bool {
+    changed_children(found, left).all(|(key, found, left)| {
+        let row = revert_child(key, [found, left, back.get(key)], tolerance);
+        row.map(|row| back.set(key, row)).is_ok()
+    })
+}
+
+/// Like [`revert`], for a maintenance period or a ground time rule.
+pub(crate) fn revert_child(
+    key: ChildKey,
+    [found, left, now]: [Option<&ChildRow>; 3],
+    tolerance: Tolerance,
+) -> Result<Option<ChildRow>, Conflict> {
     fn period(row: Option<&ChildRow>) -> Option<&MaintenancePeriod> {
         if let ChildRow::Period(period) = row? { Some(period) } else { None }
     }
     fn rule(row: Option<&ChildRow>) -> Option<&GroundTimeRule> {
         if let ChildRow::Rule(rule) = row? { Some(rule) } else { None }
     }
-    changed_children(found, left).all(|(key, found, left)| {
-        let now = back.get(key);
-        let row = match key {
-            ChildKey::Period(_) => {
-                revert(period(found), period(left), period(now)).map(|it| it.map(ChildRow::Period))
-            }
-            ChildKey::Rule(_) => {
-                revert(rule(found), rule(left), rule(now)).map(|it| it.map(ChildRow::Rule))
-            }
-        };
-        row.map(|row| back.set(key, row)).is_ok()
+    Ok(match key {
+        ChildKey::Period(_) => {
+            revert(period(found), period(left), period(now), tolerance)?.map(ChildRow::Period)
+        }
+        ChildKey::Rule(_) => {
+            revert(rule(found), rule(left), rule(now), tolerance)?.map(ChildRow::Rule)
+        }
     })
 }
 
 /// A conflict between the change being undone and a later change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Conflict {
+pub(crate) enum Conflict {
     /// The named field, which the change set, has a different value now.
     Field(&'static str),
     /// The row has been deleted since.
@@ -212,12 +263,25 @@ pub(super) enum Conflict {
 /// Undoes the change from `found` to `left` on the current state `now`. Fields that the change did not set keep their
 /// current values. Undoing a creation deletes the row, and conflicts if any field has changed since. `None` means that
 /// the row does not exist.
-pub(super) fn revert<T: Fields>(
+pub(crate) fn revert<T: Fields>(
     found: Option<&T>,
     left: Option<&T>,
     now: Option<&T>,
+    tolerance: Tolerance,
 ) -> Result<Option<T>, Conflict> {
+    let accepts_target = tolerance == Tolerance::ExpectedOrTarget;
+    let is_at_target = match (found, now) {
+        (Some(found), Some(now)) => {
+            accepts_target && T::FIELDS.iter().all(|field| (field.is_same)(found, now))
+        }
+        (found, now) => accepts_target && found.is_none() && now.is_none(),
+    };
+    if is_at_target {
+        return Ok(now.cloned());
+    }
+    let overrides = tolerance == Tolerance::Any;
     let (left, now) = match (left, now) {
+        (None, _) | (_, None) if overrides => return Ok(found.cloned()),
         (None, None) => return Ok(found.cloned()),
         (None, Some(now)) if found.is_none() => return Ok(Some(now.clone())),
         (None, Some(_)) => return Err(Conflict::Recreated),
@@ -228,10 +292,11 @@ pub(super) fn revert<T: Fields>(
     for field in T::FIELDS {
         let is_undone = match found {
             Some(found) if (field.is_same)(found, left) => true,
-            Some(found) => (field.revert)(&RowVersions { found, left, now }, &mut back),
+            Some(found) if accepts_target && (field.is_same)(found, now) => true,
+            Some(found) => (field.revert)(&RowVersions { found, left, now, tolerance }, &mut back),
             None => (field.is_same)(left, now),
         };
-        if !is_undone {
+        if !is_undone && !overrides {
             return Err(Conflict::Field(field.name));
         }
     }
@@ -240,14 +305,14 @@ pub(super) fn revert<T: Fields>(
 
 impl Airport {
     /// Returns whether two states of an airport differ only in their rules and revision.
-    pub(super) fn has_columns_of(&self, other: &Self) -> bool {
+    pub(crate) fn has_columns_of(&self, other: &Self) -> bool {
         (self.minimum_ground_time, self.time_zone) == (other.minimum_ground_time, other.time_zone)
     }
 }
 
 impl Airplane {
     /// Returns whether two states of an airplane differ only in their rotations, periods and revision.
-    pub(super) fn has_columns_of(&self, other: &Self) -> bool {
+    pub(crate) fn has_columns_of(&self, other: &Self) -> bool {
         (self.aircraft_type, self.minimum_ground_time)
             == (other.aircraft_type, other.minimum_ground_time)
     }

@@ -14,11 +14,11 @@
 //! other fields keep their current values. Several changes are undone on a working copy, so that each sees the result
 //! of undoing the newer ones.
 
-mod commands;
-mod fields;
+pub(crate) mod commands;
+pub(crate) mod fields;
 mod filing;
-mod obstacle;
-mod state;
+pub(crate) mod obstacle;
+pub(crate) mod state;
 mod statements;
 mod subject_change;
 #[cfg(test)]
@@ -27,7 +27,7 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use fields::{Conflict, revert};
+use fields::{Conflict, Tolerance, revert};
 use obstacle::differs;
 pub use obstacle::{Changed, Culprit, Obstacle};
 use rotabase_executor::tables::CommandRequest;
@@ -36,6 +36,7 @@ use rotabase_projection::history::{HistoryChange, Record, Subject};
 use rotabase_values::error::Result;
 use state::State;
 pub use statements::reversing_statements;
+pub(crate) use subject_change::check;
 use subject_change::{SubjectChange, subject_changes};
 use uuid::Uuid;
 
@@ -64,12 +65,12 @@ pub enum Statement {
 }
 
 /// A subject's current state and its target state after the undo.
-struct SubjectUndo {
-    now: State,
-    back: State,
+pub(crate) struct SubjectUndo {
+    pub(crate) now: State,
+    pub(crate) back: State,
 }
 
-type SubjectUndos = BTreeMap<Subject, SubjectUndo>;
+pub(crate) type SubjectUndos = BTreeMap<Subject, SubjectUndo>;
 
 /// Plans one atomic undo of the changes `ids` against `snapshot`, or returns the obstacle that prevents it.
 pub fn undo(
@@ -101,7 +102,7 @@ pub fn undo(
         }
         for (subject, done) in done {
             let Some(work) = works.get_mut(&subject) else { continue };
-            match back(&done, &work.back) {
+            match back([&done.found, &done.left, &work.back], Tolerance::Expected) {
                 Ok(back) => work.back = back,
                 Err(conflict) => {
                     let since = |record: &Record| {
@@ -118,24 +119,27 @@ pub fn undo(
     commands::commands(snapshot, &works, stopped)
 }
 
-/// Returns the state that results from undoing `done` on the state `now`.
-fn back(done: &SubjectChange, now: &State) -> Result<State, Conflict> {
-    Ok(match (&done.found, &done.left, now) {
+/// Returns the state that results from undoing the change from `found` to `left` on the state `now`.
+pub(crate) fn back(
+    [found, left, now]: [&State; 3],
+    tolerance: Tolerance,
+) -> Result<State, Conflict> {
+    Ok(match (found, left, now) {
         (State::Airport(found), State::Airport(left), State::Airport(now)) => {
-            State::Airport(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
+            State::Airport(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
         }
         (State::Airplane(found), State::Airplane(left), State::Airplane(now)) => {
-            State::Airplane(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
+            State::Airplane(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
         }
         (State::Rotation(found), State::Rotation(left), State::Rotation(now)) => {
-            State::Rotation(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
+            State::Rotation(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
         }
         (State::Leg(found), State::Leg(left), State::Leg(now)) => {
-            let back = revert(found.as_deref(), left.as_deref(), now.as_deref())?;
+            let back = revert(found.as_deref(), left.as_deref(), now.as_deref(), tolerance)?;
             State::Leg(back.map(Box::new))
         }
         (State::Filing(found), State::Filing(left), State::Filing(now)) => {
-            State::Filing(filing::revert(found, left, now)?)
+            State::Filing(filing::revert(found, left, now, tolerance)?)
         }
         _ => unreachable!("all states of a subject have the same kind"),
     })

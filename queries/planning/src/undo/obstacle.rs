@@ -65,12 +65,12 @@ impl fmt::Display for Changed {
 }
 
 /// Formats a leg for messages, for example `leg LH400/29MAR26 FRA-JFK`.
-pub(super) fn leg(leg: &Leg) -> String {
+pub(crate) fn leg(leg: &Leg) -> String {
     format!("leg {}", leg.label())
 }
 
 /// Formats a rotation for messages, by name if it has one.
-pub(super) fn rotation(id: RotationId, name: Option<&str>) -> String {
+pub(crate) fn rotation(id: RotationId, name: Option<&str>) -> String {
     match name {
         Some(name) => format!("rotation \"{name}\""),
         None => format!("rotation {id}"),
@@ -78,7 +78,7 @@ pub(super) fn rotation(id: RotationId, name: Option<&str>) -> String {
 }
 
 /// Formats a subject for messages, using the first of `states` in which it exists.
-pub(super) fn name(subject: Subject, states: &[&State]) -> String {
+pub(crate) fn name(subject: Subject, states: &[&State]) -> String {
     let named = states.iter().find_map(|state| match (state, subject) {
         (State::Leg(Some(placed)), _) => Some(leg(&placed.leg)),
         (State::Rotation(Some(it)), Subject::Rotation(id)) => {

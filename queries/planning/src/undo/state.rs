@@ -15,7 +15,7 @@ use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
 
 /// The state of a subject. `None` means that it does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(crate) enum State {
     Airport(Option<Airport>),
     Airplane(Option<Airplane>),
     Rotation(Option<Rotation>),
@@ -25,7 +25,7 @@ pub(super) enum State {
 
 impl State {
     /// Converts a state replayed from a history.
-    pub(super) fn of(then: HistoricalState) -> Self {
+    pub(crate) fn of(then: HistoricalState) -> Self {
         match then {
             HistoricalState::Airport(row) => Self::Airport(row.map(|it| airport(it.row, it.rules))),
             HistoricalState::Airplane(_, it) => {
@@ -43,7 +43,7 @@ impl State {
     }
 
     /// Converts back to a history state, to which further events can be applied.
-    pub(super) fn then(&self, subject: Subject) -> HistoricalState {
+    pub(crate) fn then(&self, subject: Subject) -> HistoricalState {
         match (self, subject) {
             (Self::Airport(Some(it)), Subject::Airport(code)) => {
                 let row = AirportRow {
@@ -98,7 +98,7 @@ fn airplane(
 }
 
 /// Returns the current state of each subject. Legs are read in one batch.
-pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subject, State)>> {
+pub(crate) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subject, State)>> {
     let leg = |subject: &Subject| if let Subject::Leg(id) = subject { Some(*id) } else { None };
     let ids: Vec<LegId> = subjects.iter().filter_map(leg).collect();
     let mut legs = snapshot.legs(&ids)?.into_iter();
@@ -130,7 +130,7 @@ pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subj
 }
 
 /// Returns the aggregate that corresponds to a subject, or `None` for a leg, which is only part of one.
-pub(super) fn aggregate(subject: Subject) -> Option<AggregateId> {
+pub(crate) fn aggregate(subject: Subject) -> Option<AggregateId> {
     match subject {
         Subject::Airport(code) => Some(AggregateId::Airport(code)),
         Subject::Airplane(registration) => Some(AggregateId::Airplane(registration)),

@@ -81,7 +81,7 @@ fn events_of(
     Ok(events)
 }
 
-pub(super) fn check(stopped: Stopped<'_>) -> Result<()> {
+pub(crate) fn check(stopped: Stopped<'_>) -> Result<()> {
     if stopped() {
         let message = "canceling statement due to user request";
         return Err(SqlError::new(SqlState::QUERY_CANCELED, message));

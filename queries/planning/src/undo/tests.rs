@@ -175,10 +175,13 @@ fn filing(legs: &[Leg]) -> Filing {
 fn undoing_an_import_keeps_days_filed_by_later_imports() {
     let found = filing(&[filed(1, 10), filed(2, 10)]);
     let left = filing(&[filed(1, 20), filed(3, 20)]);
-    assert_eq!(filing::revert(&found, &left, &left), Ok(found.clone()));
+    assert_eq!(filing::revert(&found, &left, &left, Tolerance::Expected), Ok(found.clone()));
     let with_others = filing(&[filed(1, 20), filed(3, 20), filed(4, 30)]);
-    let back = filing::revert(&found, &left, &with_others).unwrap();
+    let back = filing::revert(&found, &left, &with_others, Tolerance::Expected).unwrap();
     assert_eq!(back, filing(&[filed(1, 10), filed(2, 10), filed(4, 30)]));
     let changed = filing(&[filed(1, 30), filed(3, 20)]);
-    assert_eq!(filing::revert(&found, &left, &changed), Err(Conflict::Field("filing")));
+    assert_eq!(
+        filing::revert(&found, &left, &changed, Tolerance::Expected),
+        Err(Conflict::Field("filing"))
+    );
 }

@@ -47,6 +47,7 @@ use super::count::{COUNTS, Count};
 use super::key::Key;
 use super::row::{AirportRow, LegOwner, RotationLeg, RotationRow, corrupted};
 use super::rows::{Result, WriteRows};
+use super::scenarios;
 use super::violation::AirportMinimum;
 
 /// The maximum number of rotations in the fold's caches of rotation rows, airplanes and lookup counts.
@@ -185,6 +186,9 @@ impl<R: WriteRows> Fold<R> {
                 self.set_filing(flight(aggregate)?, filing);
                 Ok(())
             }
+            _ if event.is_of_scenario() => {
+                scenarios::apply(&mut self.rows, aggregate, timestamp, event)
+            }
             _ => event
                 .child_key()
                 .map_or(Ok(()), |key| self.set_child(*aggregate, key, event.child().as_ref())),
@@ -235,7 +239,9 @@ impl<R: WriteRows> Fold<R> {
                 self.change_airplane(*registration, |row| row.change(event))
             }
             AggregateId::Rotation(id) => self.change_rotation(*id, |row| row.revision = revision),
-            AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => Err(mismatch(aggregate)),
+            AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_) => {
+                Err(mismatch(aggregate))
+            }
         }
     }
 

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use rotabase_engine::db::StoreError;
+use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::{CommittedEntry, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::schedule::{AggregateId, Schedule};
 use uuid::Uuid;
 
 use super::super::key::{Key, table};
@@ -130,7 +132,13 @@ impl Snapshot {
                 return Ok(ControlFlow::Continue(()));
             }
             let entry = place.read(&**feed)?.entry;
-            let metadata = entry.metadata.iter().find(|it| it.transaction == Some(id));
+            let metadata = entry.events.iter().find_map(|event| {
+                let metadata = entry.metadata.get(usize::from(event.metadata))?;
+                let is_change = || {
+                    !matches!(Schedule::decode_id(event.aggregate), Ok(AggregateId::Scenario(_)))
+                };
+                (metadata.transaction == Some(id) && is_change()).then_some(metadata)
+            });
             found = metadata.map(|metadata| (place.timestamp, metadata.clone()));
             Ok(if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
@@ -203,7 +211,7 @@ impl Snapshot {
         let mut changes = Vec::with_capacity(large.len());
         for id in large {
             let row = TransactionRow::read(self, id)?.and_then(|row| row.large);
-            let counted = || countings.get_mut(&id).map(|it| (it.touched(), it.metadata().clone()));
+            let counted = || countings.get_mut(&id)?.change();
             let Some((touched, metadata)) = row.or_else(counted) else { continue };
             changes.push((HistoryChange { id, timestamp, metadata }, touched));
         }

@@ -192,7 +192,10 @@ fn owner(aggregate: &AggregateId) -> Option<LegOwner> {
     match aggregate {
         AggregateId::Rotation(rotation) => Some(LegOwner::Rotation(*rotation)),
         AggregateId::Flight(flight) => Some(LegOwner::Flight(*flight)),
-        AggregateId::Airport(_) | AggregateId::Airplane(_) | AggregateId::IdempotencyKey(_) => None,
+        AggregateId::Airport(_)
+        | AggregateId::Airplane(_)
+        | AggregateId::IdempotencyKey(_)
+        | AggregateId::Scenario(_) => None,
     }
 }
 

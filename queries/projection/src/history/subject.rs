@@ -39,15 +39,15 @@ impl Subject {
         event.leg_id().map(Self::Leg).or_else(|| Self::of_aggregate(aggregate))
     }
 
-    /// Returns the subject of the aggregate's own events, as opposed to its leg events. An idempotency key has no
-    /// history.
+    /// Returns the subject of the aggregate's own events, as opposed to its leg events. Idempotency keys and scenarios
+    /// have no history.
     pub fn of_aggregate(aggregate: &AggregateId) -> Option<Self> {
         Some(match aggregate {
             AggregateId::Airport(code) => Self::Airport(*code),
             AggregateId::Airplane(registration) => Self::Airplane(*registration),
             AggregateId::Rotation(id) => Self::Rotation(*id),
             AggregateId::Flight(flight) => Self::Filing(*flight),
-            AggregateId::IdempotencyKey(_) => return None,
+            AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_) => return None,
         })
     }
 

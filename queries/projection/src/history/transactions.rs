@@ -118,6 +118,8 @@ pub(super) struct TransactionTally {
     timestamp: Timestamp,
     metadata: Metadata,
     events: usize,
+    // Whether any event is outside a scenario. Only such a transaction is a change.
+    is_change: bool,
     // Leg ids hashed to 64 bits, because a bulk load has millions. Collisions are negligible.
     legs: Vec<u64>,
     // The number of legs dropped from `legs` to bound its size.
@@ -151,6 +153,7 @@ pub(super) fn count(committed: &CommittedEntry, countings: &mut TransactionTalli
                 ..TransactionTally::default()
             });
             counting.events += of_one.len();
+            counting.is_change |= !matches!(aggregate, AggregateId::Scenario(_));
             if !matches!(aggregate, AggregateId::Flight(_)) {
                 counting.aggregates.insert(aggregate);
             }
@@ -184,13 +187,13 @@ impl TransactionTally {
         self.legs.dedup();
     }
 
-    /// Returns the transaction's metadata.
-    pub(super) fn metadata(&self) -> &Metadata {
-        &self.metadata
+    /// Returns the counts and the metadata, unless the transaction changed only scenarios.
+    pub(super) fn change(&mut self) -> Option<(Touched, Metadata)> {
+        self.is_change.then(|| (self.touched(), self.metadata.clone()))
     }
 
     /// Returns the counts accumulated so far.
-    pub(super) fn touched(&mut self) -> Touched {
+    fn touched(&mut self) -> Touched {
         self.deduplicate();
         let mut touched = self.before.unwrap_or_default();
         touched.legs += self.more_legs + number(self.legs.len());
@@ -199,7 +202,9 @@ impl TransactionTally {
                 AggregateId::Airport(_) => touched.airports += 1,
                 AggregateId::Airplane(_) => touched.airplanes += 1,
                 AggregateId::Rotation(_) => touched.rotations += 1,
-                AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => {}
+                AggregateId::Flight(_)
+                | AggregateId::IdempotencyKey(_)
+                | AggregateId::Scenario(_) => {}
             }
         }
         touched
@@ -261,7 +266,7 @@ impl Transactions {
         is_publishable: bool,
     ) -> Result<()> {
         for (id, counting) in &mut self.countings {
-            if counting.events < LARGE_EVENTS {
+            if counting.events < LARGE_EVENTS || !counting.is_change {
                 continue;
             }
             if counting.before.is_none() {

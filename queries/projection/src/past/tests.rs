@@ -67,7 +67,7 @@ fn delayed(happened: &[Happened], by: &[usize]) -> Vec<Happened> {
         AggregateId::Airport(_) => by[0],
         AggregateId::Airplane(_) => by[1],
         AggregateId::Rotation(id) => by[2] + usize::from(id.0.as_bytes()[15] % 2),
-        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => by[3],
+        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_) => by[3],
     };
     let mut placed: Vec<(usize, usize, &Happened)> =
         happened.iter().enumerate().map(|(at, it)| (at + place(&it.aggregate), at, it)).collect();

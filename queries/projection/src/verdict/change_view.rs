@@ -81,7 +81,8 @@ impl TouchedSubjects {
                 AggregateId::Airport(code) => drop(self.airports.insert(code)),
                 AggregateId::Rotation(_)
                 | AggregateId::Flight(_)
-                | AggregateId::IdempotencyKey(_) => {}
+                | AggregateId::IdempotencyKey(_)
+                | AggregateId::Scenario(_) => {}
             }
         }
         Ok(())

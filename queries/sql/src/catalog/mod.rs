@@ -12,7 +12,7 @@ mod built_in;
 mod cell;
 mod definitions;
 mod entry;
-mod functions;
+pub(crate) mod functions;
 mod generator;
 mod information_schema;
 mod object_names;

@@ -1,7 +1,7 @@
 //! The signatures of the procedures that `CALL` runs. They are implemented in `database/src/statement/procedures/`.
 
 use rotabase_values::PgType::{
-    Date, Interval, Jsonb, Text, TextArray, TimestampTz, Uuid, UuidArray,
+    Date, Int8, Interval, Jsonb, Text, TextArray, TimestampTz, Uuid, UuidArray,
 };
 use rotabase_values::functions::Procedure;
 
@@ -60,5 +60,41 @@ pub(crate) static PROCEDURES: &[Procedure] = &[
         optional: 1,
         variadic: false,
         description: "Reassigns the legs in a window of time, to end violations and to fit open legs.",
+    },
+    Procedure {
+        oid: 16956,
+        name: "create_scenario",
+        arguments: &[Text, Text],
+        argument_names: &["name", "comment"],
+        optional: 1,
+        variadic: false,
+        description: "Creates an empty scenario.",
+    },
+    Procedure {
+        oid: 16957,
+        name: "drop_scenario",
+        arguments: &[Text],
+        argument_names: &["name"],
+        optional: 0,
+        variadic: false,
+        description: "Removes a scenario and its changes.",
+    },
+    Procedure {
+        oid: 16958,
+        name: "drop_scenario_change",
+        arguments: &[Text, Text, Text],
+        argument_names: &["name", "relation", "key"],
+        optional: 0,
+        variadic: false,
+        description: "Removes the change of one row from a scenario.",
+    },
+    Procedure {
+        oid: 16959,
+        name: "merge_scenario",
+        arguments: &[Text, Int8],
+        argument_names: &["name", "version"],
+        optional: 1,
+        variadic: false,
+        description: "Applies the changes of a scenario to the plan, and empties the scenario.",
     },
 ];

@@ -19,18 +19,20 @@ const LEGS: [(u32, &str, &str, [u32; 2]); 6] = [
 ];
 
 /// Each assigned leg's airplane, by flight number.
-const TAILS: &str = "SELECT string_agg(flight_number || right(registration, 1), ' ' ORDER BY flight_number) FROM airplane_legs";
+pub(super) const TAILS: &str = "SELECT string_agg(flight_number || right(registration, 1), ' ' ORDER BY flight_number) FROM airplane_legs";
 
-fn id(number: u32) -> String {
+pub(super) fn id(number: u32) -> String {
     format!("'00000000-0000-4000-9000-{number:012}'")
 }
 
-fn hour(hour: u32) -> String {
+pub(super) fn hour(hour: u32) -> String {
     format!("timestamptz '2026-11-02Z' + interval '{hour} hours'")
 }
 
 /// Returns the INSERT of a leg. It is open if `airplane` has no rotation.
-fn leg((number, airplane, route, [departure, arrival]): (u32, &str, &str, [u32; 2])) -> String {
+pub(super) fn leg(
+    (number, airplane, route, [departure, arrival]): (u32, &str, &str, [u32; 2]),
+) -> String {
     format!(
         "INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
              departure_time, arrival_time, aircraft_type)
@@ -40,7 +42,7 @@ fn leg((number, airplane, route, [departure, arrival]): (u32, &str, &str, [u32; 
 }
 
 /// Returns the INSERT of a period between two hours. `airport` is an SQL literal.
-fn period(airplane: &str, airport: &str, [start, end]: [u32; 2]) -> String {
+pub(super) fn period(airplane: &str, airport: &str, [start, end]: [u32; 2]) -> String {
     format!(
         "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) VALUES ('{airplane}', {airport}, {}, {});",
         hour(start),
@@ -58,12 +60,12 @@ pub(super) fn schedule() -> String {
         + &LEGS.map(leg).concat()
 }
 
-async fn two_airplanes(server: &Server) -> TestClient {
+pub(super) async fn two_airplanes(server: &Server) -> TestClient {
     server.psql(&schedule()).expect_success();
     TestClient::to(server).await
 }
 
-async fn undo_last_change(client: &TestClient) {
+pub(super) async fn undo_last_change(client: &TestClient) {
     let change = client.one("SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1").await;
     client.run(&format!("CALL undo('{change}')")).await;
 }

@@ -139,3 +139,9 @@ pub(super) fn periods_and_rules_have_keys_and_owners(cluster: &Cluster) {
         super::wait_for_rows(cluster.node(QUERY), &format!("SELECT count(*) FROM {table}"), "1");
     }
 }
+
+pub(super) fn inserts_in_a_scenario_are_refused(cluster: &Cluster) {
+    run(cluster.node(QUERY), "CALL create_scenario('test')");
+    let insert = "SET rotabase.scenario = test; INSERT INTO airports (code) VALUES ('SCN')";
+    assert_fails(cluster.node(WRITERS[0]), insert, &["0A000"]);
+}

@@ -120,6 +120,7 @@ fn write_nodes_accept_inserts_and_refuse_reads() {
     constraints::keys_are_unique(&cluster);
     constraints::references_hold(&cluster);
     constraints::periods_and_rules_have_keys_and_owners(&cluster);
+    constraints::inserts_in_a_scenario_are_refused(&cluster);
     constraints::row_locks_block_assignments(&cluster);
     idempotency::one_attempt_commits(&cluster);
 }

@@ -53,6 +53,11 @@ pub(crate) fn command_of(event: Event) -> Command {
         }
         Event::OpenLegCancelled { id } => Command::CancelOpenLeg { id, expected: None },
         Event::KeyRecorded => Command::RecordKey,
+        Event::ScenarioCreated(_)
+        | Event::ScenarioEntryStored(_)
+        | Event::ScenarioEntryRemoved(_)
+        | Event::ScenarioMerged
+        | Event::ScenarioDropped => Command::ChangeScenario(Box::new(event)),
         Event::FlightFiled(filing) => Command::FileFlight { filing, replaced: None },
         Event::MaintenancePeriodAdded(it) => Command::AddChild(Box::new(ChildRow::Period(*it))),
         Event::MaintenancePeriodChanged(it) => {

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AggregateId, ChildKey, Event};
+use rotabase_engine::schedule::{AggregateId, ChildKey, Event, RowKey, ScenarioEntry};
+use rotabase_queries::error::Result;
+use rotabase_queries::planning::scenario::compare;
 use uuid::Uuid;
 
 use super::OpenTransaction;
@@ -32,13 +34,30 @@ pub struct WrittenRows {
 }
 
 impl OpenTransaction {
+    pub(super) fn written_keys(&self) -> BTreeSet<RowKey> {
+        self.draft.events().iter().filter_map(|(id, _, event)| RowKey::of(*id, event)).collect()
+    }
+
+    /// Returns both states of each row that the transaction has changed, sorted by key.
+    pub(crate) fn changed_rows(&mut self, now: i64) -> Result<Vec<ScenarioEntry>> {
+        let Some(base) = self.view.base().cloned() else { return Ok(Vec::new()) };
+        let mut rows = compare(&base, &self.snapshot(now)?, &self.written_keys())?;
+        rows.retain(ScenarioEntry::is_change);
+        Ok(rows)
+    }
+
     /// Returns the keys of the rows that the uncommitted events write.
     pub(crate) fn written_rows(&self) -> WrittenRows {
         let mut rows = WrittenRows::default();
         for (aggregate, _, event) in self.draft.events() {
             rows.legs.extend(event.leg_id().map(|leg| leg.0));
             match (aggregate, event) {
-                (AggregateId::Flight(_) | AggregateId::IdempotencyKey(_), _)
+                (
+                    AggregateId::Flight(_)
+                    | AggregateId::IdempotencyKey(_)
+                    | AggregateId::Scenario(_),
+                    _,
+                )
                 | (_, Event::Revised { .. }) => {}
                 (AggregateId::Rotation(rotation), _)
                 | (

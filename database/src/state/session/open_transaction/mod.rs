@@ -23,6 +23,7 @@ mod memory;
 mod model_tests;
 mod partial;
 mod references;
+mod scenario;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -42,6 +43,7 @@ use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Isolation;
 use rotabase_raft::{Decided, Request, WriteError};
+pub(crate) use scenario::{ScenarioBase, Scope};
 use uuid::Uuid;
 
 use self::draft::{Basis, Draft};
@@ -79,6 +81,8 @@ pub(crate) struct OpenTransaction {
     pub(crate) queried: bool,
     /// Where the ids of the legs that it inserts come from.
     leg_ids: LegIdSource,
+    /// The schedule that its statements read and write, once one has.
+    scope: Option<Scope>,
     draft: Draft,
     /// The commands that wait for COMMIT to be decided. A write node uses them in place of the draft.
     deferred: Vec<Request<Schedule>>,
@@ -202,6 +206,7 @@ impl OpenTransaction {
             implicit,
             queried: false,
             leg_ids: LegIdSource::Generated,
+            scope: None,
             draft: Draft::default(),
             deferred: Vec::new(),
             deferred_bytes: 0,
@@ -214,11 +219,15 @@ impl OpenTransaction {
     }
 
     /// Returns the set in which statements record their reads. Returns `None` if reads are not validated: in a
-    /// read-only transaction, during an inspection, and in an implicit transaction below SERIALIZABLE, whose statements
+    /// read-only transaction, in a scenario, during an inspection, and in an implicit transaction below SERIALIZABLE, whose statements
     /// were sent before the client saw any result.
     pub(crate) fn reads(&self) -> Option<Arc<Reads>> {
         let cannot_write = self.modes.read_only && !self.has_written();
-        if cannot_write || self.inspected.is_some() || (self.implicit && !self.is_serializable()) {
+        if cannot_write
+            || self.in_scenario()
+            || self.inspected.is_some()
+            || (self.implicit && !self.is_serializable())
+        {
             return None;
         }
         Some(Arc::clone(self.checked_reads()))
@@ -304,9 +313,10 @@ impl OpenTransaction {
         self.view.base().is_some()
     }
 
-    /// Returns whether all statements see the same snapshot, as in REPEATABLE READ and SERIALIZABLE.
+    /// Returns whether all statements see the same snapshot, as in REPEATABLE READ, SERIALIZABLE and scenarios.
     pub(crate) fn is_fixed(&self) -> bool {
-        matches!(self.modes.isolation, Isolation::RepeatableRead | Isolation::Serializable)
+        self.in_scenario()
+            || matches!(self.modes.isolation, Isolation::RepeatableRead | Isolation::Serializable)
     }
 
     /// Moves the transaction to the snapshot `newest`, if its isolation level and its writes allow that.

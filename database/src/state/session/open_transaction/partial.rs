@@ -82,6 +82,11 @@ impl PartialAggregate {
                 }
             }
             AggregateId::IdempotencyKey(_) => {}
+            AggregateId::Scenario(id) => {
+                if let Some(row) = base.scenario(*id)? {
+                    evolve(Event::ScenarioCreated(Box::new(row.attributes)));
+                }
+            }
             AggregateId::Flight(flight) => {
                 evolve(Event::FlightFiled(base.filing(*flight)?));
                 unloaded = u64::MAX;
@@ -151,6 +156,7 @@ impl PartialAggregate {
             | Command::AddChild(_)
             | Command::ChangeChild(_)
             | Command::RemoveChild(_)
+            | Command::ChangeScenario(_)
             | Command::RecordKey => Ok(()),
         }
     }
@@ -212,7 +218,8 @@ impl PartialAggregate {
             }
             AggregateState::Airport(_)
             | AggregateState::Airplane(_)
-            | AggregateState::IdempotencyKey => None,
+            | AggregateState::IdempotencyKey
+            | AggregateState::Scenario { .. } => None,
         };
         if let Some(removal) = removal {
             Schedule::evolve(&mut self.state, &removal);

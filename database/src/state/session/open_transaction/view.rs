@@ -1,12 +1,12 @@
 //! The snapshot that a transaction's queries read: a snapshot of the projections with the transaction's own events
 //! applied on top.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Positions, Version};
-use rotabase_engine::schedule::AggregateId;
+use rotabase_engine::schedule::{AggregateId, RowKey};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot};
 
@@ -17,7 +17,7 @@ use super::draft::{Draft, PendingEvent};
 pub(crate) const EVENTS_MOVED_MAX: usize = 1000;
 
 /// The number of events that are applied between checks of the memory limit.
-const FOLDED_AT_ONCE: usize = 4096;
+pub(super) const FOLDED_AT_ONCE: usize = 4096;
 
 /// The size at which the caches for applying a transaction's events are cleared.
 const CACHE_BYTES_MAX: usize = 16 << 20;
@@ -33,6 +33,10 @@ pub(super) struct View {
     above: Option<Applied>,
     /// The log positions of the first base.
     first: Option<Positions>,
+    /// The size of the rows that a scenario adds to the base.
+    pub(super) scenario_bytes: usize,
+    /// The rows whose entries in the scenario are in conflict.
+    pub(super) conflicts: BTreeSet<RowKey>,
 }
 
 /// The base with a prefix of the transaction's events applied.
@@ -116,7 +120,7 @@ impl View {
 
     /// Returns the memory that the applied own events use, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.above.as_ref().map_or(0, Applied::bytes)
+        self.above.as_ref().map_or(0, Applied::bytes) + self.scenario_bytes
     }
 
     /// Sets the first base, which contains everything up to the positions `first`.
@@ -172,9 +176,15 @@ impl View {
         let mut above = self.above.take().unwrap_or_else(|| Applied::new(base.clone(), 0));
         for events in draft.events()[above.events..].chunks(FOLDED_AT_ONCE) {
             above = above.with(timestamp, events, kept.unwrap_or(usize::MAX))?;
-            charge(above.bytes())?;
+            charge(above.bytes() + self.scenario_bytes)?;
         }
         Ok(self.above.insert(above).snapshot.clone())
+    }
+
+    /// Replaces the plan that the view of a scenario refers to, if own events have been applied. The base keeps its own.
+    pub(super) fn show_plan(&mut self, plan: Snapshot) {
+        self.above =
+            self.above.take().map(|it| Applied { snapshot: it.snapshot.above_plan(plan), ..it });
     }
 
     /// Returns the number of own events that are not applied to the view yet.

@@ -33,6 +33,8 @@ use value::{bad_value, normalise, search_path};
 use super::api::{Logged, StatementLog};
 use crate::state::node::Consistency;
 
+const SCENARIO: &str = "rotabase.scenario";
+
 /// The settings of one session.
 #[derive(Clone, Debug)]
 pub(crate) struct SessionSettings {
@@ -49,6 +51,9 @@ pub(crate) struct SessionSettings {
     correlation: Option<String>,
     note: Option<String>,
     idempotency_key: Option<String>,
+    scenario: Option<String>,
+    /// The value of `rotabase.scenario` that statements cannot change.
+    pinned_scenario: Option<String>,
     verdict: bool,
     read_only: bool,
     serializable: bool,
@@ -101,6 +106,8 @@ impl SessionSettings {
             correlation: None,
             note: None,
             idempotency_key: None,
+            scenario: None,
+            pinned_scenario: None,
             verdict: false,
             read_only: false,
             serializable: false,
@@ -155,6 +162,13 @@ impl SessionSettings {
             SettingKind::Instant => self.instant(value)?,
             _ => normalise(setting, value, &self.shared)?,
         };
+        if name == SCENARIO && self.pinned_scenario.as_ref().is_some_and(|it| *it != value) {
+            return Err(SqlError::new(
+                SqlState::CANT_CHANGE_RUNTIME_PARAM,
+                "rotabase.scenario cannot be changed on this page",
+            )
+            .with_hint("Choose the scenario or the plan in the header."));
+        }
         self.parse(setting, &value)?;
         self.store(&name, value);
         Ok(())
@@ -193,6 +207,16 @@ impl SessionSettings {
         self.as_of
     }
 
+    /// Returns `rotabase.scenario`, or `None` for the plan.
+    pub(crate) fn scenario(&self) -> Option<&str> {
+        self.scenario.as_deref()
+    }
+
+    /// Sets whether statements are kept from changing the current value of `rotabase.scenario`.
+    pub(crate) fn pin_scenario(&mut self, is_pinned: bool) {
+        self.pinned_scenario = is_pinned.then(|| self.scenario.clone().unwrap_or_default());
+    }
+
     /// Returns the value of a setting.
     pub(crate) fn get(&self, name: &str) -> Result<&str> {
         let value = self.shared.all.get(name);
@@ -228,7 +252,11 @@ impl SessionSettings {
     /// Executes `RESET ALL`.
     pub(crate) fn reset_all(&mut self) -> Result<()> {
         // RESET ALL does not change the session's role or authorization.
-        let is_other = |name: &&String| !matches!(name.as_str(), "role" | "session_authorization");
+        let is_other = |name: &&String| match name.as_str() {
+            "role" | "session_authorization" => false,
+            SCENARIO => self.pinned_scenario.is_none(),
+            _ => true,
+        };
         let names: Vec<String> = self.shared.all.keys().filter(is_other).cloned().collect();
         names.iter().try_for_each(|name| self.reset(name))
     }
@@ -447,6 +475,7 @@ impl SessionSettings {
             "default_transaction_read_only" => self.read_only = value == "on",
             "default_transaction_isolation" => self.serializable = value == "serializable",
             "rotabase.verdict" => self.verdict = value == "on",
+            SCENARIO => self.scenario = if_set(),
             "rotabase.note" => self.note = if_set(),
             IDEMPOTENCY_KEY => self.idempotency_key = if_set(),
             "rotabase.correlation_id" => self.correlation = if_set(),

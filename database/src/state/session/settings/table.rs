@@ -445,6 +445,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Log position that every SELECT waits for.",
     ),
     setting(
+        "rotabase.scenario",
+        "",
+        SettingKind::Text,
+        false,
+        "Scenario that statements read and change. Empty selects the plan.",
+    ),
+    setting(
         "rotabase.verdict",
         "off",
         SettingKind::Bool,

@@ -187,7 +187,7 @@ impl Condition {
             let matters = match (id, &rotations) {
                 (AggregateId::Rotation(id), Some(rotations)) => rotations.contains(id),
                 (AggregateId::Rotation(_), None) => true,
-                (AggregateId::IdempotencyKey(_), _) => false,
+                (AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_), _) => false,
                 (AggregateId::Airplane(id), Some(rotations)) => {
                     !judged.rotations_of(*id)?.is_disjoint(rotations)
                 }
@@ -342,7 +342,8 @@ impl Condition {
                 AggregateId::Rotation(rotation) => judged.airplanes(rotation)?,
                 AggregateId::Airport(_)
                 | AggregateId::Flight(_)
-                | AggregateId::IdempotencyKey(_) => continue,
+                | AggregateId::IdempotencyKey(_)
+                | AggregateId::Scenario(_) => continue,
             };
             for registration in airplanes {
                 beside.insert(AggregateId::Airplane(registration));
@@ -373,9 +374,10 @@ fn keys_of_airplanes(tracked: Tracked, judged: &ConflictCheck<'_>) -> Result<Vec
             AggregateId::Rotation(rotation) => {
                 judged.airplanes(*rotation)?.into_iter().map(|it| (it, Some(*rotation))).collect()
             }
-            AggregateId::Airport(_) | AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) => {
-                Vec::new()
-            }
+            AggregateId::Airport(_)
+            | AggregateId::Flight(_)
+            | AggregateId::IdempotencyKey(_)
+            | AggregateId::Scenario(_) => Vec::new(),
         };
         keys.extend(pairs.into_iter().map(|(registration, rotation)| {
             let rotation = rotation.filter(|_| tracked == Tracked::AirplaneRotations);
@@ -421,7 +423,10 @@ fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Resu
             return Ok(snapshot.rotation_legs(*rotation)?.iter().map(|leg| leg.id).collect());
         }
         AggregateId::Flight(flight) => flight,
-        AggregateId::Airport(_) | AggregateId::Airplane(_) | AggregateId::IdempotencyKey(_) => {
+        AggregateId::Airport(_)
+        | AggregateId::Airplane(_)
+        | AggregateId::IdempotencyKey(_)
+        | AggregateId::Scenario(_) => {
             return Ok(Vec::new());
         }
     };

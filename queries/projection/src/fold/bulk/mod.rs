@@ -218,7 +218,10 @@ fn owner_of(aggregate: &AggregateId) -> Result<LegOwner> {
     match aggregate {
         AggregateId::Flight(flight) => Ok(LegOwner::Flight(*flight)),
         AggregateId::Rotation(rotation) => Ok(LegOwner::Rotation(*rotation)),
-        AggregateId::Airport(_) | AggregateId::Airplane(_) | AggregateId::IdempotencyKey(_) => {
+        AggregateId::Airport(_)
+        | AggregateId::Airplane(_)
+        | AggregateId::IdempotencyKey(_)
+        | AggregateId::Scenario(_) => {
             Err(corrupted("a leg event belongs to neither a rotation nor a flight"))
         }
     }

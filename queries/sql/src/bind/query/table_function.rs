@@ -18,6 +18,7 @@ use super::from::{FromItem, is_rows_from, scan};
 use crate::bind::binder::{Binder, syntax, unsupported};
 use crate::bind::expression::call::{BoundArguments, CallName, is_procedure};
 use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace};
+use crate::catalog::functions::scenario_changes;
 
 /// A bound function call in `FROM`.
 enum TableCall {
@@ -66,8 +67,9 @@ impl Binder<'_> {
             let definition = self.column_definition(alias, ordinality)?;
             items = vec![self.bind_table_call(&call, arguments, &definition)?];
             if let [TableCall::Set(SetCall { function, arguments, .. })] = &*items
-                && let Some(relation) =
-                    function_relation(function).or_else(|| fixes_relation(function))
+                && let Some(relation) = function_relation(function)
+                    .or_else(|| fixes_relation(function))
+                    .or_else(|| scenario_changes::relation(function))
             {
                 return self.finish_relation_call(&relation, arguments, ordinality, alias);
             }

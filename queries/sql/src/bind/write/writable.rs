@@ -92,8 +92,11 @@ impl Binder<'_> {
 /// Returns the error for writing to a read-only relation.
 fn cannot_write(verb: &str, name: &str) -> SqlError {
     let message = format!("cannot {verb} view \"{name}\"");
-    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-        .with_detail(format!("Relation \"{name}\" is read-only."))
+    let mut error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_detail(format!("Relation \"{name}\" is read-only."));
+    error.hint = (name == "scenarios")
+        .then(|| "Use CALL create_scenario() and CALL drop_scenario().".to_owned());
+    error
 }
 
 fn target(schema: &RelationSchema) -> Option<Target> {

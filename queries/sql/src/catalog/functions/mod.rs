@@ -13,6 +13,7 @@ mod locks;
 mod log;
 mod lookup;
 mod properties;
+pub(crate) mod scenario_changes;
 mod session;
 mod sets;
 pub(crate) mod sizes;
@@ -37,6 +38,7 @@ static TABLES: &[&FunctionTable] = &[
     &rotabase_planning::FUNCTIONS,
     &lookup::TABLE,
     &properties::TABLE,
+    &scenario_changes::TABLE,
     &session::TABLE,
     &sets::TABLE,
     &sizes::TABLE,

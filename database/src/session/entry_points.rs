@@ -1,0 +1,283 @@
+//! Implements [`SessionApi`], through which the protocol layer drives a [`Session`].
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use rotabase_queries::catalog::quote;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Settings;
+use rotabase_queries::sql::{self, Effect};
+use rotabase_queries::types::Datum;
+
+use super::client::Session;
+use super::prepare::unbound;
+use crate::state::panics::{catch_async_panic, catch_panic};
+use crate::state::session::api::{
+    CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi,
+    StatementLog, Statements,
+};
+use crate::state::session::bound::SessionStatement;
+use crate::state::session::portals::Portals;
+use crate::state::session::transaction::Status;
+use crate::state::session::wakeup::Wakeup;
+use crate::statement::bind::templates::parse_query_string;
+
+/// The entry points that the protocol layer awaits. Their futures are boxed, because the server crate would otherwise
+/// compile the whole session again. Each converts a panic into an error.
+impl Session {
+    #[inline(never)]
+    fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<SessionStatement>>> {
+        Box::pin(async move {
+            catch_async_panic(parse_query_string(&self.access, &self.running, text)).await?
+        })
+    }
+
+    #[inline(never)]
+    fn preparing<'s>(
+        &'s mut self,
+        text: &'s str,
+        parameter_oids: &'s [u32],
+    ) -> BoxFuture<'s, Result<Arc<Prepared<SessionStatement>>>> {
+        Box::pin(async move { catch_async_panic(self.prepare_text(text, parameter_oids)).await? })
+    }
+
+    #[inline(never)]
+    fn executing<'s>(
+        &'s mut self,
+        prepared: &'s Prepared<SessionStatement>,
+        parameters: Vec<Datum>,
+        options: ExecuteOptions,
+    ) -> BoxFuture<'s, Result<Execution>> {
+        Box::pin(async move {
+            let result =
+                catch_async_panic(pin!(self.execute_one(prepared, parameters, options))).await;
+            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+        })
+    }
+
+    #[inline(never)]
+    fn executing_pipelined<'s>(
+        &'s mut self,
+        prepared: &'s Prepared<SessionStatement>,
+        runs: &'s mut VecDeque<Vec<Datum>>,
+    ) -> BoxFuture<'s, Vec<Result<Execution>>> {
+        Box::pin(async move {
+            let waiting = runs.len();
+            let results = catch_async_panic(self.execute_runs(prepared, runs)).await;
+            results.unwrap_or_else(|error| {
+                // Return the error for every parameter set that was taken from `runs`. Take at least one, so that the
+                // caller makes progress.
+                if runs.len() == waiting {
+                    runs.pop_front();
+                }
+                let error = self.recover_from_panic(error);
+                (runs.len()..waiting).map(|_| Err(error.clone())).collect()
+            })
+        })
+    }
+
+    #[inline(never)]
+    fn ending_copy(&mut self, options: ExecuteOptions) -> BoxFuture<'_, Result<String>> {
+        Box::pin(async move {
+            let result = catch_async_panic(self.end_copy(options)).await;
+            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+        })
+    }
+
+    #[inline(never)]
+    fn committing_implicit(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let commit = async {
+                self.commit_implicit().await?;
+                self.after_write().await;
+                Ok(())
+            };
+            let result = catch_async_panic(commit).await;
+            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+        })
+    }
+}
+
+impl SessionApi for Session {
+    type Statement = SessionStatement;
+
+    fn parse(&mut self, text: &str) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
+        let parsed = catch_panic(|| sql::parse(text)).flatten();
+        let statements = parsed.inspect_err(|_| self.fail_transaction())?;
+        let statements = statements.into_iter().filter(|statement| !statement.is_empty());
+        Ok(statements.map(SessionStatement::unbound).map(unbound).collect())
+    }
+
+    async fn parse_cancellable(
+        &mut self,
+        text: &str,
+    ) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
+        let statements = self.parsing(text).await.inspect_err(|_| self.fail_transaction())?;
+        Ok(statements.into_iter().map(unbound).collect())
+    }
+
+    async fn prepare(
+        &mut self,
+        text: &str,
+        parameter_oids: &[u32],
+    ) -> Result<Arc<Prepared<SessionStatement>>> {
+        self.preparing(text, parameter_oids).await
+    }
+
+    fn statements(&mut self) -> &mut Statements<SessionStatement> {
+        &mut self.statements
+    }
+
+    async fn execute(
+        &mut self,
+        prepared: &Arc<Prepared<SessionStatement>>,
+        parameters: Vec<Datum>,
+        options: ExecuteOptions,
+    ) -> Result<Execution> {
+        self.executing(prepared, parameters, options).await
+    }
+
+    fn can_pipeline(&self, prepared: &Arc<Prepared<SessionStatement>>) -> bool {
+        self.pipelined_form(prepared).is_some()
+    }
+
+    async fn execute_pipelined(
+        &mut self,
+        prepared: &Arc<Prepared<SessionStatement>>,
+        runs: &mut VecDeque<Vec<Datum>>,
+    ) -> Vec<Result<Execution>> {
+        self.executing_pipelined(prepared, runs).await
+    }
+
+    fn copy_data(&mut self, data: &[u8]) -> Result<bool> {
+        let Some(copy) = &mut self.copy else { return Ok(false) };
+        let result = catch_panic(|| copy.spool(data)).flatten();
+        if result.is_err() {
+            self.fail();
+        }
+        result.map(|()| false)
+    }
+
+    async fn copy_drain(&mut self) -> Result<()> {
+        Ok(())
+    }
+
+    async fn copy_done(&mut self, options: ExecuteOptions) -> Result<String> {
+        self.ending_copy(options).await
+    }
+
+    fn copy_abort(&mut self) {
+        self.copy = None;
+    }
+
+    async fn sync(&mut self) -> Result<()> {
+        let mut ended = self.apply_requested();
+        if ended.is_ok() && self.access.in_transaction() {
+            ended = self.committing_implicit().await;
+        }
+        self.after_sync(ended)
+    }
+
+    fn fail(&mut self) {
+        self.copy = None;
+        self.fail_transaction();
+    }
+
+    fn transaction_status(&self) -> u8 {
+        match self.access.transaction.status() {
+            Status::Idle => b'I',
+            Status::Open => b'T',
+            Status::Failed => b'E',
+        }
+    }
+
+    fn transaction_time(&self) -> i64 {
+        self.access.transaction_time()
+    }
+
+    fn settings(&self) -> Arc<Settings> {
+        self.access.settings.shared()
+    }
+
+    fn take_notices(&mut self) -> Vec<Notice> {
+        self.access.notices.take()
+    }
+
+    fn reported_parameters(&self) -> Vec<(String, String)> {
+        self.access.settings.reportable()
+    }
+
+    fn take_parameter_changes(&mut self) -> Vec<(String, String)> {
+        let changes = self.access.settings.take_changes();
+        if let Some((_, name)) = changes.iter().find(|(setting, _)| setting == "application_name") {
+            self.entry.rename(name);
+        }
+        changes
+    }
+
+    fn take_notifications(&mut self) -> Vec<Notification> {
+        let (notifications, lost) = self.listening.take();
+        if lost > 0 {
+            let message =
+                format!("{lost} notifications were dropped because this session's queue was full");
+            self.access.notices.warn(SqlState::WARNING, &message);
+        }
+        notifications
+    }
+
+    fn wakeup(&self) -> Arc<Wakeup> {
+        Arc::clone(&self.wakeup)
+    }
+
+    fn cancel_handle(&self) -> CancelHandle {
+        let running = Arc::clone(&self.running);
+        Arc::new(move || running.cancel())
+    }
+
+    fn client_waits(&self, waits: bool) {
+        self.running.client_waits(waits);
+    }
+
+    fn statement_timeout(&self) -> Option<Duration> {
+        self.access.settings.statement_timeout()
+    }
+
+    fn portals(&mut self) -> &mut Portals<SessionStatement> {
+        &mut self.portals
+    }
+
+    async fn fetch(&mut self, cursor: &str, options: ExecuteOptions) -> Result<Execution> {
+        let rows = match options.row_limit {
+            0 => "ALL".to_owned(),
+            limit => limit.to_string(),
+        };
+        let fetch = sql::parse(&format!("FETCH {rows} FROM {}", quote(cursor)))?.pop();
+        let fetch = fetch.ok_or_else(|| SqlError::internal("query text contains no statement"))?;
+        self.executing(&unbound(SessionStatement::unbound(fetch)), Vec::new(), options).await
+    }
+
+    fn follow_server(&mut self) {
+        self.follow();
+    }
+
+    fn statement_log(&self) -> StatementLog {
+        self.access.settings.statement_log()
+    }
+
+    fn logged_form(&self, prepared: &Prepared<SessionStatement>) -> (Effect, String) {
+        self.logged(&prepared.statement)
+    }
+
+    fn log(&self, message: &str, detail: Option<&str>) {
+        self.write_log(message, detail);
+    }
+
+    async fn close(self) {
+        self.log_disconnection();
+        // An open transaction has stored nothing, so dropping the session rolls it back.
+        drop(self);
+    }
+}

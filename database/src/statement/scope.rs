@@ -1,0 +1,170 @@
+//! Binds a statement's transaction to the plan, or to the scenario that `rotabase.scenario` names.
+//!
+//! Every statement in a scenario that reads or writes a table runs in a transaction, whose base has the scenario's
+//! entries applied. A write in an implicit transaction first locks the scenario. Such writes therefore run in arrival order,
+//! and each sees the one before it.
+
+use rotabase_engine::schedule::{AggregateId, ScenarioId};
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::planning::scenario::find;
+use rotabase_queries::sql::{Bound, BoundQuery, CopySource, DeclareCursor, Requirement};
+use rotabase_raft::RowLock;
+
+use super::read::require_latest;
+use crate::state::blocking::{blocking, blocking_for};
+use crate::state::roles::Privilege;
+use crate::state::session::access::Access;
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::open_transaction::{OpenTransaction, ScenarioBase, Scope};
+use crate::state::session::running;
+use crate::state::write_node::refusal::refusal;
+use crate::transaction::row_locks::{lock_rows, read_newest};
+
+/// Returns whether a statement itself reads or writes a table of the schedule. EXPLAIN and EXECUTE leave that to the
+/// statement that they run.
+pub(crate) fn uses_tables(bound: &BoundStatement) -> bool {
+    match &bound.bound {
+        Bound::CopyFrom(_) | Bound::Call(_) | Bound::Subscribe(_) => true,
+        Bound::CopyTo(copy) if !matches!(copy.source, CopySource::Plan(_)) => true,
+        Bound::Explain(_) | Bound::Execute(_) | Bound::Prepare(_) => false,
+        _ => {
+            let mut scanned = bound.rows.iter().flat_map(|planned| &planned.relations);
+            let is_table = |it: &Requirement| !matches!(it, Requirement::View(_));
+            bound.privileges.of_caller().iter().any(is_table)
+                || scanned.any(|relation| relation.schema == PUBLIC || relation.read_as.is_some())
+        }
+    }
+}
+
+fn lists_scenarios(bound: &BoundStatement) -> bool {
+    let mut scanned = bound.rows.iter().flat_map(|planned| &planned.relations);
+    scanned.any(|relation| matches!(relation.name, "scenarios" | "scenario_changes"))
+}
+
+/// Fails with 0A000 if scenarios do not support the statement under the session's settings.
+pub(crate) fn check_supported(access: &Access, bound: &BoundStatement) -> Result<()> {
+    if access.settings.scenario().is_none() {
+        if access.settings.as_of().is_some() && lists_scenarios(bound) {
+            return Err(SqlError::unsupported("scenarios cannot be read as of a point in time")
+                .with_hint("Run RESET rotabase.as_of first."));
+        }
+        return Ok(());
+    }
+    if !uses_tables(bound) {
+        return Ok(());
+    }
+    if access.database.is_write_node() {
+        return Err(refusal("Only full nodes can apply a scenario."));
+    }
+    let what = match &bound.bound {
+        _ if access.settings.as_of().is_some() => "rotabase.as_of",
+        _ if bound.has_locking_queries => "a locking clause",
+        Bound::Query(BoundQuery { locks: Some(_), .. })
+        | Bound::DeclareCursor(DeclareCursor {
+            query: BoundQuery { locks: Some(_), .. }, ..
+        }) => "a locking clause",
+        Bound::Call(call)
+            if call.procedure.name == "undo" || call.procedure.name.contains("scenario") =>
+        {
+            call.procedure.name
+        }
+        Bound::Subscribe(_) => "SUBSCRIBE",
+        Bound::CopyTo(copy) => match copy.source {
+            CopySource::Subscribe(_) => "SUBSCRIBE",
+            CopySource::Messages(_) => "COPY schedule_messages TO",
+            CopySource::Plan(_) | CopySource::Ssim(_) => return Ok(()),
+        },
+        _ => return Ok(()),
+    };
+    Err(SqlError::unsupported(format!("{what} is not supported in a scenario"))
+        .with_hint("Use the plan, which an empty rotabase.scenario selects."))
+}
+
+/// Prepares the open transaction for a statement that [uses tables](uses_tables).
+pub(crate) async fn enter(
+    access: &mut Access,
+    bound: &BoundStatement,
+    statement: &running::Statement,
+) -> Result<()> {
+    let (wanted, Some(txn)) = (access.settings.scenario(), access.transaction.open_mut()) else {
+        return Ok(());
+    };
+    match (txn.scope(), wanted) {
+        (Some(Scope::Plan) | None, None) => {
+            txn.enter_plan();
+            return Ok(());
+        }
+        (Some(Scope::Scenario(it)), Some(name)) if it.attributes.name == name => {}
+        (Some(scope), _) => return Err(other_scope(scope)),
+        (None, Some(_)) => {}
+    }
+    let writes = bound.bound.writes();
+    access.names.check_privilege(Privilege::Select, PUBLIC, "scenarios")?;
+    if writes {
+        access.names.check_privilege(Privilege::Update, PUBLIC, "scenarios")?;
+    }
+    if let Bound::CopyFrom(_) = bound.bound {
+        // The client may take long to send its input, and must not block the scenario meanwhile.
+        return Ok(());
+    }
+    Box::pin(open_scenario(access, writes, statement)).await?;
+    if lists_scenarios(bound) {
+        Box::pin(list_own_entries(access)).await?;
+    }
+    Ok(())
+}
+
+/// Gives the open transaction the base of the session's scenario, unless the session is in the plan or it has one.
+pub(crate) async fn open_scenario(
+    access: &mut Access,
+    writes: bool,
+    statement: &running::Statement,
+) -> Result<()> {
+    let unbound = access.transaction.open().filter(|txn| txn.scope().is_none());
+    let (Some(name), Some(txn)) = (access.settings.scenario().map(str::to_owned), unbound) else {
+        return Ok(());
+    };
+    let id = ScenarioId::of(&name);
+    access.database.projections().note_reader();
+    if writes && txn.implicit {
+        let lock = RowLock { row: (AggregateId::Scenario(id), 0), shared: false };
+        lock_rows(access, vec![lock], true, statement).await?;
+        // A COMMIT may have reserved the scenario before the lock was taken. After a failed wait, this one fails instead.
+        let _ = statement
+            .wait(access.database.node().wait_for_writers(vec![AggregateId::Scenario(id)]))
+            .await?;
+        read_newest(access, statement).await?;
+    } else if writes || access.database.projections().snapshot().scenario(id)?.is_none() {
+        // Another node may just have created or changed the scenario.
+        require_latest(access, statement).await?;
+        access.visibility.wait_until_current(statement).await?;
+    }
+    access.visibility.wait_until_visible(&access.settings, statement).await?;
+    let (plan, cancel) = (access.database.projections().snapshot(), statement.cancel());
+    let scenario = find(&plan, &name)?;
+    let base = blocking_for(statement, move || ScenarioBase::new(plan, scenario, &cancel)).await?;
+    access.transaction.open_mut().map_or(Ok(()), |txn| txn.enter_scenario(base))
+}
+
+async fn list_own_entries(access: &mut Access) -> Result<()> {
+    if !access.transaction.open().is_some_and(OpenTransaction::has_written) {
+        return Ok(());
+    }
+    let (now, Some(mut txn)) = (access.now(), access.transaction.lend_open()) else {
+        return Ok(());
+    };
+    let (listed, txn) = blocking(move || Ok((txn.list_own_entries(now), txn))).await?;
+    access.transaction.put_back(txn);
+    listed
+}
+
+fn other_scope(scope: &Scope) -> SqlError {
+    let owner = match scope {
+        Scope::Plan => "the plan".to_owned(),
+        Scope::Scenario(it) => format!("scenario \"{}\"", it.attributes.name),
+    };
+    SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, "a transaction cannot change its scenario")
+        .with_detail(format!("The transaction belongs to {owner}."))
+        .with_hint("Commit first. Statements that are sent in one string form one transaction.")
+}

@@ -1,0 +1,140 @@
+//! Computes the edits in a scenario that SQL cannot express: reverting one step, and deciding conflicts for the scenario.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
+use rotabase_executor::tables::CommandRequest;
+use rotabase_projection::Snapshot;
+use rotabase_values::error::{Result, SqlError, SqlState};
+
+use super::AppliedScenario;
+use super::constraints::references;
+use super::rows::{states, subject_of};
+use crate::undo::Stopped;
+use crate::undo::fields::Tolerance;
+
+/// An edit of the rows that a scenario shows.
+#[derive(Clone, Debug)]
+pub enum Replay {
+    /// Reverts the fields that an earlier transaction changed. Its entries are sorted by key.
+    Revert(Vec<ScenarioEntry>),
+    /// Applies the entries with these relations and keys over the plan's values. Rows in their way yield.
+    Prevail(BTreeSet<(String, String)>),
+}
+
+impl Replay {
+    /// Returns the commands for `view`, which shows the scenario `id`. Fails with 55000 if a row is in conflict.
+    pub fn commands(
+        &self,
+        view: &Snapshot,
+        id: ScenarioId,
+        stopped: Stopped<'_>,
+    ) -> Result<Vec<CommandRequest>> {
+        let (entries, tolerance, message) = match self {
+            Self::Revert(step) => {
+                let reversed = step.iter().cloned().map(|ScenarioEntry { key, before, after }| {
+                    ScenarioEntry { key, before: after, after: before }
+                });
+                (reversed.collect(), Tolerance::ExpectedOrTarget, "the step cannot be reverted")
+            }
+            Self::Prevail(keys) => {
+                let mut entries = view.plan().scenario_entries(id)?;
+                entries
+                    .retain(|it| keys.contains(&(it.key.table().to_owned(), it.key.to_string())));
+                (
+                    with_consequences(view, entries)?,
+                    Tolerance::Any,
+                    "the scenario's values cannot be kept",
+                )
+            }
+        };
+        let applied = AppliedScenario::new(view, entries, tolerance, stopped)?;
+        if let Some(reason) = applied.entries.iter().find_map(|it| it.conflict.as_ref()) {
+            let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+            return Err(match self {
+                Self::Revert(_) => error.with_detail(reason.replace("The plan has", "A later change has")),
+                Self::Prevail(_) => error
+                    .with_detail(reason.clone())
+                    .with_hint("Add the missing airplane or airport to the scenario, or keep the plan's values."),
+            });
+        }
+        applied.commands(view)
+    }
+}
+
+/// Adds the entries that let `entries` apply: legs in the way become open, a deleted row takes its assignments and child
+/// rows along, and a missing rotation returns without a name.
+fn with_consequences(view: &Snapshot, entries: Vec<ScenarioEntry>) -> Result<Vec<ScenarioEntry>> {
+    let (mut all, mut chosen) = (BTreeMap::new(), Vec::new());
+    for mut entry in entries {
+        let now = row_of(view, entry.key)?;
+        let target = super::target(&entry, now.as_ref(), Tolerance::Any).unwrap_or_else(|_| {
+            // The scenario's fields do not fit the plan's others, so its whole row applies.
+            entry.before = now;
+            entry.after.clone()
+        });
+        for key in affected(view, entry.key, target.as_ref())? {
+            let before = all.remove(&key).map_or_else(
+                || {
+                    row_of(view, key).map(|row| ScenarioEntry {
+                        key,
+                        before: row.clone(),
+                        after: row,
+                    })
+                },
+                Ok,
+            )?;
+            all.insert(key, yielded(before, entry.key));
+        }
+        chosen.push((entry.key, entry));
+    }
+    all.extend(chosen);
+    Ok(all.into_values().collect())
+}
+
+/// Returns the rows that must change if the row `key` becomes `target`.
+fn affected(view: &Snapshot, key: RowKey, target: Option<&RowState>) -> Result<Vec<RowKey>> {
+    let mut keys = Vec::new();
+    for id in references(target) {
+        if view.rotation(*id)?.is_none() {
+            keys.push(RowKey::Rotation(*id));
+        }
+    }
+    match (key, target) {
+        (_, Some(RowState::Leg(Some(rotation), leg))) => {
+            keys.extend(
+                view.legs_overlapping(*rotation, leg.block)?.iter().map(|it| RowKey::Leg(it.id)),
+            );
+        }
+        (RowKey::Rotation(id), None) => {
+            keys.extend(view.rotation_legs(id)?.iter().map(|it| RowKey::Leg(it.id)));
+            keys.extend(
+                view.airplanes_of_rotation(id)?.iter().map(|it| RowKey::Airplane(it.registration)),
+            );
+        }
+        (_, None) => {
+            keys.extend(states(view, [key].into_iter())?[&subject_of(key)].child_keys(key));
+        }
+        _ => {}
+    }
+    Ok(keys)
+}
+
+/// Changes the result of an entry for a row that the row `cause` [affects](affected).
+fn yielded(mut entry: ScenarioEntry, cause: RowKey) -> ScenarioEntry {
+    match (entry.key, &mut entry.after) {
+        (_, Some(RowState::Leg(rotation, _))) => *rotation = None,
+        (_, Some(RowState::Airplane { rotations, .. })) => {
+            rotations.retain(|id| RowKey::Rotation(*id) != cause);
+        }
+        (RowKey::Rotation(_), after) => {
+            *after = Some(RowState::Rotation { name: None, revision: 1 });
+        }
+        (_, after) => *after = None,
+    }
+    entry
+}
+
+fn row_of(view: &Snapshot, key: RowKey) -> Result<Option<RowState>> {
+    Ok(states(view, [key].into_iter())?[&subject_of(key)].row(key))
+}

@@ -1,0 +1,156 @@
+//! Converts between the rows of a scenario's entries and the states that undo compares. A state of an airport or airplane
+//! includes its child rows, which are separate entries.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{ChildKey, ChildRow, Children, RowKey, RowState};
+use rotabase_projection::Snapshot;
+use rotabase_projection::history::Subject;
+use rotabase_projection::history::state::HistoricalState;
+use rotabase_values::error::Result;
+
+use crate::undo::commands::leg_of;
+use crate::undo::fields::{Airplane, Airport, PlacedLeg, Rotation};
+use crate::undo::obstacle;
+use crate::undo::state::{self, State};
+
+/// Returns the subject whose state holds a row.
+pub(super) fn subject_of(key: RowKey) -> Subject {
+    match key {
+        RowKey::Airport(code) | RowKey::Rule(code, _) => Subject::Airport(code),
+        RowKey::Airplane(it) | RowKey::Period(it, _) => Subject::Airplane(it),
+        RowKey::Rotation(id) => Subject::Rotation(id),
+        RowKey::Leg(id) => Subject::Leg(id),
+        RowKey::Filing(flight) => Subject::Filing(flight),
+    }
+}
+
+/// Reads the states that hold the rows with these sorted keys.
+pub(super) fn states(
+    snapshot: &Snapshot,
+    keys: impl Iterator<Item = RowKey>,
+) -> Result<BTreeMap<Subject, State>> {
+    let mut subjects: Vec<Subject> = keys.map(subject_of).collect();
+    subjects.dedup();
+    Ok(state::now(snapshot, &subjects)?.into_iter().collect())
+}
+
+/// Names a row in a message. `rows` are versions of it.
+pub(super) fn name(key: RowKey, rows: [Option<&RowState>; 2]) -> String {
+    if let Some(child) = key.child() {
+        return format!("the {child} of {}", subject_of(key));
+    }
+    let [first, second] = rows.map(|row| State::of_row(key, row));
+    let name = obstacle::name(subject_of(key), &[&first, &second]);
+    if matches!(key, RowKey::Filing(_)) { format!("the {name}") } else { name }
+}
+
+impl State {
+    /// Returns the state of a subject that consists of its own row.
+    pub(super) fn of_row(key: RowKey, row: Option<&RowState>) -> Self {
+        let mut state = Self::of(HistoricalState::unknown(subject_of(key)));
+        state.set_row(key, row.cloned());
+        state
+    }
+
+    /// Returns the child rows of an existing airport or airplane.
+    pub(super) fn children(&self) -> Option<&Children> {
+        match self {
+            Self::Airport(Some(airport)) => Some(&airport.rules),
+            Self::Airplane(Some(airplane)) => Some(&airplane.periods),
+            _ => None,
+        }
+    }
+
+    /// Returns the keys of the child rows of the airport or airplane `owner`.
+    pub(super) fn child_keys(&self, owner: RowKey) -> impl Iterator<Item = RowKey> {
+        self.children().into_iter().flat_map(Children::rows).filter_map(move |row| {
+            match (owner, row.key()) {
+                (RowKey::Airport(code), ChildKey::Rule(ty)) => Some(RowKey::Rule(code, ty)),
+                (RowKey::Airplane(it), ChildKey::Period(id)) => Some(RowKey::Period(it, id)),
+                _ => None,
+            }
+        })
+    }
+
+    /// Returns one of the state's rows. A leg that does not arrive after it departs is absent.
+    pub(super) fn row(&self, key: RowKey) -> Option<RowState> {
+        if let Some(child) = key.child() {
+            return self.children()?.get(child).cloned().map(RowState::Child);
+        }
+        Some(match self {
+            Self::Airport(airport) => {
+                let Airport { minimum_ground_time, time_zone, revision, .. } = *airport.as_ref()?;
+                RowState::Airport { minimum_ground_time, time_zone, revision }
+            }
+            Self::Airplane(airplane) => {
+                let airplane = airplane.as_ref()?;
+                let Airplane { aircraft_type, minimum_ground_time, revision, .. } = *airplane;
+                let rotations = airplane.rotations.iter().copied().collect();
+                RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision }
+            }
+            Self::Rotation(rotation) => {
+                let Rotation { name, revision } = rotation.clone()?;
+                RowState::Rotation { name, revision }
+            }
+            Self::Leg(placed) => {
+                let placed = placed.as_ref()?;
+                RowState::Leg(placed.rotation, Box::new(leg_of(placed).ok()?))
+            }
+            Self::Filing(filing) => {
+                RowState::Filing(Some(filing).filter(|it| !it.is_empty())?.clone())
+            }
+        })
+    }
+
+    /// Replaces or deletes one of the state's rows. A child row of a missing owner is ignored.
+    pub(super) fn set_row(&mut self, key: RowKey, row: Option<RowState>) {
+        if let Some(child) = key.child() {
+            if let Self::Airport(Some(Airport { rules: rows, .. }))
+            | Self::Airplane(Some(Airplane { periods: rows, .. })) = self
+            {
+                rows.set(child, child_of(row.as_ref()).cloned());
+            }
+            return;
+        }
+        let children = self.children().cloned().unwrap_or_default();
+        *self = match row {
+            Some(RowState::Airport { minimum_ground_time, time_zone, revision }) => {
+                Self::Airport(Some(Airport {
+                    minimum_ground_time,
+                    time_zone,
+                    rules: children,
+                    revision,
+                }))
+            }
+            Some(RowState::Airplane {
+                aircraft_type,
+                minimum_ground_time,
+                rotations,
+                revision,
+            }) => {
+                let (rotations, periods) = (rotations.into_iter().collect(), children);
+                Self::Airplane(Some(Airplane {
+                    aircraft_type,
+                    minimum_ground_time,
+                    rotations,
+                    periods,
+                    revision,
+                }))
+            }
+            Some(RowState::Rotation { name, revision }) => {
+                Self::Rotation(Some(Rotation { name, revision }))
+            }
+            Some(RowState::Leg(rotation, leg)) => {
+                Self::Leg(Some(Box::new(PlacedLeg::of(&leg, rotation))))
+            }
+            Some(RowState::Filing(filing)) => Self::Filing(filing),
+            Some(RowState::Child(_)) | None => Self::of(HistoricalState::unknown(subject_of(key))),
+        };
+    }
+}
+
+/// Returns the maintenance period or ground time rule in a row.
+pub(super) fn child_of(row: Option<&RowState>) -> Option<&ChildRow> {
+    if let RowState::Child(child) = row? { Some(child) } else { None }
+}

@@ -1,0 +1,243 @@
+//! Edits a scenario and the plan in turn, drops entries and merges.
+//!
+//! Statements in the scenario must behave as in a database that holds the scenario's rows. The model keeps its own
+//! entries. It does not repeat the server's search for conflicts, but checks that the result is valid and that each
+//! reported conflict has a reason.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Failure;
+use super::client::{Client, with_leader};
+use super::database::Database;
+use super::deployment::Topology;
+use super::generator::Generator;
+use super::harness::{Harness, compare};
+use super::schedule::Schedule;
+use super::schema::{Column, Key, Row, Table, Value};
+use super::statement::{Statement, agree};
+use crate::random::SplitMix;
+
+/// A row, with the rotations that are assigned to it if it is an airplane.
+type EntryRow = Option<(Row, BTreeSet<Value>)>;
+
+struct Run {
+    /// Edits the plan.
+    plan: Harness,
+    /// A connection in the scenario.
+    client: Client,
+    /// The scenario's rows and its open transaction.
+    scenario: Database,
+    /// The plan's row at the last edit, and the scenario's row.
+    entries: BTreeMap<Key, [EntryRow; 2]>,
+    conflicts: BTreeSet<Key>,
+}
+
+/// The numbers of conflicts and merges that a seed has reached.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Coverage {
+    /// The comparisons that found a conflict between values.
+    pub value_conflicts: u32,
+    /// The comparisons that found a broken constraint.
+    pub constraint_conflicts: u32,
+    /// The successful merges of at least one entry.
+    pub merges: u32,
+}
+
+/// Runs `steps` statements of a seed against a new database.
+pub async fn run(topology: Topology, seed: u64, steps: u32) -> Result<Coverage, Failure> {
+    let random = SplitMix::new(seed);
+    let plan = Harness::start(topology, &random).await?;
+    let client = plan.deployment.connect(3).await?.remove(2);
+    plan.session.query("CALL create_scenario('model')").await?;
+    client.query("SET rotabase.scenario = model").await?;
+    let scenario = Database::new(plan.model.committed.clone());
+    let mut run =
+        Run { plan, client, scenario, entries: BTreeMap::new(), conflicts: BTreeSet::new() };
+    let mut coverage = Coverage::default();
+    let result = run.steps(&random, steps, &mut coverage).await;
+    run.plan.finish(result).map(|()| coverage)
+}
+
+impl Run {
+    async fn steps(
+        &mut self,
+        random: &SplitMix,
+        steps: u32,
+        coverage: &mut Coverage,
+    ) -> Result<(), Failure> {
+        for step in 0..steps {
+            // The first steps fill the plan.
+            let action = if step < steps / 5 { 0 } else { random.below(100) };
+            match action {
+                0..30 => {
+                    let statement =
+                        Generator { random, model: &self.plan.model, step }.data_statement();
+                    // An open transaction in the scenario keeps its snapshot, which the model would have to copy.
+                    if !self.scenario.in_transaction() {
+                        self.plan.execute(&statement, random.chance(500)).await?;
+                    }
+                }
+                30..34 if !self.scenario.in_transaction() => self.merge(random, coverage).await?,
+                _ => self.edit(random, step).await?,
+            }
+            if !self.scenario.in_transaction() {
+                self.check(coverage).await?;
+            }
+        }
+        self.plan.compare().await
+    }
+
+    async fn edit(&mut self, random: &SplitMix, step: u32) -> Result<(), Failure> {
+        let statement = Generator { random, model: &self.scenario, step }.statement();
+        if matches!(statement, Statement::Undo(_) | Statement::Select { lock: Some(_), .. }) {
+            return Ok(());
+        }
+        let bind = random.chance(500);
+        let outcome =
+            with_leader(async || self.client.execute(&statement, &self.plan.ids, bind).await).await;
+        self.plan.record("/* scenario */ ", &statement, &outcome);
+        let prediction = self.scenario.execute(&statement, 0);
+        if !agree(&prediction, &outcome) {
+            return Err(format!("the model expected {prediction:?} from the last statement"));
+        }
+        for (table, key) in self.scenario.changes.pop().iter().flat_map(|it| it.touched.clone()) {
+            let key = if table == Table::AirplaneRotations {
+                (Table::Airplanes, key[..1].to_vec())
+            } else {
+                (table, key)
+            };
+            let rows =
+                [&self.plan.model.committed, &self.scenario.committed].map(|it| row_of(it, &key));
+            if rows[0] == rows[1] {
+                self.entries.remove(&key);
+            } else {
+                self.entries.insert(key, rows);
+            }
+        }
+        Ok(())
+    }
+
+    /// Merges the scenario, or drops an entry if the merge is refused for a conflict.
+    async fn merge(&mut self, random: &SplitMix, coverage: &mut Coverage) -> Result<(), Failure> {
+        const DROP: &str = "SELECT format('CALL drop_scenario_change(%L, %L, %L)', 'model', relation, key), relation, key
+            FROM scenario_changes('model') WHERE conflict IS NOT NULL";
+        self.plan.session.query("RESET rotabase.note").await?;
+        let merged = self.plan.session.query("CALL merge_scenario('model')").await;
+        self.plan.note(&format!("CALL merge_scenario('model'); -- {merged:?}"));
+        if self.conflicts.is_empty() {
+            coverage.merges += u32::from(!std::mem::take(&mut self.entries).is_empty());
+            self.plan.model = Database::new(self.scenario.committed.clone());
+            return merged.and(self.plan.compare().await);
+        }
+        if !merged.is_err_and(|failure| failure.contains("55000")) {
+            return Err("a merge with conflicts did not fail with 55000".to_owned());
+        }
+        for row in self.plan.session.query(DROP).await?.iter().filter(|_| random.chance(800)) {
+            let call = row[0].as_deref().unwrap_or_default();
+            self.entries.remove(&self.key(&row[1..]).await?);
+            self.plan.note(call);
+            self.plan.session.query(call).await?;
+        }
+        self.plan.compare().await
+    }
+
+    /// Converts the columns `relation` and `key` of `scenario_changes`.
+    async fn key(&self, columns: &[Option<String>]) -> Result<Key, Failure> {
+        let table = Table::ALL.into_iter().find(|it| Some(it.name()) == columns[0].as_deref());
+        let table = table.ok_or_else(|| format!("unexpected entry {columns:?}"))?;
+        let ids = self.client.with_generated_rotations(&self.plan.ids).await?;
+        let parts = table.key_columns().iter().zip(columns[1].iter().flat_map(|it| it.split(',')));
+        Ok((table, parts.map(|(column, text)| ids.parse(column.kind(), Some(text))).collect()))
+    }
+
+    /// Compares the scenario with the model's entries, applied to the plan.
+    async fn check(&mut self, coverage: &mut Coverage) -> Result<(), Failure> {
+        const ENTRIES: &str = "SELECT relation, key, conflict FROM scenario_changes('model')";
+        let (listed, mut conflicts) = (self.client.query(ENTRIES).await?, BTreeSet::new());
+        if listed.len() != self.entries.len() {
+            return Err(format!("the entries are {listed:?}, and not {:?}", self.entries));
+        }
+        for row in listed.iter().filter(|row| row[2].is_some()) {
+            conflicts.insert(self.key(row).await?);
+        }
+        let (mut expected, mut rejected) = (self.plan.model.committed.clone(), Vec::new());
+        for (key, entry) in &self.entries {
+            match (applied(entry, row_of(&self.plan.model.committed, key)), conflicts.contains(key))
+            {
+                (Some(row), false) => set_row(&mut expected, key, row),
+                (Some(row), true) => rejected.push((key, row)),
+                (None, true) => coverage.value_conflicts += 1,
+                (None, false) => {
+                    return Err(format!("entry {key:?} is not in conflict: {entry:?}"));
+                }
+            }
+        }
+        for (key, row) in &rejected {
+            let mut alone = expected.clone();
+            set_row(&mut alone, key, row.clone());
+            let meets_other =
+                rejected.iter().any(|other| other.0 != *key && overlap(row, &other.1));
+            if alone.broken_constraints().is_empty() && !meets_other {
+                return Err(format!("entry {key:?} is in conflict without a reason: {listed:?}"));
+            }
+            coverage.constraint_conflicts += 1;
+        }
+        compare(&self.client.read_schedule(&self.plan.ids).await?, &expected)
+            .map_err(|it| format!("in the scenario, {it}"))?;
+        (self.scenario, self.conflicts) = (Database::new(expected), conflicts);
+        Ok(())
+    }
+}
+
+fn row_of(schedule: &Schedule, key: &Key) -> EntryRow {
+    let rotations =
+        if key.0 == Table::Airplanes { schedule.rotations_of(&key.1[0]) } else { BTreeSet::new() };
+    Some((schedule.rows.get(key)?.clone(), rotations))
+}
+
+fn set_row(schedule: &mut Schedule, key: &Key, row: EntryRow) {
+    let is_assignment = |other: &Key| {
+        key.0 == Table::Airplanes && other.0 == Table::AirplaneRotations && other.1[0] == key.1[0]
+    };
+    schedule.rows.retain(|other, _| other != key && !is_assignment(other));
+    let Some((row, rotations)) = row else { return };
+    schedule.put(key.0, row);
+    for rotation in rotations {
+        schedule.put(
+            Table::AirplaneRotations,
+            Table::AirplaneRotations.row([key.1[0].clone(), rotation]),
+        );
+    }
+}
+
+/// Returns the plan's row `now` with the fields that an entry changes, or `None` if the plan has changed them too.
+fn applied([before, after]: &[EntryRow; 2], now: EntryRow) -> Option<EntryRow> {
+    let (Some((before, were)), Some((after, will_be)), Some((mut row, are))) =
+        (before, after, now.clone())
+    else {
+        return (now == *before || now == *after).then(|| after.clone());
+    };
+    for (column, new) in after.iter().filter(|(column, new)| before[*column] != **new) {
+        let current = row.insert(*column, new.clone())?;
+        if current != before[column] && current != *new {
+            return None;
+        }
+    }
+    let is_single = [were, will_be, &are].iter().all(|it| it.len() < 2);
+    if is_single && were != will_be && are != *were && are != *will_be {
+        return None;
+    }
+    Some(Some((row, &(&are - &(were - will_be)) | &(will_be - were))))
+}
+
+/// Returns whether two rows are legs that overlap in one rotation.
+fn overlap(one: &EntryRow, other: &EntryRow) -> bool {
+    use Column::{ArrivalTime, DepartureTime, LegKey, RotationId};
+    let (Some((one, _)), Some((other, _))) = (one, other) else { return false };
+    one.contains_key(&LegKey)
+        && other.contains_key(&LegKey)
+        && one[&RotationId] != Value::Null
+        && one[&RotationId] == other[&RotationId]
+        && one[&DepartureTime] < other[&ArrivalTime]
+        && other[&DepartureTime] < one[&ArrivalTime]
+}

@@ -1,0 +1,80 @@
+//! Tests of scenarios across crashes, backups, replicas and the nodes of a cluster.
+
+use std::process::Command;
+
+use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::server::{Server, binary, make_sharded};
+use rotabase_tests::tool;
+
+use super::super::routing::{period, schedule};
+use super::{HOURS, PLANNED, in_scenario, plan_and_scenario, shift};
+
+#[test]
+fn restarts_replicas_and_backups_keep_scenarios() {
+    let shown = format!(
+        "SELECT * FROM scenarios; SELECT * FROM scenario_changes('test'); {HOURS};
+        SET rotabase.scenario = test; {HOURS}; SELECT detail FROM schedule_violations"
+    );
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let text = |name: &str| path(name).to_str().unwrap().to_owned();
+    let rotabase =
+        |arguments: &[&str]| tool::run(Command::new(binary()).args(arguments), "").expect_success();
+    make_sharded(&path("plan"));
+    let mut server = Server::start_on(&path("plan"), &[]);
+    server.psql(&format!("{} CALL create_scenario('test');", schedule())).expect_success();
+    assert_eq!(std::fs::read(path("plan").join("log/DURABLE")).unwrap()[0], 3);
+    let edits =
+        format!("SET rotabase.scenario = test; {} {}", shift(1, 5), period("D-A", "NULL", [8, 9]));
+    server.psql(&edits).expect_success();
+    let expected = server.psql(&shown).expect_success();
+    assert!(expected.contains("1@08:05") && expected.contains("maintenance"), "{expected}");
+
+    let replica = Server::start_on(&path("replica"), &["--replica-of", &server.address()]);
+    eventually("the replica has the scenario", || {
+        Some(replica.psql(&shown).out).filter(|it| *it == expected).ok_or_else(String::new)
+    });
+    assert!(replica.psql(&edits).err.contains("read"));
+    rotabase(&["backup", "--from", &server.conninfo(), "--to", &text("backup")]);
+    server.kill();
+    rotabase(&["restore", "--from", &text("backup"), "--data", &text("restored")]);
+    for name in ["plan", "restored"] {
+        let mut server = Server::start_on(&path(name), &[]);
+        assert_eq!(server.psql(&shown).expect_success(), expected, "{name}");
+        server.psql("CALL merge_scenario('test')").expect_success();
+        server.terminate();
+        rotabase(&["verify", "--data", &text(name)]);
+    }
+}
+
+#[tokio::test]
+async fn every_full_node_edits_a_scenario_and_survives_the_loss_of_another() {
+    let mut cluster = Cluster::start_with_shards(3, 3);
+    let (_, first) = plan_and_scenario(cluster.node(1)).await;
+    let (second, third) = (in_scenario(cluster.node(2)).await, in_scenario(cluster.node(3)).await);
+    let edit = shift(6, 1);
+    for _ in 0..5 {
+        tokio::join!(first.run(&edit), second.run(&edit), third.run(&edit));
+    }
+    let shard: usize = first
+        .one("SELECT shard FROM events WHERE aggregate_type = 'Scenario' LIMIT 1")
+        .await
+        .parse()
+        .unwrap();
+    let lost: usize = cluster.shards(1)[shard].0.parse().unwrap();
+    cluster.kill(lost);
+    let node = cluster.node(lost % 3 + 1);
+    let strong = "SET rotabase.consistency = strong; SET rotabase.scenario = test;";
+    eventually("the shards have leaders", || {
+        Some(node.psql(&format!("{strong} {HOURS}")))
+            .filter(|it| it.success)
+            .ok_or_else(String::new)
+    });
+    let merge = format!(
+        "SET rotabase.scenario = test; {edit} RESET rotabase.scenario; CALL merge_scenario('test'); {HOURS}"
+    );
+    assert_eq!(
+        node.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], &merge).expect_success().trim(),
+        PLANNED.replace("15:00", "15:16")
+    );
+}
