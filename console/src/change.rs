@@ -21,6 +21,8 @@ const ATTEMPTS_MAX: usize = 3;
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct ChangeRequest {
     statements: Vec<Statement>,
+    /// The step of the scenario to revert before the statements.
+    reverts: Option<String>,
     /// Whether to roll the transaction back instead of committing it.
     #[serde(default)]
     preview: bool,
@@ -69,14 +71,18 @@ pub(crate) async fn answer(
     visit: AuthenticatedRequest,
     Json(change): Json<ChangeRequest>,
 ) -> Result<SessionResult<Value>> {
-    let correlation = crate::token(visit.console.shared.random.as_ref());
+    // A resent change finds its step under the key.
+    let of_step = change.key.clone().filter(|_| visit.scenario.is_some());
+    let correlation = of_step.unwrap_or_else(|| crate::token(visit.console.shared.random.as_ref()));
     let mut settings = settings();
     settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
     let key = change.key.clone().filter(|_| !change.preview);
     settings.extend(key.map(|key| ("rotabase.idempotency_key".to_owned(), key)));
-    let outcome =
-        visit.work(settings, move |session| Box::pin(make(session, change, correlation))).await?;
+    let own = visit.clone();
+    let outcome = visit
+        .work(settings, move |session| Box::pin(make(own, session, change, correlation)))
+        .await?;
     let notices: Vec<Value> = outcome.notices.iter().map(notice).collect();
     Ok(outcome.map(|made| {
         json!({
@@ -110,22 +116,30 @@ fn violations(rows: Vec<TextRow>) -> Vec<Value> {
 type Outcome<T> = std::result::Result<T, SqlError>;
 
 /// Returns the result for a resent change, whose key an earlier request has committed.
-async fn find_committed(session: &mut Session, key: Option<String>) -> Outcome<ChangeResult> {
+async fn find_committed(
+    visit: &AuthenticatedRequest,
+    session: &mut Session,
+    key: Option<String>,
+) -> Outcome<ChangeResult> {
     const SQL: &str =
         "SELECT id FROM changes WHERE idempotency_key = $1 AND changed_by = current_user
         ORDER BY changed_at DESC LIMIT 1";
-    let change = texts(session, SQL, &[key]).await?.into_iter().flatten().flatten().next();
+    let change = match visit.scenario {
+        Some(_) => key.filter(|key| visit.step(key).is_some()),
+        None => texts(session, SQL, &[key]).await?.into_iter().flatten().flatten().next(),
+    };
     Ok(ChangeResult { change, ..ChangeResult::default() })
 }
 
 async fn make(
+    visit: AuthenticatedRequest,
     session: &mut Session,
     mut change: ChangeRequest,
     correlation: String,
 ) -> Outcome<ChangeResult> {
     let mut attempt = 1;
     loop {
-        match attempt_at(session, &change, &correlation).await {
+        match attempt_at(&visit, session, &change, &correlation).await {
             Err(error)
                 if error.state == SqlState::SERIALIZATION_FAILURE && attempt < ATTEMPTS_MAX =>
             {
@@ -138,7 +152,7 @@ async fn make(
                 if session.transaction_status() != b'I' {
                     session.run_text("ROLLBACK", &[], 0).await?;
                 }
-                return find_committed(session, change.key).await;
+                return find_committed(&visit, session, change.key).await;
             }
             // A cluster rejects keys during a rolling upgrade, and planners must be able to work meanwhile.
             Err(error)
@@ -155,7 +169,7 @@ async fn make(
             // If an earlier request committed this change, the rows differ from those that the client expects.
             Ok(made) if made.outdated.is_some() && change.key.is_some() && !change.preview => {
                 session.run_text("SET rotabase.consistency = 'strong'", &[], 0).await?;
-                let committed = find_committed(session, change.key).await?;
+                let committed = find_committed(&visit, session, change.key).await?;
                 return Ok(if committed.change.is_some() { committed } else { made });
             }
             made => return made,
@@ -164,6 +178,7 @@ async fn make(
 }
 
 fn attempt_at<'s>(
+    visit: &'s AuthenticatedRequest,
     session: &'s mut Session,
     change: &'s ChangeRequest,
     correlation: &'s str,
@@ -174,6 +189,9 @@ fn attempt_at<'s>(
             ..ChangeResult::default()
         };
         session.run_text("BEGIN", &[], 0).await?;
+        if let Some(step) = &change.reverts {
+            session.replay(visit.revert(step)?).await?;
+        }
         for (index, statement) in change.statements.iter().enumerate() {
             let parameters: Vec<Option<String>> =
                 statement.parameters.iter().map(|it| it.0.clone()).collect();
@@ -202,9 +220,8 @@ fn attempt_at<'s>(
             session.run_text("ROLLBACK", &[], 0).await?;
             return Ok(made);
         }
-        session.run_text("COMMIT", &[], 0).await?;
+        made.change = visit.commit(session, correlation).await?.filter(|id| !id.is_empty());
         made.after = violations_of(session, change).await?;
-        made.change = change_of(session, correlation, "1 minute").await?;
         Ok(made)
     })
 }
@@ -224,20 +241,4 @@ async fn violations_of(session: &mut Session, change: &ChangeRequest) -> Outcome
         }
     }
     Ok(found)
-}
-
-/// Returns the id of the latest change with this correlation id within the past interval `within`, such as `1 minute`.
-/// A change that only records its idempotency key does not count.
-pub(crate) async fn change_of(
-    session: &mut Session,
-    correlation: &str,
-    within: &str,
-) -> Outcome<Option<String>> {
-    const SQL: &str =
-        "SELECT id FROM changes WHERE changed_at > now() - $1::interval AND correlation_id = $2
-        AND (idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0)
-        ORDER BY changed_at DESC LIMIT 1";
-    let values = [within, correlation].map(|it| Some(it.to_owned()));
-    let rows = texts(session, SQL, &values).await?;
-    Ok(rows.into_iter().flatten().flatten().next())
 }

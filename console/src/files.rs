@@ -101,6 +101,7 @@ const FILES: &[(&str, &[u8])] = files! {
     "plan/dialogs/leg.js"
     "plan/dialogs/lines.js"
     "plan/dialogs/link.js"
+    "plan/dialogs/overlaps.js"
     "plan/dialogs/period.js"
     "plan/dialogs/preview.js"
     "plan/dialogs/repair.js"
@@ -127,6 +128,7 @@ const FILES: &[(&str, &[u8])] = files! {
     "plan/rotations.js"
     "plan/rules.js"
     "plan/statements.js"
+    "plan/trips.js"
     "plan/undo.js"
     "plan/words.js"
     "style.css"
@@ -143,6 +145,7 @@ pub(crate) struct Files {
     directory: Option<PathBuf>,
     version: String,
     board_modules: OnceLock<Vec<String>>,
+    page_modules: OnceLock<Vec<String>>,
 }
 
 impl Files {
@@ -152,7 +155,7 @@ impl Files {
             Some(_) => UNSTABLE.to_owned(),
             None => format!("{:08x}", FILES.iter().fold(0, checksum)),
         };
-        Self { directory, version, board_modules: OnceLock::new() }
+        Self { directory, version, board_modules: OnceLock::new(), page_modules: OnceLock::new() }
     }
 
     /// Returns the versioned URL of an asset.
@@ -162,10 +165,19 @@ impl Files {
 
     /// Returns the URLs of the modules that the board needs at startup, so that it can preload them in parallel.
     pub(crate) fn board_modules(&self) -> &[String] {
-        self.board_modules.get_or_init(|| {
-            let paths = preload::static_imports(&BOARD_ENTRIES, |path| self.read(path));
-            paths.iter().map(|path| self.address(path)).collect()
-        })
+        self.board_modules.get_or_init(|| self.modules(&BOARD_ENTRIES))
+    }
+
+    /// Like [`Self::board_modules`], for all other pages.
+    pub(crate) fn page_modules(&self) -> &[String] {
+        self.page_modules.get_or_init(|| self.modules(&["pages/frame.js", "pages/sort.js"]))
+    }
+
+    fn modules(&self, entries: &[&str]) -> Vec<String> {
+        preload::static_imports(entries, |path| self.read(path))
+            .iter()
+            .map(|path| self.address(path))
+            .collect()
     }
 
     fn read(&self, path: &str) -> Option<Bytes> {

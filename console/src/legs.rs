@@ -29,7 +29,7 @@ use crate::error::Result;
 use crate::filter::{FilterTerm, unassigned_condition};
 use crate::lines::TO_2000;
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::{Plan, ask, texts};
+use crate::sessions::{Plan, ask, group_reads, texts};
 
 const FORMAT: u32 = 1;
 
@@ -137,7 +137,7 @@ pub(crate) async fn answer(
     visit: AuthenticatedRequest,
     Json(request): Json<LegsRequest>,
 ) -> Result<Response> {
-    let settings = request.plan.clone().settings()?;
+    let settings = request.plan.clone().settings();
     let condition = unassigned_condition(&request.filter)?;
     Ok(visit.work(settings, move |session| legs(session, request, condition)).await?.into_bytes())
 }
@@ -147,7 +147,7 @@ pub(crate) async fn handle_days(
     visit: AuthenticatedRequest,
     Json(request): Json<LegsRequest>,
 ) -> Result<Response> {
-    let settings = request.plan.clone().settings()?;
+    let settings = request.plan.clone().settings();
     Ok(visit.work(settings, move |session| days(session, request)).await?.into_bytes())
 }
 
@@ -159,6 +159,7 @@ fn legs(
     condition: Option<String>,
 ) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
+        group_reads(session).await?;
         let parameters = request.parameters();
         let (mut rows, mut violations) = (Vec::new(), Vec::new());
         if !request.rotations.is_empty() {

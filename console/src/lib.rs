@@ -7,7 +7,7 @@
 //! # Stages of a request
 //!
 //! 1. `guard` rejects unknown host names, unencrypted remote clients and cross-origin writes.
-//! 2. `logins` identifies the browser by its cookie.
+//! 2. `scope` takes the scenario from the address, and `logins` identifies the browser by its cookie.
 //! 3. `sessions` runs the statements in a session of that login, and cancels them if the browser disconnects.
 //! 4. `pages` renders the rows as HTML. The routes under `/api/` serve the board, a JavaScript application.
 
@@ -29,8 +29,10 @@ mod pages;
 mod parameter;
 mod preload;
 mod proxy;
+mod scope;
 mod sessions;
 mod sql;
+mod steps;
 mod throttle;
 
 use std::path::PathBuf;
@@ -109,6 +111,7 @@ struct ConsoleState {
     logins: Logins,
     throttle: Throttle,
     live: Live,
+    steps: steps::Steps,
     files: Files,
     samples: pages::Samples,
 }
@@ -131,6 +134,7 @@ impl Console {
             cookie: format!("rotabase_{port}"),
             logins: Logins::default(),
             throttle: Throttle::default(),
+            steps: steps::Steps::default(),
             files,
             samples: pages::Samples::default(),
         });
@@ -166,13 +170,17 @@ impl Console {
             .route("/unload", get(load::unload))
             .layer(DefaultBodyLimit::max(REQUEST_BYTES_MAX))
             .route("/load", post(load::load).layer(DefaultBodyLimit::disable()));
-        Router::new()
+        let routes = Router::new()
             .merge(pages::router())
             .route("/assets/{version}/{*path}", get(files::answer))
             .nest("/api", api)
+            .with_state(self.clone());
+        // The routes are nested, because a router's own middleware runs after routing.
+        Router::new()
+            .fallback_service(routes)
+            .layer(middleware::from_fn(scope::enter))
             .layer(CompressionLayer::new().compress_when(predicate))
             .layer(middleware::from_fn_with_state(self.clone(), guard::guard))
-            .with_state(self.clone())
     }
 
     pub(crate) fn database(&self) -> &Database {

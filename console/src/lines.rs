@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::error::Result;
 use crate::filter::{FilterTerm, condition, unassigned_condition};
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::{Plan, SessionResult, ask, ask_optional};
+use crate::sessions::{Plan, SessionResult, ask, ask_optional, group_reads};
 
 /// The maximum number of rotations on a board. It allows weekly rotations for 3,000 airplanes over a season.
 const ROTATIONS_MAX: usize = 100_000;
@@ -55,7 +55,7 @@ pub(crate) async fn answer(
 ) -> Result<SessionResult<Value>> {
     let condition = condition(&request.filter)?;
     let unassigned = unassigned_condition(&request.filter)?;
-    let settings = request.plan.clone().settings()?;
+    let settings = request.plan.clone().settings();
     visit.work(settings, move |session| read(session, request, condition, unassigned)).await
 }
 
@@ -66,6 +66,7 @@ fn read(
     unassigned: Option<String>,
 ) -> BoxFuture<'_, std::result::Result<Value, SqlError>> {
     Box::pin(async move {
+        group_reads(session).await?;
         let filter = condition.as_ref().map_or_else(String::new, |it| format!(" AND {it}"));
         let in_view = format!(
             "SELECT rotation_id, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60,

@@ -13,7 +13,7 @@ use rotabase_database::Database;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::Positions;
-use rotabase_engine::schedule::{AggregateId, Schedule};
+use rotabase_engine::schedule::{AggregateId, ScenarioId, Schedule};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::broadcast::{self, error::RecvError};
@@ -36,7 +36,10 @@ const CHECKED_EVERY: Duration = Duration::from_secs(30);
 /// The interval between WebSocket pings. Proxies commonly close a connection after 30 or 60 idle seconds.
 const PING_INTERVAL: Duration = Duration::from_secs(15);
 
-type Notes = broadcast::Sender<Arc<str>>;
+/// A notification, with the log positions that it covers.
+type Broadcast = (Notification, Positions);
+
+type Notes = broadcast::Sender<Arc<Broadcast>>;
 
 /// The event subscription that all boards share.
 pub(crate) struct Live {
@@ -62,7 +65,7 @@ impl Live {
 
     /// Subscribes to notifications, starting the shared task if necessary. Also returns the positions at which they
     /// start.
-    fn listen(&self) -> (broadcast::Receiver<Arc<str>>, Positions) {
+    fn listen(&self) -> (broadcast::Receiver<Arc<Broadcast>>, Positions) {
         let mut followed = self.followed.lock();
         let followed = followed.get_or_insert_with(|| {
             let sent = self.database.projections().positions();
@@ -105,7 +108,7 @@ async fn follow(
         if let Some(followed) = &mut *shared.lock() {
             followed.sent.clone_from(&positions);
             // Sending fails if no board is connected. The loop condition handles that.
-            let _ = followed.notes.send(note.text(&database.public_positions(&positions)).into());
+            let _ = followed.notes.send(Arc::new((note, database.public_positions(&positions))));
         }
     }
     Ok(())
@@ -123,6 +126,8 @@ struct Notification {
     rotations: BTreeMap<String, String>,
     /// The other kinds of data that changed: open legs, airplanes or airports.
     kinds: BTreeSet<&'static str>,
+    /// The changed scenarios, each with the role that changed it last.
+    scenarios: BTreeMap<ScenarioId, String>,
 }
 
 impl Notification {
@@ -141,6 +146,7 @@ impl Notification {
                     Ok(AggregateId::Flight(_)) => _ = self.kinds.insert("open"),
                     Ok(AggregateId::Airplane(_)) => _ = self.kinds.insert("airplanes"),
                     Ok(AggregateId::Airport(_)) => _ = self.kinds.insert("airports"),
+                    Ok(AggregateId::Scenario(id)) => _ = self.scenarios.insert(id, user),
                     // Reporting undecodable events is the job of `verify`.
                     Ok(AggregateId::IdempotencyKey(_)) | Err(_) => {}
                 }
@@ -151,13 +157,21 @@ impl Notification {
         }
     }
 
-    fn text(&self, positions: &Positions) -> String {
-        if self.rotations.len() > ROTATIONS_MAX {
-            return reload(positions);
-        }
-        let Self { rotations, kinds } = self;
-        json!({ "rotations": rotations, "kinds": kinds, "position": positions.to_string() })
-            .to_string()
+    /// Returns the message for a board of the plan or of `scenario`, unless its data is unaffected.
+    fn text(&self, scenario: Option<ScenarioId>, positions: &Positions) -> Option<String> {
+        let Self { rotations, kinds, scenarios } = self;
+        let (position, by) = (positions.to_string(), scenario.and_then(|id| scenarios.get(&id)));
+        let message = if rotations.is_empty() && kinds.is_empty() && by.is_none() {
+            return None;
+        } else if scenario.is_some() {
+            // A change can start or end a conflict in any other rotation.
+            json!({ "reload": true, "by": by, "position": position })
+        } else if rotations.len() > ROTATIONS_MAX {
+            return Some(reload(positions));
+        } else {
+            json!({ "rotations": rotations, "kinds": kinds, "position": position })
+        };
+        Some(message.to_string())
     }
 }
 
@@ -174,7 +188,8 @@ pub(crate) async fn answer(
     Query(known): Query<LiveParams>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response> {
-    const SQL: &str = "SELECT has_table_privilege('legs', 'SELECT')";
+    const SQL: &str = "SELECT has_table_privilege('legs', 'SELECT')
+        AND (current_setting('rotabase.scenario') = '' OR has_table_privilege('scenarios', 'SELECT'))";
     let may_read = visit.rows(SQL, Vec::new()).await?;
     if may_read.first().and_then(|row| row.first()) != Some(&Some("t".to_owned())) {
         return Err(HttpError::forbidden("permission denied for table legs"));
@@ -195,12 +210,16 @@ async fn send_notifications(
     if has_missed && socket.send(Message::text(reload(&sent))).await.is_err() {
         return;
     }
+    let scenario = visit.scenario.as_deref().map(ScenarioId::of);
     let mut checks = tokio::time::interval(CHECKED_EVERY);
     let mut pings = tokio::time::interval(PING_INTERVAL);
     loop {
         let message = tokio::select! {
             note = notes.recv() => match note {
-                Ok(text) => Message::text(&*text),
+                Ok(note) => match note.0.text(scenario, &note.1) {
+                    Some(text) => Message::text(text),
+                    None => continue,
+                },
                 Err(RecvError::Lagged(_)) => Message::text(reload(&live.positions())),
                 Err(RecvError::Closed) => return,
             },

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::error::{HttpError, Result};
 use crate::logins::{AuthenticatedRequest, LOGIN_LIFETIME, Login};
-use crate::sessions::SessionResult;
+use crate::sessions::{SessionResult, may_write};
 use crate::{Console, PasswordPolicy, Peer, pages, token};
 
 /// The fields of the login form.
@@ -73,10 +73,19 @@ pub(crate) fn end(visit: &AuthenticatedRequest, answer: impl IntoResponse) -> Re
 
 /// Handles `/api/me`: returns the current role, its privileges and the server version.
 pub(crate) async fn me(visit: AuthenticatedRequest) -> Result<SessionResult<Value>> {
-    const SQL: &str = "SELECT current_user, current_setting('is_superuser'), current_setting('server_version'),
+    const SQL: &str = concat!(
+        "SELECT current_user, current_setting('is_superuser'), current_setting('server_version'),
         current_setting('default_transaction_read_only'), has_table_privilege('legs', 'SELECT'),
-        has_table_privilege('legs', 'INSERT'), has_table_privilege('legs', 'UPDATE'), has_table_privilege('legs', 'DELETE'),
-        has_table_privilege('airplane_rotations', 'INSERT')";
+        ",
+        may_write!("'legs'", "INSERT"),
+        ", ",
+        may_write!("'legs'", "UPDATE"),
+        ", ",
+        may_write!("'legs'", "DELETE"),
+        ",
+        ",
+        may_write!("'airplane_rotations'", "INSERT")
+    );
     let outcome = visit
         .work(std::collections::BTreeMap::new(), |session| {
             Box::pin(async move { crate::sessions::texts(session, SQL, &[]).await })
@@ -160,7 +169,7 @@ async fn verify_password(
 }
 
 /// Returns `next` if it is a local path, and `/` otherwise. This prevents open redirects.
-fn local_redirect(next: &str) -> &str {
+pub(crate) fn local_redirect(next: &str) -> &str {
     let is_own = next.starts_with('/') && !next[1..].starts_with(['/', '\\']);
     if is_own && next.bytes().all(|byte| byte.is_ascii_graphic()) { next } else { "/" }
 }

@@ -16,6 +16,7 @@ use rotabase_database::session::{Backend as _, ClientInfo, Session};
 use tokio::sync::Semaphore;
 
 use crate::error::HttpError;
+use crate::scope::Scenario;
 use crate::{Console, Peer};
 
 /// The maximum number of logins. A new login beyond it evicts the least recently used one.
@@ -179,6 +180,15 @@ pub(crate) struct AuthenticatedRequest {
     pub(crate) peer: Peer,
     /// The position token that the browser has seen. Reads must cover at least this position.
     pub(crate) position: Option<String>,
+    /// The scenario in which the request's statements run, or `None` for the plan.
+    pub(crate) scenario: Option<String>,
+}
+
+impl AuthenticatedRequest {
+    /// Returns the same request for a scenario, or for the plan.
+    pub(crate) fn within(&self, scenario: Option<&str>) -> Self {
+        Self { scenario: scenario.map(str::to_owned), ..self.clone() }
+    }
 }
 
 impl FromRequestParts<Console> for AuthenticatedRequest {
@@ -196,7 +206,15 @@ impl FromRequestParts<Console> for AuthenticatedRequest {
         peer.stay();
         let position = parts.headers.get(crate::sessions::POSITION);
         let position = position.and_then(|value| value.to_str().ok()).map(str::to_owned);
-        Ok(Self { console: console.clone(), token: token.to_owned(), login, peer, position })
+        let scenario = parts.extensions.get::<Scenario>().map(|it| it.0.clone());
+        Ok(Self {
+            console: console.clone(),
+            token: token.to_owned(),
+            login,
+            peer,
+            position,
+            scenario,
+        })
     }
 }
 

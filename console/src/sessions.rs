@@ -29,24 +29,24 @@ const PIECES_MAX: usize = 4;
 /// is the position that the response must cover.
 pub(crate) const POSITION: HeaderName = HeaderName::from_static("rotabase-position");
 
+const SCENARIO: &str = "rotabase.scenario";
+
 /// The version of the schedule that a request reads.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct Plan {
     /// A past point in time, for time travel.
     as_of: Option<String>,
-    /// The name of a scenario. Scenarios are not supported, so any value is rejected.
+    /// The name of a scenario, or an empty string for the plan. It overrides the scenario in the address.
     scenario: Option<String>,
 }
 
 impl Plan {
     /// Returns the session settings that select this version.
-    pub(crate) fn settings(self) -> Result<BTreeMap<String, String>> {
-        if self.scenario.is_some() {
-            return Err(SqlError::unsupported("scenarios are not supported").into());
-        }
+    pub(crate) fn settings(self) -> BTreeMap<String, String> {
         let mut settings = settings();
         settings.extend(self.as_of.map(|at| ("rotabase.as_of".to_owned(), at)));
-        Ok(settings)
+        settings.extend(self.scenario.map(|name| (SCENARIO.to_owned(), name)));
+        settings
     }
 }
 
@@ -116,7 +116,9 @@ impl AuthenticatedRequest {
         let place = self.login.places.clone().acquire_owned().await;
         let place = place.map_err(|_| HttpError::logged_out())?;
         let mut session = self.login.take(&self.console, self.peer.address)?;
-        let mut settings: Vec<(String, String)> = settings.into_iter().collect();
+        // The address decides, even if the role's default is a scenario.
+        let scenario = (SCENARIO.to_owned(), self.scenario.clone().unwrap_or_default());
+        let mut settings: Vec<(String, String)> = [scenario].into_iter().chain(settings).collect();
         settings.extend(self.position.clone().map(|at| ("rotabase.read_after".to_owned(), at)));
         let handle = Arc::new(Mutex::new(Some(session.cancel_handle())));
         let _cancel = CancelOnDrop(Arc::clone(&handle));
@@ -204,6 +206,29 @@ async fn give(
     Ok(())
 }
 
+/// Begins a transaction for the following queries if the session is in a scenario, which each transaction applies anew.
+/// The end of the request rolls it back.
+pub(crate) async fn group_reads(session: &mut Session) -> std::result::Result<(), SqlError> {
+    if session.is_in_scenario() {
+        session.run_text("BEGIN READ ONLY", &[], 0).await?;
+    }
+    Ok(())
+}
+
+/// Expands to the SQL condition that the role may write a table, in the plan or in the session's scenario.
+macro_rules! may_write {
+    ($table:literal, $privilege:literal) => {
+        concat!(
+            "CASE WHEN current_setting('rotabase.scenario') = '' THEN has_table_privilege(",
+            $table,
+            ", '",
+            $privilege,
+            "') ELSE has_table_privilege('scenarios', 'UPDATE') END"
+        )
+    };
+}
+pub(crate) use may_write;
+
 /// A row of text values, with `None` for NULL.
 pub(crate) type TextRow = Vec<Option<String>>;
 
@@ -240,14 +265,23 @@ pub(crate) async fn ask(
 }
 
 /// Like [`ask`], for a table that older roles and databases may lack. Returns `None` if the role may not read the table, or
-/// if a user's view with other columns hides it. The session must not be in a transaction.
+/// if a user's view with other columns hides it.
 pub(crate) async fn ask_optional(
     session: &mut Session,
     sql: &str,
     parameters: &[Option<String>],
 ) -> std::result::Result<Option<Reply>, SqlError> {
+    let in_transaction = session.transaction_status() != b'I';
+    if in_transaction {
+        session.run_text("SAVEPOINT optional", &[], 0).await?;
+    }
     match ask(session, sql, parameters).await {
-        Err(error) if error.state.0.starts_with("42") => Ok(None),
+        Err(error) if error.state.0.starts_with("42") => {
+            if in_transaction {
+                session.run_text("ROLLBACK TO optional", &[], 0).await?;
+            }
+            Ok(None)
+        }
         reply => reply.map(Some),
     }
 }
@@ -274,6 +308,7 @@ async fn position(session: &mut Session) -> String {
 
 /// Rolls back any open transaction and resets the session. Returns whether the session can be reused.
 async fn leave(session: &mut Session) -> bool {
+    session.pin_scenario(false);
     if session.transaction_status() != b'I' && session.run_text("ROLLBACK", &[], 0).await.is_err() {
         return false;
     }

@@ -34,7 +34,7 @@ pub(crate) async fn answer(
     Json(request): Json<SqlRequest>,
 ) -> Result<SessionResult<Value>> {
     let SqlRequest { sql, parameters, settings: wanted, plan } = request;
-    let mut settings = plan.settings()?;
+    let mut settings = plan.settings();
     settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
     let parameters: Vec<Option<String>> = parameters.into_iter().map(|it| it.0).collect();
     let outcome = visit

@@ -37,7 +37,8 @@ export async function run() {
     const leg = { departure: 20_750 * DAY + 23 * 60 * MINUTE, departureOffset: 120 };
     // Without a zone, a leg's own offset says its day.
     same(movedDeparture(leg, { at: 60, isUtc: false }, null), 20_750 * DAY + 23 * 60 * MINUTE, 'own offset');
-    same(movedDeparture(leg, { at: 60, isUtc: true }, null), 20_750 * DAY + 60 * MINUTE, 'UTC');
+    same(movedDeparture(leg, { at: 60, isUtc: true }, null), 20_751 * DAY + 60 * MINUTE, 'across midnight');
+    same(movedDeparture(leg, { at: 8 * 60, isUtc: true }, null), 20_750 * DAY + 8 * 60 * MINUTE, 'UTC');
     await localTimesAreTheDatabases();
     return { zones: ZONES.length };
 }

@@ -1,7 +1,7 @@
 // The browser's rules against the database's: random lines are stored, and both have to find the same.
 
 import { change, rows, random } from './server.js';
-import { firstOverlap, sharedDesignators, subject, violationsOf } from '../plan/rules.js';
+import { firstOverlap, subject, violationsOf } from '../plan/rules.js';
 import { newId } from '../plan/statements.js';
 import { MINUTE, isoTime } from '../board/time.js';
 
@@ -92,7 +92,7 @@ const FOUND = `SELECT v.kind, v.leg_id, v.other_leg_id, v.rotation_id, extract(e
     extract(epoch FROM g.required)::float8 / 60, replace(g.required_by, 'aircraft_type', 'airport')
   FROM schedule_violations v LEFT JOIN ground_time_violations g
     ON v.kind = 'ground_time' AND g.leg_id = v.leg_id AND g.next_leg_id = v.other_leg_id
-  WHERE v.leg_id IN (SELECT id FROM legs WHERE carrier = 'QQ')`;
+  WHERE v.leg_id IN (SELECT id FROM legs WHERE carrier = 'QQ') AND v.kind <> 'designator'`;
 
 /** @returns what was compared */
 export async function run({ seed = 1, count = 60 } = {}) {
@@ -106,7 +106,7 @@ export async function run({ seed = 1, count = 60 } = {}) {
         const airport = (code, type) => (type === '320' && code in AIRPORTS ? RULE : AIRPORTS[code] ?? 0);
         const own = lines.flatMap(line => violationsOf(line, { airport, airplane: line.minimum }));
         const legs = lines.flatMap(line => line.rotations.flatMap(it => it.legs));
-        const actual = found([...own, ...sharedDesignators(legs)]);
+        const actual = found(own);
         const missing = expected.filter(it => !actual.includes(it));
         const wrong = actual.filter(it => !expected.includes(it));
         if (missing.length + wrong.length) throw new Error(JSON.stringify({ missing, wrong }, null, 1));

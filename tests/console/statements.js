@@ -1,7 +1,7 @@
 // What planners want, as statements: each is tried in the database, and moves what it has to.
 
 import { change, same } from './server.js';
-import { asText, chain, changeDate, moveFrom, newId, newRotation, place, push, retimeFrom, retimeSeason, swap } from '../plan/statements.js';
+import { asText, chain, changeDate, moveFrom, newId, newRotation, place, push, retimeFrom, swap } from '../plan/statements.js';
 import { DAY, MINUTE, isoTime } from '../board/time.js';
 
 const [ONE, TWO, NEXT] = [newId(), newId(), newId()];
@@ -42,7 +42,6 @@ const READ = `SELECT flight_number || '/' || extract(day FROM departure_time) ||
 
 const to = (it, minutes, rotation = it.rotation) =>
     ({ leg: it, departure: it.departure + minutes * MINUTE, arrival: it.arrival + minutes * MINUTE, rotation });
-const season = { carrier: 'QQ', number: 1, suffix: '', from: 'QJF', to: 'QAB', firstDay: FIRST_DAY, lastDay: FIRST_DAY + 2 };
 const made = newId();
 
 /** What is wanted, its statements, and the legs that are otherwise afterwards. */
@@ -57,11 +56,6 @@ const WANTED = [
     ['from here', retimeFrom(C, [ONE, NEXT], 5), ['1/1 Q-ONE 12:05', '1/2 Q-ONE 12:05', '7/3 Q-ONE 12:05']],
     ['moved from here', moveFrom({ leg: C, registration: 'Q-ONE', later: [NEXT] }, TWO, 'Q-TWO'), ['1/1 Q-TWO 12:00', '1/2 Q-TWO 12:00', '7/3 Q-TWO 12:00']],
     ['swapped', swap({ leg: D, registration: 'Q-ONE', later: [NEXT] }, { leg: F, registration: 'Q-TWO', later: [] }), ['1/2 Q-TWO 12:00', '6/1 Q-ONE 16:00', '7/3 Q-TWO 12:00']],
-    ['a season', retimeSeason({ ...season, weekdays: [6, 7] }, { by: -5 }, true, 2), ['1/31 Q-ONE 11:55', '1/1 Q-ONE 11:55']],
-    // 09:30 is 13:30 in summer and 14:30 in winter; the clocks change on Sunday morning.
-    ['a local time', retimeSeason({ ...season, firstDay: FIRST_DAY + 1, weekdays: [1, 2, 3, 4, 5, 6, 7] }, { at: 570, isUtc: false }, true, 2), ['1/1 Q-ONE 14:30', '1/2 Q-ONE 14:30']],
-    ['a time in UTC', retimeSeason({ ...season, weekdays: [1] }, { at: 570, isUtc: true }, true, 1), ['1/2 Q-ONE 09:30']],
-    ['by own offsets', retimeSeason({ ...season, weekdays: [1] }, { at: 570, isUtc: false }, false, 1), ['1/2 Q-ONE 09:30']],
     ['rotations of open legs', chain('QQ', '2026-10-31', '2026-10-31', true), ['9/31 QQ9 QJF 2026-10-31 20:00']],
 ];
 

@@ -1,6 +1,6 @@
 // Stores the view in the URL so that it can be shared. A URL without a query restores the last view.
 
-import { LAST } from './early.js';
+import { LAST, SCENARIO } from './early.js';
 import { setZone } from './tools.js';
 import { look } from './theme.js';
 import { HOUR, isoTime } from './time.js';
@@ -26,11 +26,12 @@ export function currentView(board) {
     for (const { kind, value } of board.filter) query.append('filter', `${kind}:${value}`);
     if (board.sorting !== 'name') query.set('sort', board.sorting);
     if (board.isGrouped) query.set('group', 'type');
-    if (board.isDense) query.set('lines', 'narrow');
+    if (board.rowSize !== 'auto') query.set('lines', board.rowSize);
+    if (look.isLocal) query.set('times', 'local');
     if (board.colours !== 'service') query.set('colours', board.colours);
     if (look.zone.name !== 'UTC') query.set('zone', look.zone.name);
     if (board.remote.asOf) query.set('as_of', board.remote.asOf);
-    if (board.past.comparedWith) query.set('with', board.past.comparedWith);
+    if (board.past.comparedWith && !SCENARIO) query.set('with', board.past.comparedWith);
     for (const id of [...board.picked].slice(0, PICKED_MAX)) query.append('leg', id);
     // Colons and slashes are legal in a query, so leave them unescaped for readability.
     return query.toString().replaceAll('%3A', ':').replaceAll('%2F', '/');
@@ -58,9 +59,10 @@ export function takeSettings(board, query) {
     });
     board.sorting = /** @type {any} */ (query.get('sort') ?? 'name');
     board.isGrouped = query.get('group') === 'type';
-    board.isDense = query.get('lines') === 'narrow';
+    board.rowSize = query.get('lines') ?? 'auto';
+    look.isLocal = query.get('times') === 'local';
     board.colours = query.get('colours') ?? 'service';
-    board.remote.asOf = query.get('as_of');
+    board.remote.asOf = SCENARIO ? null : query.get('as_of');
     if (query.get('zone') !== look.zone.name) setZone(board, query.get('zone') ?? 'UTC');
     const hour = Number(query.get('hour'));
     if (hour > 0) board.scale.perPixel = HOUR / hour;
@@ -76,7 +78,7 @@ export async function takePlace(board, query) {
     const line = query.get('line');
     if (line) board.goToLine(line);
     board.past.say();
-    const instant = query.get('with');
+    const instant = SCENARIO ? 'the plan' : query.get('with');
     if (instant) await board.past.compare(instant);
     const legs = query.getAll('leg');
     const [first] = legs;

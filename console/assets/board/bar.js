@@ -77,7 +77,10 @@ export const fitsNumber = (leg, width, look) => width >= Math.max(12, widthOf(fl
  * Returns the fill and outline of a leg's bar.
  * @param {Leg} leg @param {Look} look
  */
-export const coloursOf = (leg, look) => /** @type {import('./theme.js').Colours} */ (look.theme[isSurface(leg) ? 'surface' : look.colour(leg)]);
+export function coloursOf(leg, look) {
+    const colours = isSurface(leg) ? 'surface' : look.colour(leg, look.theme);
+    return typeof colours === 'string' ? /** @type {import('./theme.js').Colours} */ (look.theme[colours]) : colours;
+}
 
 /**
  * Draws a leg.
@@ -112,10 +115,50 @@ export function drawBar(context, leg, x, y, width, height, state = {}) {
         context.fillRect(left + 1, y + 1, wide - 2, height - 2);
     }
     if (state.isPending) drawStripes(context, left, y, wide, height, state.isPicked ? theme.picked.text : colours.edge);
-    if (!state.isSilent && levelOf(look.hour) >= LEVEL.numbers && fitsNumber(leg, width, look) && height >= 11 * look.em) {
-        const text = state.isPicked && !state.isEmpty ? theme.picked.text : theme.text;
-        drawText(context, leg, left, y + height / 2, wide, text, look);
+    if (state.isSilent || levelOf(look.hour) < LEVEL.numbers || height < 11 * look.em) return;
+    const text = state.isPicked && !state.isEmpty ? theme.picked.text : theme.text;
+    if (isTall(height, look) && drawTallText(context, leg, left + wide / 2, y + height / 2, wide, height, text, look)) return;
+    if (fitsNumber(leg, width, look)) drawText(context, leg, left, y + height / 2, wide, text, look);
+}
+
+/**
+ * Returns whether a bar has space for two lines of text.
+ * @param {number} height @param {Look} look
+ */
+export const isTall = (height, look) => height >= 26 * look.em;
+
+/**
+ * Draws the flight number and the stations on separate lines, or the destination upright in a narrow bar. Returns false
+ * if they do not fit.
+ * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {number} x the centre @param {number} y the centre
+ * @param {number} width @param {number} height @param {string} colour @param {Look} look
+ */
+function drawTallText(context, leg, x, y, width, height, colour, look) {
+    const [strong, plain, step] = [font(look, true, 11), font(look, false, 10), 12 * look.em];
+    /** @type {(text: string, ofFont: string) => boolean} */
+    const fits = (text, ofFont) => widthOf(text, ofFont) <= width - 3;
+    const number = [flightOf(leg), flightOf(leg, false)].find(it => fits(it, strong));
+    const route = `${leg.from}–${leg.to}`;
+    const lines = fits(route, plain) ? [number, route] : height >= 3 * step + 2 ? [leg.from, number, leg.to] : [number, leg.to];
+    context.fillStyle = colour;
+    context.textAlign = 'center';
+    context.textBaseline = 'middle';
+    if (number && fits(leg.from, plain) && fits(leg.to, plain)) {
+        for (const [at, line = ''] of lines.entries()) {
+            context.font = line === number ? strong : plain;
+            context.fillText(line, x, y + (at - (lines.length - 1) / 2) * step + 0.5);
+        }
+        return true;
     }
+    context.font = font(look, false, 9);
+    const upright = [route, leg.to].find(it => widthOf(it, context.font) <= height - 4);
+    if (!upright || width < 7 * look.em) return false;
+    context.save();
+    context.translate(x, y);
+    context.rotate(-Math.PI / 2);
+    context.fillText(upright, 0, 0.5);
+    context.restore();
+    return true;
 }
 
 /** @param {CanvasRenderingContext2D} context @param {Leg} leg @param {number} x @param {number} middle

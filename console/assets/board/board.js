@@ -49,7 +49,8 @@ export class Board extends EventTarget {
     me = null;
     /** Whether the browser's print command produces drawn pages. Until then it prints the screen. */
     canPrint = false;
-    isDense = false;
+    /** The height of rows: `auto`, or a key of `ROW_HEIGHTS`. */
+    rowSize = 'auto';
     /** @type {import('./lines.js').Sorting} */
     sorting = 'name';
     isGrouped = false;
@@ -303,12 +304,13 @@ export class Board extends EventTarget {
     /** @param {boolean} [isSorted] */
     arrange(isSorted = true) {
         colourBy(this.colours, this);
+        look.airports = this.airports;
         const order = { sorting: this.sorting, isGrouped: this.isGrouped, isFiltered: this.filter.length > 0 };
         const places = () => this.rows.rows.map(it => it.line?.id).join(' ');
-        const before = places();
+        const [before, height] = [places(), this.lineHeight];
         this.rows.take(this.schedule, order, this.span, isSorted);
         // If the order is unchanged, redraw without clearing to avoid flicker.
-        if (isSorted || places() !== before) this.sheet.clear();
+        if (isSorted || places() !== before || this.lineHeight !== height) this.sheet.clear();
         else this.sheet.renew();
         this.dispatchEvent(new Event('lines'));
         this.moved();

@@ -3,7 +3,8 @@
 import { History } from './history.js';
 import { button, make } from './page.js';
 import { keepVisible } from './reveal.js';
-import { dayName, dayOf, daysName, duration, MINUTE } from './time.js';
+import { look } from './theme.js';
+import { dayName, dayOf, daysName, duration, MINUTE, zoneAt } from './time.js';
 import { blockOf, poolStatusOf, problemsOf, serviceOf, staysOf, timeOf, titleOf } from './words.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -108,7 +109,8 @@ export class Card {
         const days = daysName(start, end);
         const list = make('ul', { class: 'legs' });
         for (const leg of sorted.slice(0, NAMED_MAX)) {
-            const go = button(`${titleOf(leg)} · ${dayName(dayOf(leg.departure))} ${timeOf(leg, leg.departure)}`, () => this.board.show({ leg }));
+            const offset = look.isLocal ? zoneAt(look.airports, leg.from)?.offset(leg.departure) ?? leg.departureOffset : 0;
+            const go = button(`${titleOf(leg)} · ${dayName(leg.day)} ${timeOf(leg, leg.departure, offset)}${look.isLocal ? '' : 'Z'}`, () => this.board.show({ leg }));
             go.className = 'plain';
             list.append(make('li', {}, go));
         }

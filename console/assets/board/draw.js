@@ -1,6 +1,6 @@
 // Draws a section of a line: the background, the legs and the gaps between them. Works for both canvas and SVG.
 
-import { coloursOf, drawBar, font, saysAirports, widthOf } from './bar.js';
+import { coloursOf, drawBar, font, isTall, saysAirports, widthOf } from './bar.js';
 import { drawNumber, drawTimes, numberStart, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
 import { drawMark, isMismatch } from './marks.js';
@@ -112,7 +112,7 @@ export function drawLegs(context, part, content, y, height, look) {
         const [turn] = turns;
         const labelled = turn && row.below ? labelStart(turn, placeOf(turn, leg, next, part), look) : Infinity;
         const start = written + 3 * look.em;
-        const outer = level < LEVEL.times ? outerWidth(leg, width, look) : 0;
+        const outer = level < LEVEL.times ? outerWidth(leg, width, look, isTall(row.bar, look)) : 0;
         if (level === LEVEL.times && row.below) {
             const end = Math.min(labelled, next ? next.departure / perPixel - left : Infinity) - 4 * look.em;
             written = Math.max(written, drawTimes(context, leg, { x, width, start, end }, y + row.middle, look));
@@ -303,10 +303,13 @@ function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, is
         return;
     }
     if (isWrong && row.below === 0) return;
-    const time = duration((next.departure - leg.arrival) / MINUTE);
+    // The letters keep a ground time from reading as a time of day.
+    const minutes = Math.round((next.departure - leg.arrival) / MINUTE);
+    const time = minutes < 60 ? `${minutes}m` : duration(minutes).replace(':', 'h');
     const isNamed = !saysAirports(leg, (leg.arrival - leg.departure) / perPixel, look) && leg.to === next.from;
     const small = font(look, false, 10);
-    const text = [isNamed ? `${leg.to} ${time}` : time, time].find(it => widthOf(it, small) + 4 <= end - reserved - start);
+    const texts = isNamed ? [`${leg.to} · ${time}`, isTall(row.bar, look) ? time : leg.to] : [time];
+    const text = texts.find(it => widthOf(it, small) + 4 <= end - reserved - start);
     if (!text) return;
     context.font = small;
     context.fillStyle = look.theme.quiet;

@@ -1,5 +1,11 @@
 // Starts the board's initial requests while the other modules are still loading. It must not import any of them.
 
+/** The prefix of all addresses in a scenario. It is empty in the plan. */
+export const BASE = /^\/scenario:[^/]+/.exec(location.pathname)?.[0] ?? '';
+
+/** The name of the scenario that the board shows, or an empty string for the plan. */
+export const SCENARIO = decodeURIComponent(BASE.slice('/scenario:'.length));
+
 /** The `localStorage` key of the last view. */
 export const LAST = 'rotabase.board';
 
@@ -11,6 +17,7 @@ export function asked() {
     const query = new URLSearchParams(location.search);
     // The login key is secret and must not become part of a view.
     query.delete('key');
+    if (SCENARIO) for (const name of ['as_of', 'with']) query.delete(name);
     if ([...query].length) return query;
     return new URLSearchParams(localStorage.getItem(LAST) ?? '');
 }
@@ -29,7 +36,7 @@ const answers = new Map();
 
 /** @param {string} path @param {string} [body] */
 function ask(path, body) {
-    const answer = fetch(`/api/${path}`, body ? { method: 'POST', headers: { 'Content-Type': 'application/json' }, body } : {});
+    const answer = fetch(`${BASE}/api/${path}`, body ? { method: 'POST', headers: { 'Content-Type': 'application/json' }, body } : {});
     // The caller of `takeEarly` handles any error.
     answer.catch(() => {});
     answers.set(`${path} ${body}`, answer);

@@ -1,5 +1,6 @@
 // The board's empty states, which explain how to import a schedule or where to find its legs.
 
+import { BASE, SCENARIO } from './early.js';
 import { goToDay } from './go.js';
 import { copyButton } from './history.js';
 import { button, make } from './page.js';
@@ -94,6 +95,6 @@ async function loading(board) {
     const code = make('pre', { tabindex: '0' }, command);
     return [make('h2', {}, 'No legs yet.'),
         make('p', {}, 'Import a schedule, or create its first flight.'),
-        make('div', { class: 'row' }, make('a', { href: '/data', class: 'button main' }, 'Import an SSIM file'), ...action(board, 'I', 'New leg')),
-        make('p', {}, 'For very large files use psql:'), code, copyButton(command, code)];
+        make('div', { class: 'row' }, make('a', { href: `${BASE}/data`, class: 'button main' }, 'Import an SSIM file'), ...action(board, 'I', 'New leg')),
+        ...SCENARIO ? [] : [make('p', {}, 'For very large files use psql:'), code, copyButton(command, code)]];
 }

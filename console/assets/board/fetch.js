@@ -1,6 +1,6 @@
 // The board's HTTP client, and the loader that fetches legs through it.
 
-import { takeEarly } from './early.js';
+import { BASE, takeEarly } from './early.js';
 import { dayName, isoTime } from './time.js';
 import { OPEN, weekOf, weekStart, LEG_LONGEST } from './store.js';
 
@@ -95,7 +95,7 @@ export class Remote {
         if (body) request.body = JSON.stringify(this.asOf ? { as_of: this.asOf, ...body } : body);
         if (signal) request.signal = signal;
         const early = takeEarly(path, body ? String(request.body) : undefined);
-        const answer = await this.#watch(early ?? fetch(`/api/${path}`, request)).catch(error => {
+        const answer = await this.#watch(early ?? fetch(`${BASE}/api/${path}`, request)).catch(error => {
             if (error.name === 'AbortError') throw error;
             throw new ApiError(0, { message: 'The server cannot be reached.' });
         });

@@ -2,7 +2,7 @@
 
 import { Scale } from './scale.js';
 import { look } from './theme.js';
-import { DAY, HOUR, dateOf, dayOf } from './time.js';
+import { DAY, HOUR, dateOf, dayOf, weekday } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
@@ -25,11 +25,26 @@ export function goToDay(board, day) {
 }
 
 /**
- * Zooms to the given number of days, starting at the midnight closest to the left edge.
- * @param {Board} board @param {number} days
+ * Returns the day to keep when zooming in: that of a selected leg in view, or else the first one with legs.
+ * @param {Board} board
  */
-export function showDays(board, days) {
-    const day = localDay(board.scale.from + DAY / 2 - 1);
+function focusedDay(board) {
+    const { reading, span: [from, to] } = board;
+    const first = localDay(board.scale.from + DAY / 2 - 1);
+    if (!board.isFar) return first;
+    const picked = [...board.picked].flatMap(id => board.leg(id) ?? []).find(it => it.departure >= from && it.departure < to);
+    const days = Array.from({ length: Math.ceil((to - from) / DAY) }, (_, at) => first + at);
+    const flown = days.find(day => reading.openDays.has(day) || board.lines.some(line => reading.days.minutes(line.rotations, day)));
+    return picked ? localDay(picked.departure) : flown ?? days.find(day => day === localDay(board.season[0])) ?? first;
+}
+
+/**
+ * Zooms to the given number of days, starting at the midnight closest to the left edge. A week starts on Monday.
+ * @param {Board} board @param {number} days
+ * @param {number} [focused] the first day, or a day of the week
+ */
+export function showDays(board, days, focused = focusedDay(board)) {
+    const day = days === 7 ? focused - weekday(focused) : focused;
     board.scale.fit(look.zone.start(day), look.zone.start(day + days), board.sheet.planWidth);
     board.sheet.zoomed();
     board.moved();

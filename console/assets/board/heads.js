@@ -32,7 +32,7 @@ export function drawHead(context, head, x, y, width, height, look) {
     context.fillStyle = theme.day;
     context.fillRect(x + width - 1, y, 1, height);
     const hasTwo = height >= 29 * em;
-    const [upper, lower] = hasTwo ? [y + height * 0.31, y + height * 0.71] : [y + height / 2, y + height / 2];
+    const [upper, lower] = hasTwo && head.rotation ? [y + height / 2 - 6.5 * em, y + height / 2 + 6.5 * em] : [y + height / 2, y + height / 2];
     if (head.worst) drawMark(context, head.worst, x + 9 * em, upper, 8 * em, look);
     const start = x + 18 * em;
     const end = x + width - 8 * em;

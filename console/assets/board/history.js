@@ -1,6 +1,7 @@
 // Shows the change history of a leg, the causes of its violations, and the SQL that queries both.
 
 import { said } from '../pages/times.js';
+import { SCENARIO } from './early.js';
 import { KINDS } from './marks.js';
 import { button, make } from './page.js';
 import { dayName } from './time.js';
@@ -50,7 +51,7 @@ export class History {
         this.#leg = leg;
         this.#place = make('div', { class: 'history' });
         const causes = make('div', { class: 'causes' });
-        const buttons = make('div', { class: 'row' }, button('History', () => this.toggle(), 'H'),
+        const buttons = make('div', { class: 'row' }, button(SCENARIO ? 'History in the plan' : 'History', () => this.toggle(), 'H'),
             button('SQL', () => this.#toggleSql()));
         if (leg.rotation && (leg.isShared || this.#isWrong(leg))) this.#readCauses(leg, causes).catch(error => this.board.fail(error));
         if (this.#isOpen) this.#read(leg);
@@ -88,7 +89,7 @@ export class History {
         const rows = await this.board.remote.rows(CAUSES, [leg.rotation, leg.id]);
         place.replaceChildren(...rows.map(([kind, detail, at, by, note]) => {
             const sign = KINDS[/** @type {import('./marks.js').Kind} */ (kind)]?.sign ?? '';
-            const since = `by ${by}, ${said(new Date(at ?? ''))}${note ? `: ${note}` : ''}`;
+            const since = at === null ? `in ${SCENARIO ? 'this scenario' : 'an unknown change'}` : `by ${by}, ${said(new Date(at ?? ''))}${note ? `: ${note}` : ''}`;
             return make('p', { title: detail ?? '' }, `${sign} ${since}`);
         }));
     }
@@ -115,7 +116,7 @@ export class History {
         if (note) item.append(make('p', { class: 'quiet' }, note));
         if (Number(legs) > 1) item.append(make('p', { class: 'quiet' }, `Part of a change of ${Number(legs).toLocaleString('en')} legs`));
         if (undoneBy) item.append(make('p', { class: 'quiet' }, 'Undone'));
-        else if (id && this.board.me?.grants?.update && !this.board.me.read_only && !this.board.remote.asOf) {
+        else if (id && this.board.me?.grants?.update && !this.board.me.read_only && !this.board.remote.asOf && !SCENARIO) {
             // Planning handles the event: it previews the undo and asks for confirmation.
             const undo = button('Undo this change…', () => this.board.dispatchEvent(new CustomEvent('undo', { detail: id })));
             undo.className = 'undo';

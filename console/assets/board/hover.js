@@ -79,7 +79,7 @@ function showDay(board, card, line, day) {
 function showHead(board, card, line) {
     const top = board.y(line);
     if (top === null) return;
-    const [from, to] = board.span;
+    const [from, to] = board.layout.averaged;
     const { title, type, hours } = board.layout.headOf(line, from, to);
     const flown = line.rotations.filter(it => it.first !== null && it.last !== null && it.first < to && it.last > from);
     const names = flown.slice(0, NAMED_MAX).map(it => it.name ?? 'Unnamed');

@@ -1,6 +1,6 @@
 // Pointer input for selecting legs and panning the view. Planning handles the gestures that edit legs.
 
-import { goToDay, localDay, showDays } from './go.js';
+import { localDay, showDays } from './go.js';
 import { pinch } from './wheel.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -111,8 +111,7 @@ export class Input {
         const row = Math.floor((y - board.sheet.axisHeight + board.sheet.top) / board.lineHeight);
         if (!inPool && board.rows.rows[row]?.isFold) return board.unfold();
         if (board.isFar && line && x >= board.headWidth) {
-            goToDay(board, localDay(time));
-            return showDays(board, 3);
+            return showDays(board, 3, localDay(time));
         }
         const isMore = event.ctrlKey || event.metaKey;
         if (!leg) {
@@ -153,7 +152,6 @@ export class Input {
         const { board } = this;
         const { y, x, time } = board.hit(event);
         if (y >= board.sheet.axisHeight || x < board.headWidth) return;
-        goToDay(board, localDay(time));
-        showDays(board, 1);
+        showDays(board, 1, localDay(time));
     }
 }

@@ -2,7 +2,7 @@
 
 import { fitsNumber, flightOf, font, widthOf } from './bar.js';
 import { LEVEL, levelOf } from './scale.js';
-import { clock } from './time.js';
+import { clock, zoneAt } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./theme.js').Look} Look */
@@ -26,8 +26,10 @@ function prepare(context, ofFont, colour) {
  */
 export function drawTimes(context, leg, { x, width, start, end }, y, look) {
     const small = font(look, false, 10);
-    const departure = clock(leg.departure, look.zone.offset(leg.departure));
-    const arrival = clock(leg.arrival, look.zone.offset(leg.arrival));
+    /** @type {(code: string, time: number, offset: number) => string} */
+    const timeAt = (code, time, offset) => clock(time, look.isLocal ? zoneAt(look.airports, code)?.offset(time) ?? offset : look.zone.offset(time));
+    const departure = timeAt(leg.from, leg.departure, leg.departureOffset);
+    const arrival = timeAt(leg.to, leg.arrival, leg.arrivalOffset);
     const one = widthOf(departure, small);
     const [left, right] = [Math.max(x, start), Math.min(x + width, end)];
     if (left > x + width - 4 * look.em) return start;
@@ -46,9 +48,11 @@ export function drawTimes(context, leg, { x, width, start, end }, y, look) {
 /**
  * Returns the width of the label that a bar needs outside itself, or 0 if it needs none.
  * @param {Leg} leg @param {number} width @param {Look} look
+ * @param {boolean} [isTall] whether the bar shows its stations instead of a number in a small font
  */
-export function outerWidth(leg, width, look) {
-    if (levelOf(look.hour) < LEVEL.numbers || fitsNumber(leg, width, look)) return 0;
+export function outerWidth(leg, width, look, isTall = false) {
+    const fits = isTall ? widthOf(flightOf(leg, false), font(look, true, 11)) <= width - 3 : fitsNumber(leg, width, look);
+    if (levelOf(look.hour) < LEVEL.numbers || fits) return 0;
     return widthOf(flightOf(leg, false), font(look, false, 9)) + 3 * look.em;
 }
 

@@ -16,10 +16,18 @@ import { DAY, duration } from './time.js';
 /** @typedef {{ line: Line|null, leg: Leg|null, time: number, inPool: boolean, x: number, y: number }} Hit */
 /** @typedef {{ x: number, y: number, width: number, height: number }} Place */
 
+/** Matches the name that `chain_open_legs` gives a rotation. Below a registration, it would read as a flight. */
+const GENERATED_NAME = /^\w{3,8} [A-Z]{3} \d{4}-\d\d-\d\d/;
+
 export class BoardLayout {
     /** @type {import('./pool.js').Pool} */
     pool = { lanes: [], firstSurface: 0 };
     isPoolFolded = false;
+    /**
+     * The left edge before and after the view scrolled to keep a leg clear of the card.
+     * @type {{ from: number, scrolled: number }|null}
+     */
+    beforeCard = null;
     titles = { lines: '', hours: '', pool: '' };
     /** @type {Map<string, number>} */
     #laneOf = new Map();
@@ -82,9 +90,10 @@ export class BoardLayout {
     /**
      * Returns the rectangle of a leg's bar, or null if its line or lane is out of view.
      * @param {Leg} leg
+     * @param {Line} [other] a line to use instead of the leg's own
      * @returns {Place|null}
      */
-    place(leg) {
+    place(leg, other) {
         const { board } = this;
         const { sheet } = board;
         const x = board.x(leg.departure);
@@ -95,9 +104,9 @@ export class BoardLayout {
             const row = rowOf(sheet.laneHeight, look);
             return { x, y: sheet.lanesTop + lane * sheet.laneHeight + row.top, width, height: row.bar };
         }
-        const line = board.lineOf(leg);
+        const line = other ?? board.lineOf(leg);
         const y = this.y(line);
-        const row = rowOf(sheet.lineHeight, look, trackOf(line, leg));
+        const row = rowOf(sheet.lineHeight, look, trackOf(other ? null : line, leg));
         return y === null ? null : { x, y: y + row.top, width, height: row.bar };
     }
 
@@ -158,8 +167,15 @@ export class BoardLayout {
         const row = board.rows.rows[index];
         if (!row) return null;
         const { line } = row;
-        if (!line) return { title: row.title, type: board.isDense ? row.note : '', rotation: row.note, hours: '', worst: null, isTitle: true };
-        return this.headOf(line, ...board.span);
+        if (!line) return { title: row.title, type: board.rowSize === 'narrow' ? row.note : '', rotation: row.note, hours: '', worst: null, isTitle: true };
+        return this.headOf(line, ...this.averaged);
+    }
+
+    /** The time range that the row headers describe. Opening the card does not change it. */
+    get averaged() {
+        const { scale, sheet, panel } = this.board;
+        const from = scale.from === this.beforeCard?.scrolled ? this.beforeCard.from : scale.from;
+        return /** @type {[number, number]} */ ([from, from + (sheet.planWidth + panel.offsetWidth) * scale.perPixel]);
     }
 
     /**
@@ -176,7 +192,7 @@ export class BoardLayout {
         const name = rotationsIn(line, from, to);
         return {
             title: line.registration ?? name, type: line.type ?? '',
-            rotation: line.registration ? name : 'No aircraft',
+            rotation: !line.registration ? 'No aircraft' : GENERATED_NAME.test(name) ? '' : name,
             hours: minutes && days > 0 ? duration(minutes / days) : '',
             worst: worst(board.findings.kinds(line, from, to)),
         };

@@ -4,6 +4,7 @@
 import { drawAxis } from './axis.js';
 import { font, widthOf } from './bar.js';
 import { drawDays, drawGround, drawLegs } from './draw.js';
+import { SCENARIO } from './early.js';
 import { nameOf } from './filters.js';
 import { localDay } from './go.js';
 import { drawHead } from './heads.js';
@@ -156,7 +157,7 @@ const split = page => Array.from({ length: Math.max(1, Math.ceil(page.rows.lengt
 /** @param {Board} board @param {string} days */
 function titleOf(board, days) {
     const { asOf } = board.remote;
-    return [days, ...asOf ? [`Plan as of ${timestampName(new Date(asOf))}`] : [], ...board.filter.map(nameOf), screen.zone.name].join(' · ');
+    return [days, ...SCENARIO ? [`Scenario ${SCENARIO}`] : [], ...asOf ? [`Plan as of ${timestampName(new Date(asOf))}`] : [], ...board.filter.map(nameOf), screen.zone.name, ...screen.isLocal ? ['local times'] : []].join(' · ');
 }
 
 /** @param {Board} board @param {number} number @param {number} count */
@@ -242,7 +243,7 @@ export function askToPrint(board) {
     dialog.append(make('h2', {}, 'Print'), make('label', {}, 'Days to print, from the first in view', count),
         choice('Days per page', ['1', '2', '3', '7', '14'].map(it => [it, it]), String(daysAPage), it => (daysAPage = Number(it))),
         choice('Rows', [['all', 'All'], ['view', 'In view']], isAll ? 'all' : 'view', it => (isAll = it === 'all')),
-        make('div', { class: 'row' }, button('Cancel', () => dialog.close()), go));
+        make('div', { class: 'row' }, button('Close', () => dialog.close()), go));
     dialog.addEventListener('close', () => dialog.remove());
     document.body.append(dialog);
     dialog.showModal();

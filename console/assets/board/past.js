@@ -1,6 +1,7 @@
-// Shows the schedule at a past point in time, or compares it with the present.
+// Shows the schedule at a past point in time, or compares it with the present. A scenario is always compared with the plan.
 
 import { drawBar } from './bar.js';
+import { BASE, SCENARIO } from './early.js';
 import { choice, menu } from './menu.js';
 import { button, make } from './page.js';
 import { look } from './theme.js';
@@ -8,11 +9,17 @@ import { DAY, MINUTE, duration, isoTime, timestampName } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
-/** @typedef {{ effect: string, before: Leg|null, after: Leg|null, by: string }} Change */
+/** @typedef {{ effect: string, before: Leg|null, after: Leg|null }} Change */
 
-const SQL = 'SELECT leg_id, effect, before, after, changed_by FROM changes_since($1)';
+const SINCE = 'SELECT leg_id, effect, before, after FROM changes_since($1)';
+/** The changed legs of a scenario, each followed by its current place in the plan, and all conflicts. */
+const ENTRIES = `SELECT key, CASE WHEN conflict IS NOT NULL THEN 'conflict' WHEN before IS NULL THEN 'added' WHEN after IS NULL THEN 'removed' ELSE 'changed' END, before, after,
+        rotation_id, extract(epoch FROM departure_time)::float8, extract(epoch FROM arrival_time)::float8
+    FROM scenario_changes($1) LEFT JOIN legs ON id = CASE WHEN relation = 'legs' THEN key::uuid END
+    WHERE relation = 'legs' OR conflict IS NOT NULL`;
+const FLOWN = 'SELECT rotation_id, registration FROM airplane_rotations';
 const VIOLATIONS = 'SELECT kind, leg_id, other_leg_id FROM schedule_violations';
-const AIRPLANES = 'SELECT count(DISTINCT registration) FROM airplane_rotations';
+const AIRPLANES = 'SELECT count(DISTINCT registration) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE legs > 0';
 
 /**
  * Parses a leg from the JSON format of the change history.
@@ -30,6 +37,22 @@ function readLeg(text) {
     };
 }
 
+/**
+ * Parses a row of `SINCE` or `ENTRIES`. The plan may have moved a leg since the scenario's last edit of it.
+ * @param {(string|null)[]} row @returns {[string, Change]}
+ */
+function readChange([id, effect, was, is, rotation = null, departure, arrival]) {
+    let [before, after] = [readLeg(was ?? null), readLeg(is ?? null)];
+    if (before && departure) {
+        const now = { rotation, departure: Math.round(Number(departure) * 1e6), arrival: Math.round(Number(arrival) * 1e6) };
+        for (const field of /** @type {const} */ (['rotation', 'departure', 'arrival'])) {
+            if (after && after[field] === before[field]) after = { ...after, [field]: now[field] };
+        }
+        before = { ...before, ...now };
+    }
+    return [id ?? '', { effect: effect ?? '', before, after }];
+}
+
 /** @param {Change} change */
 const isMoved = ({ before, after }) => before !== null && after !== null
     && (before.rotation !== after.rotation || before.departure !== after.departure || before.arrival !== after.arrival);
@@ -40,12 +63,18 @@ export class Past {
     /** @type {Map<string, Change>} */
     #changes = new Map();
     /**
-     * The earlier versions of moved and removed legs, by rotation.
+     * The earlier versions of moved and removed legs, by their earlier aircraft or else their rotation.
      * @type {Map<string, Leg[]>}
      */
     #before = new Map();
+    /**
+     * The earlier aircraft, or null, of each rotation that has another one now.
+     * @type {Map<string, string|null>}
+     */
+    #reassigned = new Map();
     #isOnly = false;
     #hasMore = false;
+    #conflicts = 0;
     #isReading = false;
     /** The numbers of new and resolved violations, and the change in the number of aircraft in use. */
     #effect = { come: 0, gone: 0, airplanes: 0 };
@@ -120,9 +149,12 @@ export class Past {
     async #read(instant) {
         const { remote } = this.board;
         /** @param {string} sql */
-        const both = async sql => [await remote.json('sql', { sql, as_of: instant }), await remote.json('sql', { sql })];
-        const [answer, [were, are], [flown, fly]] = await Promise.all([
-            remote.json('sql', { sql: SQL, parameters: [instant] }), both(VIOLATIONS), both(AIRPLANES)]);
+        const earlier = sql => remote.json('sql', SCENARIO ? { sql, scenario: '' } : { sql, as_of: instant });
+        /** @param {string} sql */
+        const both = async sql => [await earlier(sql), await remote.json('sql', { sql })];
+        const changes = SCENARIO ? { sql: ENTRIES, parameters: [SCENARIO], scenario: '' } : { sql: SINCE, parameters: [instant] };
+        const [answer, [were, are], [flown, fly], owners] = await Promise.all([
+            remote.json('sql', changes), both(VIOLATIONS), both(AIRPLANES), both(FLOWN)]);
         if (this.comparedWith !== instant) return;
         const [before, now] = [were, are].map(({ rows }) => new Set(rows.map((/** @type {unknown[]} */ it) => it.join(' '))));
         /** @param {Set<string>} [some] @param {Set<string>} [others] */
@@ -130,13 +162,21 @@ export class Past {
         this.#effect = { come: without(now, before), gone: without(before, now), airplanes: fly.rows[0][0] - flown.rows[0][0] };
         this.#hasMore = answer.has_more;
         this.#before.clear();
-        this.#changes = new Map(answer.rows.map((/** @type {string[]} */ [id, effect, before, after, by]) =>
-            [id, { effect, before: readLeg(before ?? null), after: readLeg(after ?? null), by }]));
+        const applied = answer.rows.filter((/** @type {string[]} */ row) => row[1] !== 'conflict');
+        this.#conflicts = answer.rows.length - applied.length;
+        this.#changes = new Map(applied.map(readChange));
+        // An incomplete list of assignments would make the others appear changed.
+        const [was = new Map(), is = new Map()] = owners.some(it => it.has_more) ? [] : owners.map(it => new Map(it.rows));
+        this.#reassigned = new Map([...was.keys(), ...is.keys()].filter(id => was.get(id) !== is.get(id)).map(id => [id, was.get(id) ?? null]));
         for (const change of this.#changes.values()) {
             const { before } = change;
             if (!before?.rotation || !(isMoved(change) || change.effect === 'removed')) continue;
-            this.#before.set(before.rotation, [...this.#before.get(before.rotation) ?? [], before]);
+            const owner = was.get(before.rotation) ?? before.rotation;
+            if (this.#before.get(owner)?.push(before) === undefined) this.#before.set(owner, [before]);
         }
+        this.board.rows.kept = new Set([...this.#before.keys(), ...this.#reassigned.values()].flatMap(it => it ?? []));
+        if (this.#isOnly) this.#showOnly(true);
+        else this.board.fold();
         this.say();
     }
 
@@ -145,6 +185,8 @@ export class Past {
         this.#stop();
         this.#changes.clear();
         this.#before.clear();
+        this.#reassigned.clear();
+        this.board.rows.kept = new Set();
         this.comparedWith = null;
         if (this.#isOnly) this.#showOnly(false);
         this.say();
@@ -154,7 +196,7 @@ export class Past {
     #showOnly(isOnly) {
         this.#isOnly = isOnly;
         const rotations = [...this.#changes.values()].flatMap(({ before, after }) => [before?.rotation, after?.rotation]);
-        this.board.rows.only = isOnly ? new Set(rotations.flatMap(it => it ?? [])) : null;
+        this.board.rows.only = isOnly ? new Set([...rotations, ...this.#reassigned.keys()].flatMap(it => it ?? [])) : null;
         this.board.arrange(false);
     }
 
@@ -170,11 +212,13 @@ export class Past {
             this.place.replaceChildren(make('b', {}, `Plan as of ${named(asOf)}`), 'Read-only.',
                 button('Back to now', () => void this.lookAt(null).catch(error => board.fail(error))));
         } else if (comparedWith) {
+            const text = `${this.#conflicts} ${this.#conflicts === 1 ? 'change is' : 'changes are'} in conflict with the plan and not shown`;
+            const conflicts = this.#conflicts ? [make('a', { href: `${BASE}/changes`, class: 'bad' }, text)] : [];
             const only = make('input', { type: 'checkbox' });
             only.checked = this.#isOnly;
             only.addEventListener('change', () => this.#showOnly(only.checked));
-            this.place.replaceChildren(make('b', {}, `Compared with ${named(comparedWith)}`), this.#isReading ? 'Loading…' : this.#sum(),
-                make('label', { class: 'toggle' }, only, 'Only differences'), button('End comparison', () => this.leave()));
+            this.place.replaceChildren(make('b', {}, `Compared with ${SCENARIO ? comparedWith : named(comparedWith)}`), this.#isReading ? 'Loading…' : this.#sum(), ...conflicts,
+                make('label', { class: 'toggle' }, only, 'Only differences'), ...SCENARIO ? [] : [button('End comparison', () => this.leave())]);
         }
     }
 
@@ -194,7 +238,9 @@ export class Past {
             ...count('legs added', it => it.effect === 'added'), ...count('legs cancelled', it => it.effect === 'removed'),
             ...count('retimed', ({ before, after }) => Boolean(before && after && before.departure !== after.departure)),
             ...count('rerouted', ({ before, after }) => Boolean(before && after && (before.from !== after.from || before.to !== after.to))),
-            ...count('reassigned', ({ before, after }) => Boolean(before && after && before.rotation !== after.rotation)),
+            ...count('reassigned', ({ before, after }) => Boolean(before && after?.rotation && before.rotation !== after.rotation)),
+            ...count('unassigned', ({ before, after }) => Boolean(before?.rotation && after && !after.rotation)),
+            ...said(this.#reassigned.size, `${this.#reassigned.size === 1 ? 'rotation' : 'rotations'} on another aircraft`),
             ...Math.abs(minutes) >= 1 ? [hours] : [],
             ...said(come, come === 1 ? 'new violation' : 'new violations'), ...said(gone, gone === 1 ? 'violation resolved' : 'violations resolved'),
             ...said(Math.abs(airplanes), `${airplanes > 0 ? 'more' : 'fewer'} aircraft in use`),
@@ -213,32 +259,55 @@ export class Past {
         const [from, to] = board.span;
         const { headWidth, axisHeight, planWidth, planHeight } = board.sheet;
         context.beginPath();
-        context.rect(headWidth, axisHeight, planWidth, planHeight);
+        context.rect(headWidth, axisHeight, planWidth, planHeight + board.sheet.poolHeight);
         context.clip();
-        for (const line of board.lines) {
-            if (board.y(line) === null) continue;
-            for (const leg of line.rotations.flatMap(it => this.#before.get(it.id) ?? [])) {
-                if (leg.departure > to + DAY || leg.arrival < from - DAY) continue;
-                const place = board.layout.place(leg);
+        const lines = board.lines.filter(line => board.y(line) !== null);
+        const shown = new Map([...lines.flatMap(line => board.legsOf(line, from - DAY, to + DAY)), ...board.layout.visiblePool].map(it => [it.id, it]));
+        for (const line of lines) {
+            for (const leg of this.#earlierLegs(line, from - DAY, to + DAY)) {
+                const place = board.layout.place(leg, line);
                 if (!place) continue;
                 const isSilent = board.legsOf(line, leg.departure, leg.arrival).length > 0;
                 drawBar(context, leg, place.x, place.y, place.width, place.height, { isEmpty: true, isSilent });
-                const now = board.leg(leg.id);
+                const now = shown.get(leg.id);
                 const there = now && board.layout.place(now);
                 // No arrow is needed if the old and new bars overlap.
                 if (!there || (there.y === place.y && Math.abs(there.x - place.x) < place.width)) continue;
                 drawArrow(context, place.x + 6, place.y + place.height / 2, there.x + 6, there.y + there.height / 2);
             }
-            for (const leg of board.legsOf(line, from, to)) {
-                const effect = this.#changes.get(leg.id)?.effect;
-                const place = effect && board.layout.place(leg);
-                if (!place) continue;
-                context.strokeStyle = look.theme.focus;
-                context.lineWidth = 2;
-                context.strokeRect(Math.round(place.x), place.y, Math.round(place.width), place.height);
-                if (effect === 'added') drawPlus(context, place.x - 1, place.y);
-            }
         }
+        for (const leg of shown.values()) {
+            const effect = this.effectOn(leg);
+            const place = effect && board.layout.place(leg);
+            if (!place) continue;
+            context.strokeStyle = look.theme.focus;
+            context.lineWidth = 2;
+            context.strokeRect(Math.round(place.x), place.y, Math.round(place.width), place.height);
+            if (effect === 'added') drawPlus(context, place.x - 1, place.y);
+        }
+    }
+
+    /**
+     * Returns `added` or `changed` for a leg that differs.
+     * @param {Leg} leg
+     */
+    effectOn(leg) {
+        return this.#changes.get(leg.id)?.effect ?? (this.#reassigned.has(leg.rotation ?? '') ? 'changed' : null);
+    }
+
+    /**
+     * Returns the legs that have left a line or moved within it, as they were.
+     * @param {import('./lines.js').Line} line @param {number} from @param {number} to
+     */
+    #earlierLegs(line, from, to) {
+        const moved = [line.registration ?? '', ...line.rotations.map(it => it.id)].flatMap(it => this.#before.get(it) ?? []);
+        const withRotation = [...this.#reassigned].flatMap(([id, was]) => (was === line.id ? this.board.store.legs(id, from, to) : []));
+        /** @param {Leg} leg */
+        const isInPlace = ({ id }) => {
+            const change = this.#changes.get(id);
+            return !change || (change.before !== null && !isMoved(change));
+        };
+        return [...moved.filter(it => it.departure < to && it.arrival > from), ...withRotation.filter(isInPlace)];
     }
 }
 

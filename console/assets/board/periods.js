@@ -1,6 +1,7 @@
 // Maintenance periods: their descriptions and their bars.
 
 import { font, widthOf } from './bar.js';
+import { formZone } from './theme.js';
 import { clock, dayName, dayOf } from './time.js';
 
 /**
@@ -29,9 +30,11 @@ export const periodTitle = ({ description, airport }) => `${description || 'Main
  * @param {Pick<Period, 'start'|'end'>} period
  */
 export function periodTimes({ start, end }) {
+    const zone = formZone();
     /** @param {number} time */
-    const name = time => (Number.isFinite(time) ? `${dayName(dayOf(time))} ${clock(time)}` : 'unlimited');
-    return `${name(start)} – ${dayOf(end) === dayOf(start) ? clock(end) : name(end)} UTC`;
+    const parts = time => (Number.isFinite(time) ? [dayName(dayOf(time, zone.offset(time))), clock(time, zone.offset(time))] : ['unlimited']);
+    const [from, to] = [parts(start), parts(end)];
+    return `${from.join(' ')} – ${to.slice(to[1] && to[0] === from[0] ? 1 : 0).join(' ')} ${zone.name}`;
 }
 
 /**

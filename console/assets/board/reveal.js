@@ -114,6 +114,8 @@ export function keepVisible(board, leg) {
     const [x, end] = [board.scale.x(leg.departure), board.scale.x(leg.arrival)];
     const { planWidth } = board.sheet;
     if (board.isFar || x < 40 || end < planWidth - 16) return;
+    const { from } = board.scale;
     board.scale.scroll(Math.round(Math.min(x - 40, end - planWidth + 16)));
+    board.layout.beforeCard = { from, scrolled: board.scale.from };
     board.moved();
 }

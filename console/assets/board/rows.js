@@ -48,6 +48,16 @@ export class Rows {
      * @type {ReadonlySet<string>|null}
      */
     only = null;
+    /**
+     * The ids of the lines that a comparison draws on, which are never hidden.
+     * @type {ReadonlySet<string>}
+     */
+    kept = new Set();
+
+    /** The number of lines that match the filter, including collapsed ones. */
+    get count() {
+        return this.#all.length;
+    }
 
     /**
      * Rebuilds the rows from a new schedule.
@@ -61,7 +71,7 @@ export class Rows {
             lines = lines.filter(line => line.rotations.some(it => schedule.sums.get(it.id)?.legs));
         }
         const { only } = this;
-        if (only) lines = lines.filter(line => line.rotations.some(it => only.has(it.id)));
+        if (only) lines = lines.filter(line => this.kept.has(line.id) || line.rotations.some(it => only.has(it.id)));
         lines = sortLines(lines, schedule, order.sorting, order.isGrouped);
         if (!isSorted && places.size) {
             // Insert each new line after its predecessor in sort order.
@@ -79,7 +89,7 @@ export class Rows {
      * @param {[number, number]} span @param {boolean} isGrouped
      */
     fold([from, to], isGrouped) {
-        const flying = this.#all.filter(line => this.isOpen || isUsedIn(line, from, to));
+        const flying = this.#all.filter(line => this.isOpen || this.kept.has(line.id) || isUsedIn(line, from, to));
         const count = this.#all.length - flying.length;
         const name = `${isGrouped} ${this.isOpen} ${flying.map(it => it.id).join(' ')} ${count}`;
         if (name === this.#folded) return false;

@@ -29,6 +29,13 @@ const SHARP_AFTER = 100;
 /** The share of the height that the pool may take if the lines need the rest. */
 const POOL_SHARE = 0.4;
 
+/** The share of the height that fitted rows leave to the pool. */
+const POOL_RESERVE = 0.15;
+
+/** The heights of rows, and the greatest height of a lane of the pool, in pixels. */
+const ROW_HEIGHTS = { narrow: 20, normal: 32, large: 46, tall: 72 };
+const LANE_MAX = 44;
+
 /** The canvas methods that paint pixels. */
 const DRAWING = /** @type {const} */ (['fill', 'stroke', 'fillRect', 'strokeRect', 'fillText', 'strokeText', 'drawImage']);
 
@@ -124,8 +131,18 @@ export class Sheet {
     // This and the following sizes scale with the browser's font size.
     get axisHeight() { return Math.round(42 * look.em); }
     get headWidth() { return Math.round(180 * look.em); }
-    get laneHeight() { return levelOf(look.hour) === LEVEL.times && !this.board.isDense ? this.lineHeight : Math.round(21 * look.em); }
-    get lineHeight() { return Math.round((this.board.isDense ? 20 : 32) * look.em); }
+    get laneHeight() {
+        return levelOf(look.hour) === LEVEL.times && this.board.rowSize !== 'narrow' ? Math.min(this.lineHeight, Math.round(LANE_MAX * look.em)) : Math.round(21 * look.em);
+    }
+
+    /** The height of a row. By default, the fleet fills the window except for the unassigned legs. */
+    get lineHeight() {
+        const { rowSize, rows } = this.board;
+        const room = (this.height - this.axisHeight - this.poolTitle) * (1 - POOL_RESERVE) / look.em;
+        const fitted = rows.count ? Math.min(ROW_HEIGHTS.tall, Math.floor(room / rows.count)) : 0;
+        return Math.round((new Map(Object.entries(ROW_HEIGHTS)).get(rowSize) ?? Math.max(ROW_HEIGHTS.normal, fitted)) * look.em);
+    }
+
     get poolTitle() { return Math.round(24 * look.em); }
     /** The number of lanes in view. The pool grows into the space that the lines leave free. */
     get lanes() {

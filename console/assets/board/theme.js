@@ -8,9 +8,11 @@ import { UTC } from './time.js';
  * @typedef {{ passenger: Colours, cargo: Colours, positioning: Colours, other: Colours, surface: Colours, maintenance: Colours, warning: Colours,
  *    picked: { fill: string, text: string }, marks: Record<string, string>, ground: string, text: string, quiet: string,
  *    cell: string, row: string, hour: string, day: string, weekend: string, night: string, now: string, focus: string }} Theme
- * @typedef {{ theme: Theme, hour: number, em: number, zone: import('./time.js').Zone,
- *    colour: (leg: { service: string, type: string, carrier: string }) => keyof Theme & string, legend: () => Entry[] }} Look
- *    Rendering settings: colours, the width of an hour, the font scale relative to 16 px, and the time zone.
+ * @typedef {{ theme: Theme, hour: number, em: number, zone: import('./time.js').Zone, isLocal: boolean,
+ *    airports: ReadonlyMap<string, { zone: string|null }>,
+ *    colour: (leg: import('./store.js').Leg, theme: Theme) => keyof Theme & string | Colours, legend: () => Entry[] }} Look
+ *    Rendering settings: colours, the width of an hour, the font scale relative to 16 px, and the time zone of the axis.
+ *    With `isLocal`, legs and forms show the local time at each station.
  * @typedef {['passenger'|'cargo'|'positioning'|'other', string]} Entry
  *    A legend entry: a colour and its label.
  */
@@ -95,7 +97,10 @@ const SERVICE_NAMES = [['passenger', 'Passenger'], ['cargo', 'Cargo'], ['positio
  * The current rendering settings.
  * @type {Look}
  */
-export const look = { theme: systemTheme(), hour: 30, em: 1, zone: UTC, colour: byService, legend: () => SERVICE_NAMES };
+export const look = { theme: systemTheme(), hour: 30, em: 1, zone: UTC, isLocal: false, airports: new Map(), colour: byService, legend: () => SERVICE_NAMES };
+
+/** Returns the time zone of the times that belong to no station. In local mode, it is that of the axis. */
+export const formZone = () => (look.isLocal ? look.zone : UTC);
 
 /**
  * The colours of the carriers encountered while drawing. The schedule has no list of carriers.
@@ -104,15 +109,28 @@ export const look = { theme: systemTheme(), hour: 30, em: 1, zone: UTC, colour: 
 const carriers = new Map();
 
 /**
+ * Returns the colours of a route, which are the same in both directions and on every visit. Routes can share a hue, so
+ * the stations on the bars remain the reliable label.
+ * @param {import('./store.js').Leg} leg @param {Theme} theme
+ */
+function byRoute({ from, to }, theme) {
+    if (theme === FORCED) return theme.passenger;
+    const hash = [...[from, to].sort().join('')].reduce((sum, it) => (sum * 31 + it.charCodeAt(0)) % 9973, 0);
+    const [hue, step] = [(hash % 18) * 20, (hash >> 5) % 2 * 10];
+    const [fill, edge] = theme === DARK ? [20 + step, 70] : [89 - step, 32];
+    return { fill: `hsl(${hue} 60% ${fill}%)`, edge: `hsl(${hue} 60% ${edge}%)` };
+}
+
+/**
  * Selects the attribute that colours the bars. The three most common types, or the first three carriers drawn, get
  * distinct colours.
- * @param {string} what `service`, `type` or `carrier`
+ * @param {string} what `service`, `type`, `route` or `carrier`
  * @param {{ schedule: { airplanes: Map<string, { type: string|null }> } }} board
  */
 export function colourBy(what, { schedule }) {
-    if (what === 'service') {
-        look.colour = byService;
-        look.legend = () => SERVICE_NAMES;
+    if (what === 'service' || what === 'route') {
+        look.colour = what === 'route' ? byRoute : byService;
+        look.legend = () => (what === 'route' ? [] : SERVICE_NAMES);
         return;
     }
     /** @type {Map<string, number>} */

@@ -221,3 +221,16 @@ export class Zone {
 }
 
 export const UTC = new Zone();
+
+/** @type {Map<string, Zone>} */
+const zones = new Map();
+
+/**
+ * Returns the time zone of an airport, if it is known.
+ * @param {ReadonlyMap<string, { zone: string|null }>} airports @param {string} code
+ */
+export function zoneAt(airports, code) {
+    const name = airports.get(code)?.zone;
+    if (name && !zones.has(name)) zones.set(name, new Zone(name));
+    return zones.get(name ?? '') ?? null;
+}

@@ -1,5 +1,6 @@
 // The toolbar above the board: date, zoom, time zone, comparison, filters, search and views.
 
+import { SCENARIO } from './early.js';
 import { attachFilters } from './filters.js';
 import { attachFind } from './find.js';
 import { PRESETS, activePreset, goToDay, goToNow, localDay, zoom } from './go.js';
@@ -27,8 +28,8 @@ export function daysInView(board) {
 
 /** @param {Board} board */
 export function attachTools(board) {
-    board.parts.tools.append(button('Today', () => goToNow(board), 'Go to today (Home)'), attachDays(board), attachZoom(board),
-        ...attachFilters(board), board.past.menu(), attachViews(board), make('span', { class: 'space' }), attachFind(board));
+    board.parts.tools.append(button('Today', () => goToNow(board), 'Go to today (Home)'), attachDays(board), attachZoom(board), attachMode(board),
+        ...attachFilters(board), ...SCENARIO ? [] : [board.past.menu()], attachViews(board), make('span', { class: 'space' }), attachFind(board));
     board.parts.tools.after(board.past.place);
     // The selector sits in the corner of the axis that it controls.
     board.parts.sheet.before(attachZone(board));
@@ -101,6 +102,23 @@ function attachDays(board) {
     });
     board.key('G', 'go to a day', chooser.open);
     return make('span', { class: 'steps' }, back, chooser.place, next);
+}
+
+/**
+ * Builds the switch to local times. The axis then follows the time zone that most airports have.
+ * @param {Board} board
+ */
+function attachMode(board) {
+    const element = button('Local time', () => {
+        look.isLocal = !look.isLocal;
+        const zones = [...board.airports.values()].flatMap(it => it.zone ?? []);
+        /** @param {string} zone */
+        const count = zone => zones.filter(it => it === zone).length;
+        const [commonest = 'UTC'] = [...new Set(zones)].sort((a, b) => count(b) - count(a));
+        setZone(board, !look.isLocal ? 'UTC' : look.zone.name === 'UTC' ? commonest : look.zone.name);
+    }, 'Show and enter the local time at each station instead of UTC');
+    board.addEventListener('lines', () => element.setAttribute('aria-pressed', String(look.isLocal)));
+    return element;
 }
 
 /**

@@ -33,12 +33,12 @@ export function attachViews(board) {
             board.isGrouped = isOn;
             board.arrange();
         }),
-        toggle('Compact rows', board.isDense, isOn => {
-            board.isDense = isOn;
+        choice('Row height', [['auto', 'Fit to the window'], ['narrow', 'Compact'], ['normal', 'Normal'], ['large', 'Large'], ['tall', 'Extra large']], board.rowSize, value => {
+            board.rowSize = value;
             board.sheet.clear();
             board.moved();
         }),
-        choice('Colour by', [['service', 'Service type'], ['type', 'Aircraft type'], ['carrier', 'Carrier']], board.colours, value => {
+        choice('Colour by', [['service', 'Service type'], ['type', 'Aircraft type'], ['route', 'Route'], ['carrier', 'Carrier']], board.colours, value => {
             board.colours = value;
             board.sheet.clear();
             board.arrange(false);

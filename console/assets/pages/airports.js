@@ -1,6 +1,6 @@
 // The form that registers missing airports, and its time zone picker.
 
-import { part } from './parts.js';
+import { BASE, part } from './parts.js';
 
 /** @type {Map<string, Intl.DateTimeFormat>} */
 const formats = new Map();
@@ -60,7 +60,7 @@ export async function register(form) {
     const airports = [...form.querySelectorAll('[data-code]')].map(row => ({ row, code: row.getAttribute('data-code') ?? '' }));
     // A picker can hold a city instead of the name of its time zone.
     const entered = airports.map(({ row, code }) => [code, typed(row, '.zone')]).filter(([, text]) => text);
-    const zones = await part('/data/airports/zones', { method: 'POST', body: new URLSearchParams(entered) });
+    const zones = await part(`${BASE}/data/airports/zones`, { method: 'POST', body: new URLSearchParams(entered) });
     if (zones.getAttribute('data-state') !== 'resolved') return zones;
     const rows = airports.map(({ row, code }) => [
         code, typed(zones, `[name="${CSS.escape(code)}"]`),
@@ -68,6 +68,6 @@ export async function register(form) {
     ]).filter(([, zone]) => zone || !updates);
     const quoted = (/** @type {string} */ text) => text && `"${text.replaceAll('"', '""')}"`;
     const lines = [`code,time_zone${updates ? '' : ',minimum_ground_time'}`, ...rows.map(row => row.map(quoted).join(','))];
-    const result = await part(`/data/load?format=csv&table=airports&update=${updates}`, { method: 'POST', body: lines.join('\n') });
+    const result = await part(`${BASE}/data/load?format=csv&table=airports&update=${updates}`, { method: 'POST', body: lines.join('\n') });
     return result.getAttribute('data-state') === 'loaded' ? rows.length : result;
 }

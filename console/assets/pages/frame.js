@@ -86,6 +86,13 @@ document.addEventListener('click', event => {
     }
 });
 
+// The menu of scenarios closes like any other menu.
+const scenarios = document.getElementById('scenarios');
+document.addEventListener('pointerdown', ({ target }) => {
+    if (target instanceof Node && !scenarios?.contains(target)) scenarios?.removeAttribute('open');
+});
+scenarios?.addEventListener('keydown', ({ key }) => key === 'Escape' && scenarios.removeAttribute('open'));
+
 // The board has its own tables and shortcuts.
 if (!document.getElementById('board')) {
     import('./sort.js').then(({ makeSortable }) => makeSortable());

@@ -1,7 +1,7 @@
 // Imports a file in two steps: a preview shows the changes, then the user confirms or cancels.
 
 import { isEdited, listTimeZones, register } from './airports.js';
-import { countAgain, part } from './parts.js';
+import { BASE, countAgain, part } from './parts.js';
 
 /** The number of leading bytes that are checked for an unsupported file type. */
 const HEAD_BYTES = 4096;
@@ -108,8 +108,9 @@ class ImportForm {
     /**
      * Uploads the file and shows the result.
      * @param {boolean} isPreview
+     * @param {string} [scenario] the name of a new scenario that receives the file
      */
-    async send(isPreview) {
+    async send(isPreview, scenario = '') {
         const { file } = this;
         if (!file) return;
         this.running?.abort();
@@ -122,7 +123,8 @@ class ImportForm {
         this.choices.disabled = !isPreview;
         this.outcome.toggleAttribute('inert', true);
         try {
-            const query = queryOf(fields, { ...await factsOf(file), mapping: JSON.stringify(Object.fromEntries(this.mapping)), preview: String(isPreview) });
+            const query = queryOf(fields, { ...await factsOf(file), mapping: JSON.stringify(Object.fromEntries(this.mapping)), preview: String(isPreview),
+                new_scenario: scenario, file: file.name });
             this.show(await part(`${this.form.action}?${query}`, { method: 'POST', body: file, signal: request.signal }));
         } catch (error) {
             if (this.running === request) await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
@@ -174,7 +176,7 @@ class ImportForm {
     async showFailure(file, isPreview, cause) {
         const isChanged = await file.slice(0, 1).arrayBuffer().then(() => false, () => true);
         const effect = isPreview ? 'Nothing was imported.' : 'An import that had already finished is listed under Changes.';
-        const text = isChanged ? 'The file has changed since you chose it. Choose it again.' : `${cause || 'Cancelled'}. ${effect}`;
+        const text = isChanged ? 'The file has changed since you chose it. Choose it again.' : `${cause || 'Stopped'}. ${effect}`;
         this.outcome.replaceChildren(banner(cause ? 'error' : 'notice', text));
     }
 
@@ -197,7 +199,7 @@ class ImportForm {
         airports.remove();
         countAgain().catch(() => {});
         if (this.file) await this.send(true);
-        else this.outcome.replaceChildren(await part('/data/airports/missing'));
+        else this.outcome.replaceChildren(await part(`${BASE}/data/airports/missing`));
     }
 
     /** Imports the file. Unsaved airports are saved first instead, so that the user confirms a preview with them. */
@@ -222,6 +224,7 @@ function attach(form) {
         if (field.name !== 'note' || upload.decision.hidden) event.preventDefault();
     });
     find('#leave', HTMLElement).addEventListener('click', () => upload.reset());
+    document.getElementById('try')?.addEventListener('click', () => upload.send(false, scenarioName(upload.file?.name ?? '')));
     find('#stop', HTMLElement).addEventListener('click', () => upload.running?.abort());
     upload.choices.addEventListener('change', ({ target }) => {
         if (target === upload.type) upload.mapping.clear();
@@ -288,6 +291,12 @@ function showProgress(progress, activity) {
  * @param {string} textContent
  */
 const banner = (className, textContent) => Object.assign(document.createElement('p'), { className, textContent });
+
+/**
+ * Names a scenario after a file and the current time in UTC, within the limit of 63 bytes.
+ * @param {string} file
+ */
+const scenarioName = file => `${file.replace(/\.\w+$/, '').replace(/[^\w.-]+/g, '-').slice(0, 40)}-${new Date().toISOString().slice(5, 19).replace(/\D/g, '')}`;
 
 /** @param {number} bytes */
 const sizeOf = bytes => bytes < 1e6 ? `${Math.ceil(bytes / 1000)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;

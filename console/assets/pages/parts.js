@@ -8,6 +8,9 @@ import { tellTimes } from './times.js';
  */
 const TOGETHER_MAX = 2;
 
+/** The prefix of all addresses in a scenario. It is empty in the plan. */
+export const BASE = /^\/scenario:[^/]+/.exec(location.pathname)?.[0] ?? '';
+
 /** @type {HTMLAnchorElement[]} */
 const waiting = [];
 let underway = 0;
@@ -73,12 +76,12 @@ export async function part(address, options) {
  */
 export function showViolations(count) {
     const shown = Object.assign(document.createElement('b'), { className: 'count', textContent: count.toLocaleString('en') });
-    document.querySelector('nav a[href="/violations"]')?.replaceChildren('Violations', ...count ? [' ', shown] : []);
+    document.querySelector('nav a[href$="/violations"]')?.replaceChildren('Violations', ...count ? [' ', shown] : []);
 }
 
 /** Reloads the number of violations in the navigation bar after a change made without leaving the page. */
 export async function countAgain() {
-    const link = 'a[href="/violations"]';
+    const link = 'nav a[href$="/violations"]';
     const page = new DOMParser().parseFromString(await (await ask(location.href)).text(), 'text/html');
     const now = page.querySelector(link);
     if (now) document.querySelector(link)?.replaceWith(document.importNode(now, true));

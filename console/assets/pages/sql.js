@@ -1,6 +1,6 @@
 // The SQL page. Runs statements without a page reload and stores saved statements in the browser.
 
-import { part } from './parts.js';
+import { BASE, part } from './parts.js';
 
 const SAVED = 'rotabase.sql.saved';
 const DRAFT = 'rotabase.sql.draft';
@@ -49,7 +49,7 @@ async function submit(submitter) {
         const place = answer instanceof HTMLElement ? answer.dataset['place'] : undefined;
         if (place !== undefined) mark(Number(place));
     } catch (error) {
-        state.textContent = mine.signal.aborted ? 'Cancelled' : `The server is not responding: ${error}`;
+        state.textContent = mine.signal.aborted ? 'Stopped' : `The server is not responding: ${error}`;
     } finally {
         clearInterval(clock);
         if (running === mine) {
@@ -89,7 +89,7 @@ function showSaved() {
         const item = document.createElement('li');
         const link = document.createElement('a');
         link.textContent = name;
-        link.href = `/sql?sql=${encodeURIComponent(sql)}`;
+        link.href = `${BASE}/sql?sql=${encodeURIComponent(sql)}`;
         const remove = document.createElement('button');
         remove.type = 'button';
         remove.className = 'plain';

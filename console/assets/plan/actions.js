@@ -4,16 +4,19 @@ import { DAY } from '../board/time.js';
 import { Hand, wholeFlights } from './hand.js';
 import { withDialogs } from './lazy.js';
 import { report } from './messages.js';
+import { roundTrip } from './trips.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./rules.js').Leg} Leg */
 /**
  * The object of an action besides the selected legs: the row and time of a click, a rotation, the arriving leg of a
- * station mismatch, a series, or a maintenance period. With `asks`, an action that would save at once opens its dialog instead.
+ * station mismatch, a series, or a maintenance period. `legs` replaces the selection.
+ * With `isSeries`, a new flight starts as a series. With `asks`, an action that would save at once opens its dialog instead.
  * @typedef {{ line?: import('../board/lines.js').Line|null, time?: number, rotation?: string|null, arrival?: string,
- *    period?: import('./dialogs/series.js').Period|null, maintenance?: import('../board/periods.js').Period, asks?: boolean }} Context
+ *    period?: import('./dialogs/series.js').Period|null, maintenance?: import('../board/periods.js').Period, asks?: boolean,
+ *    legs?: Leg[], isSeries?: boolean }} Context
  */
-/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'build'|'maintenance'|'ground'|'fit'} Name */
+/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'build'|'maintenance'|'ground'|'fit'|'trip'|'back'|'release'} Name */
 /** @typedef {{ label: string, key: string, hint: string, run: (context?: Context) => void }} Action */
 /** @typedef {Record<Name, Action>} Actions */
 
@@ -64,6 +67,15 @@ function unassign(changes, legs) {
     void changes.make(hand.change);
 }
 
+/** @param {Board} board */
+function selectTrip(board) {
+    const [leg] = pickedLegs(board);
+    const trip = leg && roundTrip(board, leg);
+    board.surface.focus({ preventScroll: true });
+    if (trip) board.pick(trip.map(it => it.id));
+    else report(board, 'warning', leg ? 'No connecting legs return to the station of this leg.' : 'Select a leg first.');
+}
+
 /**
  * @param {import('./changes.js').Changes} changes
  * @param {import('./hold.js').Hold} hold
@@ -84,13 +96,16 @@ export function makeActions(changes, hold, access) {
         run: (context = {}) => draft.whenRead(() => {
             board.surface.focus({ preventScroll: true });
             if (!access.check()) return;
-            if (needsLegs && !pickedLegs(board).length) return report(board, 'warning', 'Select a leg first.');
+            if (needsLegs && !(context.legs ?? pickedLegs(board)).length) return report(board, 'warning', 'Select a leg first.');
             hold.release();
-            withDialogs(board, dialogs => document.querySelector('dialog.planning[open]') ?? run(dialogs, pickedLegs(board), context));
+            withDialogs(board, dialogs => document.querySelector('dialog.planning[open]') ?? run(dialogs, context.legs ?? pickedLegs(board), context));
         }),
     });
     return {
         new: action(['New leg', 'I', 'Add a leg or a series'], false, (dialogs, legs, context) => dialogs.openNew(board, changes, legs, context)),
+        trip: { label: 'Select round trip', key: 'W', hint: 'Select the legs until the aircraft is back', run: () => selectTrip(board) },
+        back: action(['Add return flight', 'V', 'Add a flight on the reverse route'], true, (dialogs, legs) => dialogs.openReturn(board, changes, legs)),
+        release: action(['Unassign series', 'Shift+O', 'Unassign the legs for a period'], true, (dialogs, legs) => dialogs.openUnassign(board, changes, legs)),
         edit: action(['Edit', 'E', 'Edit the leg or its series'], true, (dialogs, legs, { period }) => dialogs.openEdit(board, changes, legs, period)),
         copy: action(['Copy', 'C', 'Copy the leg or its series'], true, (dialogs, legs, { period }) => dialogs.openCopy(board, changes, legs, period)),
         retime: action(['Retime', 'T', 'Change the time for one day or a period'], true,

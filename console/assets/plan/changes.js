@@ -1,6 +1,7 @@
 // Submits changes to the database. Draws them as pending until they are saved, retries while the server does not
 // respond, and handles conflicts with concurrent changes.
 
+import { SCENARIO } from '../board/early.js';
 import { ApiError } from '../board/fetch.js';
 import { MINUTE } from '../board/time.js';
 import { hasWarnings, outcomeOf } from './effects.js';
@@ -43,7 +44,7 @@ const isRefusal = error => error instanceof ApiError;
 const isLost = error => error.status === 0 || error.status === 502 || error.sqlstate === SQLSTATE.unavailable;
 
 export class Changes {
-    /** The note saved with every change until the user edits it. */
+    /** The note to save with the next change. */
     reason = '';
     /** The number of submitted changes whose outcome is not known yet. */
     inFlight = 0;
@@ -85,7 +86,7 @@ export class Changes {
      * @param {string} [key] the idempotency key that identifies a retry
      */
     async make(change, key = newId()) {
-        if (!change.statements.length) return false;
+        if (!change.statements.length && !change.reverts) return false;
         this.draft.put(change.moves, 'pending');
         this.board.say(`${change.title} · saving…`);
         try {
@@ -139,7 +140,8 @@ export class Changes {
      */
     async #send(change, key) {
         const { statements, previewed } = change;
-        const body = { key, statements, previewed, effects: true, ...(this.reason && !change.reverts ? { note: this.reason } : {}) };
+        const body = { key, statements, previewed, effects: true, ...(this.reason && !change.reverts ? { note: this.reason } : {}),
+            ...(SCENARIO && change.reverts ? { reverts: change.reverts.id } : {}) };
         const until = Date.now() + SENT_FOR;
         let [isLostOnce, hasConflict, isDifferent] = [false, false, false];
         for (;;) {
@@ -216,7 +218,7 @@ export class Changes {
      */
     async #found(change) {
         const sql = 'SELECT transaction_id FROM leg_history WHERE leg_id = $1 ORDER BY changed_at DESC LIMIT 1';
-        const [row] = await this.board.remote.rows(sql, [change.moves[0]?.leg.id]);
+        const [row] = SCENARIO ? [] : await this.board.remote.rows(sql, [change.moves[0]?.leg.id]);
         return { results: [], effects: null, change: row?.[0] ?? null, outdated: null, notices: [] };
     }
 
@@ -228,6 +230,7 @@ export class Changes {
         const { title, moves, expected } = change;
         const { effects } = answer;
         if (answer.change) this.journal.record(answer.change, change);
+        if (!change.reverts) this.reason = '';
         this.draft.put(moves, 'stored');
         // The moved leg was up to date, but a neighbour may have changed since the preview.
         const surprise = expected && effects?.violations.find(it => !expected.includes(subject(it)));
@@ -237,7 +240,7 @@ export class Changes {
         report(this.board, effects && hasWarnings(effects.counts) ? 'warning' : 'success', parts.join(' · '), [
             ...answer.change ? [{ name: result === 'undone' ? 'Redo' : 'Undo', run: () => this.onRevert?.(answer.change ?? '') }] : [],
             ...(change.actions ?? []).map(({ name, run }) => ({ name, run: () => run(answer) })),
-            { name: 'SQL', run: () => withDialogs(this.board, dialogs => dialogs.showStatements(this.board, change)) },
+            ...change.statements.length ? [{ name: 'SQL', run: () => withDialogs(this.board, dialogs => dialogs.showStatements(this.board, change)) }] : [],
         ]);
         await this.#reload(answer);
         change.onSaved?.(answer);

@@ -30,10 +30,10 @@ export function attachCard(board, actions, access) {
     const [unassign, assign, cancel] = [buttonOf(actions.unassign), buttonOf(actions.assign), buttonOf(actions.cancel)];
     cancel.className = 'danger';
     const ground = buttonOf(actions.ground);
-    ground.className = 'wide';
     const ferries = make('div', { class: 'ferries' });
-    const buttons = [actions.edit, actions.retime, actions.move, actions.swap].map(buttonOf);
-    const element = make('div', { class: 'planning-actions' }, ferries, ...buttons, assign, unassign, buttonOf(actions.copy), cancel, ground);
+    const [trip, back, release] = [buttonOf(actions.trip), buttonOf(actions.back), buttonOf(actions.release)];
+    const buttons = [trip, back, ...[actions.edit, actions.retime, actions.move, actions.swap].map(buttonOf)];
+    const element = make('div', { class: 'planning-actions' }, ferries, ...buttons, unassign, release, assign, buttonOf(actions.copy), cancel, ground);
     board.panelActions.append(element);
     let shown = '';
     follow(board, ['pick', 'legs', 'lines', 'findings'], () => {
@@ -41,6 +41,7 @@ export function attachCard(board, actions, access) {
         element.hidden = access.refusal !== '';
         unassign.disabled = legs.every(leg => leg.rotation === null);
         assign.disabled = unassign.disabled;
+        trip.hidden = back.hidden = legs.length !== 1;
         ground.hidden = board.schedule.hidesPeriods || !legs[0] || !board.lineOf(legs[0])?.registration;
         const label = legs.length > 1 ? 'Cancel legs' : 'Cancel leg';
         if (cancel.textContent !== label) cancel.textContent = label;
@@ -101,15 +102,14 @@ export function attachBuild(board, actions, access) {
 }
 
 /**
- * Adds the input for the reason that is saved with subsequent changes.
+ * Adds the input for the reason that is saved with the next change.
  * @param {Board} board
  * @param {import('./changes.js').Changes} changes
  * @param {Access} access
  */
 export function attachReason(board, changes, access) {
-    const name = 'Reason for changes';
+    const name = 'Reason for the next change';
     const reason = make('input', { type: 'text', class: 'reason', placeholder: name, 'aria-label': name, maxlength: '200' });
-    reason.title = 'Saved with every change until you clear it';
     reason.addEventListener('input', () => {
         changes.reason = reason.value.trim();
     });
@@ -117,6 +117,9 @@ export function attachReason(board, changes, access) {
         if (event.key === 'Enter' || event.key === 'Escape') board.surface.focus();
     });
     board.parts.state.before(reason);
+    board.addEventListener('saved', () => {
+        reason.value = changes.reason;
+    });
     follow(board, ['lines', 'findings'], () => {
         reason.hidden = access.refusal !== '';
     });

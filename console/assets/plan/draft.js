@@ -66,15 +66,17 @@ function chainOf(line, legs, periods) {
  * @param {Line} line
  * @param {readonly Placed[]} moves all moves, including those that do not affect this line
  * @param {[number, number]} [span] an additional time range to evaluate
+ * @param {readonly Leg[]} [distant] the line's nearest legs outside the evaluated range
  * @returns {Evaluation}
  */
-export function evaluate(board, line, moves, span) {
+export function evaluate(board, line, moves, span, distant = []) {
     let [from, to] = span ?? [Infinity, -Infinity];
     for (const { leg, departure, arrival } of moves) {
         from = Math.min(from, leg.departure - AROUND, departure - AROUND);
         to = Math.max(to, leg.arrival + AROUND, arrival + AROUND);
     }
-    const before = board.legsOf(line, from, to);
+    const near = board.legsOf(line, from, to);
+    const before = [...near, ...distant.filter(leg => !near.some(it => it.id === leg.id))].sort((a, b) => a.departure - b.departure);
     const gone = new Set(moves.map(it => it.leg.id));
     const come = moves.filter(it => it.line?.id === line.id).map(moved);
     const legs = [...before.filter(leg => !gone.has(leg.id)), ...come].sort((a, b) => a.departure - b.departure);

@@ -13,14 +13,14 @@ import { counted, effectOf } from './words.js';
 /**
  * A leg or a rotation before or after a change. The values are SQL text, with an empty string for NULL.
  * @typedef {Record<'rotation'|'flight'|'day'|'from'|'to'|'departure'|'arrival'|'aircraft_type'|'service_type', string>
- *    & { aircraft: Aircraft[] }} LegState
+ *    & { aircraft: Aircraft[], offsets: [string, string] }} LegState
  * @typedef {Record<'name'|'legs'|'first_departure'|'last_arrival', string> & { aircraft: Aircraft[] }} RotationState
  */
 /** @typedef {{ planned_type: string, registration: string, aircraft_type: string, legs: number }} Mismatch */
 /**
- * The effects of a change. The lists hold only the first entries. `reload` lists the rotations to reload, and is null
+ * The effects of a change. `summary` describes everything but the violations. The lists hold only the first entries. `reload` lists the rotations to reload, and is null
  * if the board must reload everything.
- * @typedef {{ counts: Counts, legs: { id: string, before: LegState|null, after: LegState|null }[],
+ * @typedef {{ counts: Counts, summary: string, legs: { id: string, before: LegState|null, after: LegState|null }[],
  *    rotations: { before: RotationState|null, after: RotationState|null }[],
  *    violations: { kind: string, leg: string, other: string|null, detail: string }[],
  *    mismatches: Mismatch[], reload: string[]|null }} Effects
@@ -45,38 +45,6 @@ export const sumOf = counts => Object.values(counts).reduce((sum, count) => sum 
 export const isChange = ({ legs, rotations, airplanes, airports, periods }) => legs.total + sumOf(rotations) + airplanes + airports + periods > 0;
 
 /**
- * Summarises the changed legs: `52 legs change aircraft`, or `9 legs: 9 retimed, 2 edited`.
- * @param {Counts} counts
- */
-function legsOf({ legs }) {
-    const kinds = /** @type {const} */ ([
-        ['added', 'added', 'added'], ['cancelled', 'cancelled', 'cancelled'], ['retimed', 'retimed', 'retimed'],
-        ['reassigned', 'changes aircraft', 'change aircraft'], ['moved', 'changes rotation', 'change rotation'],
-        ['edited', 'edited', 'edited'],
-    ]).filter(([kind]) => legs[kind] > 0);
-    const total = counted(legs.total, 'leg');
-    const [first] = kinds;
-    if (!first) return '';
-    if (kinds.length === 1) return `${total} ${first[legs.total === 1 ? 1 : 2]}`;
-    return `${total}: ${kinds.map(([kind, one, many]) => counted(legs[kind], one, many)).join(', ')}`;
-}
-
-/**
- * Summarises everything that a change affects, except violations.
- * @param {Counts} counts
- */
-export function summaryOf(counts) {
-    const rotations = Object.entries(counts.rotations).filter(([, count]) => count > 0);
-    return [
-        legsOf(counts),
-        ...rotations.map(([kind, count]) => `${counted(count, 'rotation')} ${kind}`),
-        counts.airplanes ? `${counted(counts.airplanes, 'aircraft', 'aircraft')} changed in the fleet` : '',
-        counts.airports ? `${counted(counts.airports, 'airport')} changed` : '',
-        counts.periods ? `${counted(counts.periods, 'maintenance period')} changed` : '',
-    ].filter(Boolean).join(' · ') || 'Nothing changes';
-}
-
-/**
  * Describes a type mismatch, which is a warning and not a violation.
  * @param {Mismatch} mismatch
  */
@@ -87,10 +55,10 @@ export const mismatchOf = ({ planned_type, registration, aircraft_type, legs }) 
  * Returns the parts of a message about a change: the changed objects, the violations and the type mismatches.
  * @param {Effects} effects
  */
-export function outcomeOf({ counts, mismatches }) {
+export function outcomeOf({ counts, summary, mismatches }) {
     const [first] = mismatches;
     const mismatch = first && mismatches.length === 1 ? mismatchOf(first) : `Type mismatch: ${counted(counts.legs.mismatched, 'leg')}`;
-    return [summaryOf(counts), effectOf(counts.violations), ...first ? [mismatch] : []];
+    return [summary, effectOf(counts.violations), ...first ? [mismatch] : []];
 }
 
 /**

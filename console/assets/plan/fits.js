@@ -2,6 +2,8 @@
 
 import { AROUND, OPEN, weekOf, weekStart } from '../board/store.js';
 import { isoTime } from '../board/time.js';
+import { readLegs } from './dialogs/stored.js';
+import { instant, quoted } from './statements.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('../board/board.js').Line} Line */
@@ -45,6 +47,32 @@ function missing(board, { rotations, first, last }) {
 export const isRead = (board, line, hand) => !missing(board, around([line], hand)).length;
 
 /**
+ * Loads the neighbours of the moved legs on those lines that are idle around them, because an idle aircraft can be at
+ * another station. Returns whether it loaded any.
+ * @param {Board} board
+ * @param {Hand} hand
+ * @param {readonly Line[]} lines
+ */
+export async function readDistant(board, hand, lines) {
+    const [from, to] = [Math.min(...hand.moves.map(it => it.departure)), Math.max(...hand.moves.map(it => it.arrival))];
+    /** @type {(rotations: Line['rotations'], condition: string, order: string) => string[]} */
+    const nearest = (rotations, condition, order) => rotations.map(it =>
+        `(SELECT id FROM legs WHERE rotation_id = ${quoted(it.id)} AND ${condition} ORDER BY departure_time ${order} LIMIT 1)`);
+    const idle = lines.filter(line => !hand.distant.has(line.id)).flatMap(line => {
+        const near = board.legsOf(line, from - AROUND, to + AROUND);
+        const earlier = near.some(it => it.departure < from) ? [] : line.rotations.filter(it => it.first !== null && it.first < from).slice(-1);
+        const later = near.some(it => it.arrival > to) ? [] : line.rotations.filter(it => it.last !== null && it.last > to).slice(0, 1);
+        const ids = [...nearest(earlier, `departure_time < ${instant(from)}`, 'DESC'), ...nearest(later, `departure_time >= ${instant(from)}`, 'ASC')];
+        return ids.length ? [{ line, ids }] : [];
+    }).slice(0, ASKED_MAX);
+    if (!idle.length) return false;
+    for (const { line } of idle) hand.distant.set(line.id, null);
+    const legs = await readLegs(board, `id = ANY (ARRAY[${idle.flatMap(it => it.ids).join(', ')}])`);
+    for (const { line } of idle) hand.distant.set(line.id, legs.filter(leg => line.rotations.some(it => it.id === leg.rotation)));
+    return true;
+}
+
+/**
  * Returns the aircraft of the legs' type that can operate them without a violation (`fitting`), and those that are
  * available but would have a ground time or continuity violation (`free`).
  * @param {Board} board
@@ -63,7 +91,9 @@ export async function fittingLines(board, hand, lines) {
         const answer = await board.remote.ask('legs', { rotations, open: false, from, to });
         board.store.put(await answer.arrayBuffer(), rotations, wanted.first, wanted.last);
     }
-    const signs = candidates.filter(line => isRead(board, line, hand)).map(line => ({ line, sign: hand.signOn(line) }));
+    const read = candidates.filter(line => isRead(board, line, hand));
+    await readDistant(board, hand, read);
+    const signs = read.map(line => ({ line, sign: hand.signOn(line) }));
     /** @param {...(import('./hand.js').Sign)} wanted */
     const of = (...wanted) => signs.filter(it => it.sign && wanted.includes(it.sign)).map(it => it.line);
     return { fitting: of('fits'), free: [...of('ground_time'), ...of('continuity')] };

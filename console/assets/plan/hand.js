@@ -21,10 +21,10 @@ import { newId, newRotation, place } from './statements.js';
  * `scope` is a SQL condition for the legs that a dialog must save exactly as previewed.
  * `onSaved` runs once the board shows the change. `onRefused` returns true if it has handled an error.
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
- * With `isLong`, the user can stop the change while the server computes it.
+ * `warning` must be visible before a dialog saves the change. With `isLong`, the user can stop the change while the server computes it.
  * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
  *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onSaved?: (answer: Answer) => void,
- *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, scope?: string, isLong?: boolean,
+ *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, scope?: string, isLong?: boolean, warning?: string,
  *    actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**
@@ -94,6 +94,11 @@ export class Hand {
      * @type {Map<string, string>}
      */
     #made = new Map();
+    /**
+     * The nearest legs before and after the moved ones, by the id of a line that has none nearby. Null while they load.
+     * @type {Map<string, Leg[]|null>}
+     */
+    distant = new Map();
 
     /**
      * @param {Board} board
@@ -168,7 +173,7 @@ export class Hand {
      */
     evaluate() {
         const lines = new Set(this.moves.flatMap(({ leg, line }) => [line, this.from.get(leg.id) ?? null]));
-        return new Map([...lines].flatMap(line => (line ? [[line, evaluate(this.board, line, this.moves)]] : [])));
+        return new Map([...lines].flatMap(line => (line ? [[line, evaluate(this.board, line, this.moves, undefined, this.distant.get(line.id) ?? [])]] : [])));
     }
 
     /**
@@ -177,8 +182,8 @@ export class Hand {
      * @returns {Sign|null}
      */
     signOn(line) {
-        if (new Set(this.from.values()).size > 1) return null;
-        const { conflict, appeared } = evaluate(this.board, line, this.#placed(this.shift, line));
+        if (new Set(this.from.values()).size > 1 || this.distant.get(line.id) === null) return null;
+        const { conflict, appeared } = evaluate(this.board, line, this.#placed(this.shift, line), undefined, this.distant.get(line.id) ?? []);
         if (conflict) return 'blocked';
         for (const kind of /** @type {const} */ (['continuity', 'airplane', 'maintenance', 'ground_time'])) {
             if (appeared.some(it => it.kind === kind)) return kind;

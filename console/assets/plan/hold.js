@@ -7,7 +7,7 @@ import { make } from '../board/page.js';
 import { ApiError } from '../board/fetch.js';
 import { dayName } from '../board/time.js';
 import { moved } from './draft.js';
-import { isRead } from './fits.js';
+import { isRead, readDistant } from './fits.js';
 import { Hand, wholeFlights } from './hand.js';
 import { dateActions, overMidnight } from './dates.js';
 import { mismatchOf, sumOf } from './effects.js';
@@ -159,8 +159,11 @@ export class Hold {
     #sign(hand) {
         /** @type {Map<Line, import('./hand.js').Sign>} */
         const signs = new Map();
-        for (const line of this.board.lines) {
-            const sign = this.board.y(line) === null || !isRead(this.board, line, hand) ? null : hand.signOn(line);
+        const lines = this.board.lines.filter(line => this.board.y(line) !== null && isRead(this.board, line, hand));
+        // After a failure, the affected lines get no sign.
+        readDistant(this.board, hand, lines).then(isNew => isNew && this.hand === hand && this.#show(), () => null);
+        for (const line of lines) {
+            const sign = hand.signOn(line);
             if (sign) signs.set(line, sign);
         }
         this.painter.signs = signs;

@@ -1,4 +1,7 @@
 // The undo and redo history of changes made on the board in this browser. It persists across page reloads.
+// Each scenario has its own, whose ids identify the server's steps.
+
+import { BASE } from '../board/early.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /**
@@ -73,7 +76,7 @@ export class Journal extends EventTarget {
 
     /** @param {string} name */
     #key(name) {
-        return `rotabase.${name}.${this.board.me?.user ?? ''}`;
+        return `rotabase.${name}.${this.board.me?.user ?? ''}${BASE}`;
     }
 
     /** @param {string} name */

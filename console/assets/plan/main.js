@@ -87,6 +87,7 @@ function attachKeys(board, actions, hold, access) {
     };
     const { unassign, ...others } = actions;
     for (const { key, hint, run } of Object.values(others)) board.key(key, hint, () => run());
+    board.surface.addEventListener('dblclick', () => board.picked.size === 1 && actions.trip.run());
     board.key('Backspace', actions.cancel.hint, () => actions.cancel.run());
     add(unassign.key, `${unassign.hint}; Enter saves`, move(null));
     add(',', '5 minutes earlier; Enter saves', move(-STEP));

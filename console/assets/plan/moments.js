@@ -1,6 +1,6 @@
 // Parses times that users enter, and resolves local times across daylight saving transitions.
 
-import { DAY, MINUTE, dayOf, duration } from '../board/time.js';
+import { DAY, HOUR, MINUTE, dayOf, duration } from '../board/time.js';
 
 /** @typedef {import('../board/time.js').Zone} Zone */
 /**
@@ -11,12 +11,16 @@ import { DAY, MINUTE, dayOf, duration } from '../board/time.js';
 const BY = /^([+\-−])\s*(?:(\d+)\s*h\s*(?:(\d{1,2})\s*(?:m|min)?)?|(\d{1,2}):(\d\d)|(\d+)\s*(?:m|min)?)$/i;
 const AT = /^(\d{1,2}):?(\d\d)\s*(z|utc|l|lt)?$/i;
 
+/** The largest shift to another time on the same date. A larger one means the time across midnight. */
+const SAME_DATE_MAX = 16 * HOUR;
+
 /**
  * Parses a shift (`+10`, `-1h`, `+1h30`) or a time (`0945`, `09:45`, `0945Z`). Returns null for invalid input.
  * @param {string} text
+ * @param {boolean} [isUtc] whether a time without `Z` or `L` is in UTC
  * @returns {Moment|null}
  */
-export function readMoment(text) {
+export function readMoment(text, isUtc = false) {
     const by = BY.exec(text.trim());
     if (by) {
         const [, sign, hours, rest, clockHours, clockMinutes, minutes] = by;
@@ -27,7 +31,7 @@ export function readMoment(text) {
     if (!at) return null;
     const [hour, minute] = [Number(at[1]), Number(at[2])];
     if (hour > 23 || minute > 59) return null;
-    return { at: hour * 60 + minute, isUtc: /^[zu]/i.test(at[3] ?? '') };
+    return { at: hour * 60 + minute, isUtc: at[3] ? /^[zu]/i.test(at[3]) : isUtc };
 }
 
 /**
@@ -53,10 +57,12 @@ export function localInstant(day, minutes, zone) {
  */
 export function movedDeparture(leg, moment, zone) {
     if ('by' in moment) return leg.departure + moment.by * MINUTE;
-    if (moment.isUtc) return dayOf(leg.departure) * DAY + moment.at * MINUTE;
-    const offset = zone ? zone.offset(leg.departure) : leg.departureOffset;
+    const offset = moment.isUtc ? 0 : zone?.offset(leg.departure) ?? leg.departureOffset;
+    /** @param {number} day */
+    const on = day => (zone && !moment.isUtc ? localInstant(day, moment.at, zone) : day * DAY + (moment.at - offset) * MINUTE);
     const day = dayOf(leg.departure, offset);
-    return zone ? localInstant(day, moment.at, zone) : day * DAY + (moment.at - offset) * MINUTE;
+    const shift = on(day) - leg.departure;
+    return on(Math.abs(shift) > SAME_DATE_MAX ? day - Math.sign(shift) : day);
 }
 
 /**

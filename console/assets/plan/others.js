@@ -1,13 +1,14 @@
 // Live updates. Reloads the data that other users change and marks the changed legs for a minute.
 
 import { font, widthOf } from '../board/bar.js';
+import { BASE, SCENARIO } from '../board/early.js';
 import { look } from '../board/theme.js';
 import { report } from './messages.js';
 import { since } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./rules.js').Leg} Leg */
-/** @typedef {{ rotations?: Record<string, string>, kinds?: string[], position?: string, reload?: boolean }} Note */
+/** @typedef {{ rotations?: Record<string, string>, kinds?: string[], position?: string, reload?: boolean, by?: string|null }} Note */
 /** @typedef {{ user: string, at: number }} Mark */
 
 /** How long a changed leg stays marked, in milliseconds. */
@@ -16,6 +17,13 @@ const MARKED_FOR = 60_000;
 /** The minimum and maximum delay before reconnecting, in milliseconds. */
 const PAUSE_MIN = 500;
 const PAUSE_MAX = 10_000;
+
+/**
+ * Each change of the plan reloads a scenario's whole board, and each request applies all entries. The board then rests
+ * for this multiple of the reload's duration, in steps of `REST_STEP` milliseconds.
+ */
+const RESTS_FOR = 9;
+const REST_STEP = 100;
 
 /**
  * The data reloaded after a change made in this browser, and its log position.
@@ -73,7 +81,7 @@ export class Others {
         const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
         // On the first connection, send the page's log position so that the server reports any change since then.
         const after = this.#hasBeenOn ? '' : `?after=${document.getElementById('board')?.dataset.position ?? ''}`;
-        const socket = new WebSocket(`${scheme}://${location.host}/api/live${after}`);
+        const socket = new WebSocket(`${scheme}://${location.host}${BASE}/api/live${after}`);
         const { state } = this.board.parts;
         socket.addEventListener('open', () => {
             this.#pause = PAUSE_MIN;
@@ -104,6 +112,9 @@ export class Others {
     /** @param {Note} note */
     #note(note) {
         if (this.board.remote.asOf || this.#isKnown(note)) return;
+        // In a scenario, a notification names the user but no rotations.
+        const { by } = note;
+        if (by) note.rotations = Object.fromEntries(this.board.lines.flatMap(line => line.rotations.map(it => [it.id, by])));
         const before = this.#waiting;
         this.#waiting = {
             rotations: { ...before?.rotations, ...note.rotations },
@@ -132,15 +143,25 @@ export class Others {
     }
 
     /** Reloads changed data until no notifications are pending. */
+    /**
+     * Waits, unless a colleague edits the scenario.
+     * @param {number} milliseconds
+     */
+    async #rest(milliseconds) {
+        const until = performance.now() + Math.min(milliseconds, PAUSE_MAX);
+        while (performance.now() < until && !Object.keys(this.#waiting?.rotations ?? {}).length) await new Promise(done => setTimeout(done, REST_STEP));
+    }
+
     async #read() {
         this.#isReading = true;
         try {
             for (let note = this.#waiting; note; note = this.#waiting) {
                 this.#waiting = null;
-                const before = this.#seen(note);
+                const [before, started] = [this.#seen(note), performance.now()];
                 this.board.remote.follow(note.position);
                 await this.board.refresh(note.reload ? undefined : note);
                 this.#mark(before, note);
+                if (SCENARIO && !Object.keys(note.rotations ?? {}).length) await this.#rest(RESTS_FOR * (performance.now() - started));
             }
         } catch (error) {
             this.board.fail(/** @type {import('../board/fetch.js').ApiError} */ (error));

@@ -1,4 +1,4 @@
-// A client-side copy of the database's rules, for previews: ground time, continuity, duplicate designators,
+// A client-side copy of the database's rules, for the feedback during a drag: ground time, continuity,
 // overlapping rotations of an aircraft and maintenance. `violation.rs`, `assignment.rs` and `maintenance.rs` in
 // `queries/projection/src/` are authoritative.
 
@@ -130,29 +130,6 @@ export function violationsOf(chain, minimums) {
         }
     });
     return found;
-}
-
-/**
- * Returns a violation for each leg that shares its carrier, number, suffix, departure airport and day with another.
- * @param {Iterable<Leg>} legs
- * @returns {Finding[]}
- */
-export function sharedDesignators(legs) {
-    /** @type {Map<string, Leg[]>} */
-    const sharing = new Map();
-    for (const leg of legs) {
-        const designator = [leg.carrier, leg.number, leg.suffix, leg.from, leg.day].join(' ');
-        const others = sharing.get(designator);
-        if (others) others.push(leg);
-        else sharing.set(designator, [leg]);
-    }
-    return [...sharing.values()].filter(legs => legs.length > 1).flatMap(legs => {
-        const ids = legs.map(leg => leg.id).sort();
-        return legs.map(leg => ({
-            kind: 'designator', rotation: leg.rotation, leg: leg.id, other: ids.find(id => id !== leg.id) ?? null,
-            stood: null, needed: null, neededBy: null,
-        }));
-    });
 }
 
 /**

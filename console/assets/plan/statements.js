@@ -1,10 +1,10 @@
 // Generates the SQL for planning actions. Statements match legs on the values that the user saw, to detect concurrent
 // changes. They contain literals instead of parameters, so they can be copied into psql.
 
-import { MINUTE, isoDay, isoTime } from '../board/time.js';
+import { SCENARIO } from '../board/early.js';
+import { MINUTE, isoTime } from '../board/time.js';
 
 /** @typedef {import('./rules.js').Leg} Leg */
-/** @typedef {import('./moments.js').Moment} Moment */
 /**
  * A statement and the number of rows that it must match.
  * @typedef {{ sql: string, rows?: number }} Statement
@@ -12,11 +12,6 @@ import { MINUTE, isoDay, isoTime } from '../board/time.js';
 /**
  * A leg as the user saw it, with its new times and rotation.
  * @typedef {{ leg: Leg, departure: number, arrival: number, rotation: string|null }} Move
- */
-/**
- * The legs of a flight to retime. Days are counted from 1970, and weekdays from 1 for Monday.
- * @typedef {{ carrier: string, number: number, suffix: string, from: string, to: string | null, firstDay: number,
- *    lastDay: number, weekdays: readonly number[] }} Season
  */
 
 /** Planning a large season can take longer than the console's usual statement timeout. */
@@ -196,11 +191,12 @@ function handOver(from, registration) {
 }
 
 /**
- * Returns a statement that checks that a leg is unchanged and locks it until the commit.
+ * Returns a statement that checks that a leg is unchanged and locks it until the commit. A scenario has no locks,
+ * because any concurrent change to it fails the commit.
  * @param {Leg} leg
  * @returns {Statement}
  */
-export const hold = leg => ({ sql: `SELECT id FROM legs WHERE ${asSeen(leg)} FOR UPDATE`, rows: 1 });
+export const hold = leg => ({ sql: `SELECT id FROM legs WHERE ${asSeen(leg)}${SCENARIO ? '' : ' FOR UPDATE'}`, rows: 1 });
 
 const CHECKSUM = `md5(coalesce(string_agg(concat_ws(' ', id, revision, departure_time, arrival_time), ',' ORDER BY id), ''))`;
 
@@ -273,54 +269,14 @@ export function chain(carrier, from, to, isAssigned) {
  * @param {number} minutes
  * @returns {Statement[]}
  */
-export const push = (leg, minutes) => [
-    hold(leg),
-    { sql: `CALL delay_leg(${quoted(leg.id)}, interval ${quoted(`${minutes} minutes`)})` },
-];
+export const push = (leg, minutes) => [hold(leg), delay(leg.id, minutes)];
 
 /**
- * Returns a condition that matches the legs of a `Season`.
- * @param {Season} season
+ * @param {string} id
+ * @param {number} minutes
+ * @returns {Statement}
  */
-export function ofSeason({ carrier, number, suffix, from, to, firstDay, lastDay, weekdays }) {
-    const conditions = [
-        `carrier = ${quoted(carrier)} AND flight_number = ${number} AND suffix = ${quoted(suffix)}`,
-        to === null ? '' : `departure_airport = ${quoted(from)} AND arrival_airport = ${quoted(to)}`,
-        `day_of_origin BETWEEN ${quoted(isoDay(firstDay))} AND ${quoted(isoDay(lastDay))}`,
-        weekdays.length === 7 ? '' : `extract(isodow FROM day_of_origin) IN (${weekdays.join(', ')})`,
-    ];
-    return conditions.filter(it => it).join('\n    AND ');
-}
-
-/**
- * Returns the statement that retimes a flight on all selected days. A local time is resolved per day, so it holds
- * across daylight saving transitions.
- * @param {Season} season
- * @param {Moment} moment
- * @param {boolean} hasZone whether the airport's time zone is known
- * @param {number} [rows]
- * @returns {Statement[]}
- */
-export function retimeSeason(season, moment, hasZone, rows) {
-    const count = rows === undefined ? {} : { rows };
-    if ('by' in moment) {
-        const by = interval(moment.by * MINUTE);
-        const sql = `UPDATE legs SET departure_time = departure_time + ${by}, arrival_time = arrival_time + ${by}
-  WHERE ${ofSeason(season)}`;
-        return [{ sql, ...count }];
-    }
-    const time = `time ${quoted(`${String(Math.floor(moment.at / 60)).padStart(2, '0')}:${String(moment.at % 60).padStart(2, '0')}`)}`;
-    const zone = moment.isUtc ? "'UTC'" : 'time_zone';
-    const offset = "departure_utc_offset * interval '1 minute'";
-    const departure = moment.isUtc || hasZone
-        ? `((departure_time AT TIME ZONE ${zone})::date + ${time}) AT TIME ZONE ${zone}`
-        : `((departure_time AT TIME ZONE 'UTC' + ${offset})::date + ${time} - ${offset}) AT TIME ZONE 'UTC'`;
-    const from = moment.isUtc || !hasZone ? '' : '\n  FROM airports';
-    const join = from ? 'code = departure_airport AND ' : '';
-    const sql = `UPDATE legs SET departure_time = ${departure},
-    arrival_time = ${departure} + (arrival_time - departure_time)${from}\n  WHERE ${join}${ofSeason(season)}`;
-    return [{ sql, ...count }];
-}
+export const delay = (id, minutes) => ({ sql: `CALL delay_leg(${quoted(id)}, interval ${quoted(`${minutes} minutes`)})` });
 
 /**
  * Returns the statement that shifts the day of origin of legs.
@@ -351,7 +307,7 @@ export const undo = (...changes) => [{ sql: `CALL undo(${changes.map(quoted).joi
  * Formats statements as a script for psql.
  * @param {readonly Statement[]} statements
  */
-export const asText = statements => (statements.length === 1 ? `${statements[0]?.sql};`
+export const asText = statements => (SCENARIO ? `SET rotabase.scenario = ${quoted(SCENARIO)};\n` : '') + (statements.length === 1 ? `${statements[0]?.sql};`
     : ['BEGIN', ...statements.map(it => it.sql), 'COMMIT'].map(it => `${it};`).join('\n'));
 
 /** Generates a time-ordered UUID (version 7), as the database does. */

@@ -1,5 +1,6 @@
 // Undoes and redoes the entries of the journal. An entry that the user may not have in mind needs a confirmation.
 
+import { SCENARIO } from '../board/early.js';
 import { ApiError } from '../board/fetch.js';
 import { withDialogs } from './lazy.js';
 import { report } from './messages.js';
@@ -15,6 +16,9 @@ const NEEDS_CONFIRMATION = `SELECT changed_at < now() - interval '1 hour' OR EXI
 
 /** The SQLSTATE of an undo that conflicts with a later change. */
 const OBJECT_NOT_IN_PREREQUISITE_STATE = '55000';
+
+/** The SQLSTATE of a step that the server no longer keeps. */
+const NO_DATA_FOUND = 'P0002';
 
 export class Undo {
     /** Whether the check before an undo is running. */
@@ -54,6 +58,7 @@ export class Undo {
         // The journal does not hold a change in flight yet, so its latest entry is an older change.
         if (this.#isChecking || changes.inFlight) return;
         if (!entry) return board.say(otherwise);
+        if (SCENARIO) return this.#revertStep(entry);
         this.#isChecking = true;
         const confirm = () => withDialogs(board, dialogs => dialogs.openUndo(board, changes, entry.id, entry));
         try {
@@ -79,5 +84,25 @@ export class Undo {
             if (!(error instanceof ApiError)) throw error;
             board.fail(error);
         }
+    }
+
+    /**
+     * Reverts a step in a scenario. Skipping a step that cannot be reverted makes the earlier ones available.
+     * @param {Entry} entry
+     */
+    async #revertStep(entry) {
+        const { board, changes, journal } = this;
+        /** @param {ApiError} error */
+        const onRefused = error => {
+            if (![OBJECT_NOT_IN_PREREQUISITE_STATE, NO_DATA_FOUND].includes(error.sqlstate)) return false;
+            const run = () => {
+                journal.forget(entry);
+                board.say('');
+            };
+            const skip = { name: 'Skip this change', run };
+            report(board, 'error', `${entry.title} was not reverted: ${[error.detail, error.hint].filter(Boolean).join(' ')}`, [skip]);
+            return true;
+        };
+        await changes.make({ title: entry.title, statements: [], moves: [], reverts: entry, onRefused });
     }
 }

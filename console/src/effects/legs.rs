@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::rotations::{Aircraft, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, cells, distinct};
+use super::summary::Reassignments;
+use crate::pages::minutes;
 use crate::sessions::TextRow;
 
 /// The maximum number of changed legs, and of groups of type mismatches, that are listed.
@@ -25,18 +27,24 @@ const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uui
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LegCounts {
     /// The legs that differ in any column or in their aircraft.
-    total: usize,
-    added: usize,
-    cancelled: usize,
-    retimed: usize,
+    pub(super) total: usize,
+    pub(super) added: usize,
+    pub(super) cancelled: usize,
+    pub(super) retimed: usize,
     /// The legs that get, lose or change their aircraft.
-    reassigned: usize,
+    pub(super) reassigned: usize,
     /// The legs that change their rotation but not their aircraft.
-    moved: usize,
+    pub(super) moved: usize,
     /// The legs with other changed columns.
-    edited: usize,
+    pub(super) edited: usize,
     /// The legs with a new type mismatch.
-    mismatched: usize,
+    pub(super) mismatched: usize,
+    /// The added or reassigned legs that end up without a rotation.
+    #[serde(default)]
+    pub(super) open: usize,
+    /// The largest shift of a departure or an arrival, in minutes.
+    #[serde(default)]
+    pub(super) shift: i64,
 }
 
 /// A leg in one state. NULL is an empty string.
@@ -52,7 +60,6 @@ struct Leg {
     aircraft_type: String,
     service_type: String,
     /// The UTC offsets, which follow from the times.
-    #[serde(skip)]
     offsets: [String; 2],
     /// The remaining writable columns.
     #[serde(skip)]
@@ -127,6 +134,7 @@ pub(super) struct LegChanges {
     pub(super) listed: BTreeMap<(String, String), ChangedLeg>,
     /// The legs that exist in both states with different designators.
     pub(super) redesignated: BTreeSet<String>,
+    pub(super) aircraft: Reassignments,
     /// The number of legs by planned type, registration and aircraft type.
     mismatches: BTreeMap<[String; 3], usize>,
 }
@@ -178,6 +186,7 @@ impl LegChanges {
             (None, None) => return,
             (None, Some(after)) => {
                 self.counts.added += 1;
+                self.counts.open += usize::from(after.rotation.is_empty());
                 &after.departure
             }
             (Some(before), None) => {
@@ -205,6 +214,19 @@ impl LegChanges {
         let is_moved = !is_reassigned && before.rotation != after.rotation;
         let is_edited = before.attributes() != after.attributes()
             || (!is_retimed && before.offsets != after.offsets);
+        if is_reassigned {
+            let [from, to] =
+                [before, after].map(|leg| leg.aircraft.first().map(|it| it.registration.as_str()));
+            self.aircraft.add(from, to, 1);
+        }
+        let shifts = [
+            minutes(&after.departure) - minutes(&before.departure),
+            minutes(&after.arrival) - minutes(&before.arrival),
+        ];
+        self.counts.shift = shifts
+            .into_iter()
+            .fold(self.counts.shift, |most, it| if it.abs() > most.abs() { it } else { most });
+        self.counts.open += usize::from(after.rotation.is_empty() && !before.rotation.is_empty());
         self.counts.retimed += usize::from(is_retimed);
         self.counts.reassigned += usize::from(is_reassigned);
         self.counts.moved += usize::from(is_moved);

@@ -6,6 +6,7 @@
 mod legs;
 mod rotations;
 mod select;
+pub(crate) mod summary;
 mod violations;
 
 use rotabase_database::session::Session;
@@ -37,6 +38,8 @@ pub(crate) struct Counts {
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Effects {
     pub(crate) counts: Counts,
+    /// Everything but the violations, in one line.
+    pub(crate) summary: String,
     legs: Vec<ChangedLeg>,
     rotations: Vec<ChangedRotation>,
     /// The new violations.
@@ -59,15 +62,17 @@ pub(crate) async fn of_transaction(session: &mut Session) -> Result<Effects, Sql
         && written.periods.is_empty()
         && rotation_counts == RotationCounts::default()
         && rotations.ids.len() <= RELOADED_ROTATIONS_MAX;
+    let counts = Counts {
+        legs: legs.counts.clone(),
+        rotations: rotation_counts,
+        violations: violations.counts,
+        airplanes: written.airplanes.len(),
+        airports: written.airports.len(),
+        periods: written.periods.len(),
+    };
     Ok(Effects {
-        counts: Counts {
-            legs: legs.counts.clone(),
-            rotations: rotation_counts,
-            violations: violations.counts,
-            airplanes: written.airplanes.len(),
-            airports: written.airports.len(),
-            periods: written.periods.len(),
-        },
+        summary: summary::summary(&counts, &legs.aircraft),
+        counts,
         mismatches: legs.mismatches(),
         legs: legs.listed.into_values().collect(),
         rotations: changed_rotations,

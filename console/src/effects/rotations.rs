@@ -27,13 +27,13 @@ const AIRCRAFT: &str = "SELECT flown.rotation_id, registration, aircraft_type
 /// The numbers of changed rotations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RotationCounts {
-    added: usize,
-    deleted: usize,
-    renamed: usize,
+    pub(super) added: usize,
+    pub(super) deleted: usize,
+    pub(super) renamed: usize,
     /// The rotations that get an aircraft or another aircraft, including added ones.
-    assigned: usize,
+    pub(super) assigned: usize,
     /// The rotations that remain but lose their aircraft.
-    unassigned: usize,
+    pub(super) unassigned: usize,
 }
 
 /// An aircraft that flies a rotation. The type is empty if it is unknown.

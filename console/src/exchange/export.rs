@@ -24,6 +24,8 @@ use crate::sessions::{SessionResult, ask_optional, settings};
 /// The maximum number of row batches queued for the writer of a workbook.
 const BATCHES_MAX: usize = 4;
 
+const WORKBOOK: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
+
 /// The violations, each with the columns of its leg.
 const VIOLATION_ROWS: &str = "(SELECT v.kind, v.registration, v.detail, v.leg_id, v.other_leg_id, r.name AS rotation, l.*
     FROM schedule_violations v JOIN legs l ON l.id = v.leg_id LEFT JOIN rotations r ON r.id = l.rotation_id) violations";
@@ -225,10 +227,10 @@ impl ExportOptions {
     }
 }
 
-struct SheetQuery {
-    title: &'static str,
-    columns: Vec<&'static Column>,
-    query: String,
+pub(super) struct SheetQuery {
+    pub(super) title: &'static str,
+    pub(super) columns: Vec<&'static Column>,
+    pub(super) query: String,
 }
 
 fn local_time(time: &str, offset: &str) -> String {
@@ -313,8 +315,7 @@ pub(crate) async fn download(
                 .map(|it| options.sheet(it, time_mode, uses_zones))
                 .collect::<Result<_>>()?;
             let body = workbook(visit, settings, sheets, time_mode).await?;
-            let content_type = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
-            (content_type, table.map_or("schedule", |it| it.name), body.into())
+            (WORKBOOK, table.map_or("schedule", |it| it.name), body.into())
         }
         other => {
             return Err(HttpError::malformed(format!(
@@ -322,9 +323,33 @@ pub(crate) async fn download(
             )));
         }
     };
-    let disposition = format!("attachment; filename=\"{name}.{}\"", options.format);
+    Ok(attachment(visit, (name, &options.format), content_type, body))
+}
+
+/// Returns a workbook with one sheet as a download.
+pub(super) async fn workbook_download(
+    visit: &AuthenticatedRequest,
+    name: &str,
+    sheet: SheetQuery,
+) -> Result<Response> {
+    let body = workbook(visit, without_timeout(settings()), vec![sheet], TimeMode::Utc).await?;
+    Ok(attachment(visit, (name, "xlsx"), WORKBOOK, body.into()))
+}
+
+fn attachment(
+    visit: &AuthenticatedRequest,
+    (name, format): (&str, &str),
+    content_type: &str,
+    body: Body,
+) -> Response {
+    // The name keeps a scenario's file from being taken for the plan.
+    let plain = |it: &String| {
+        format!("-scenario-{}", it.replace(|it: char| !it.is_ascii_alphanumeric(), "-"))
+    };
+    let scenario = visit.scenario.as_ref().map(plain).unwrap_or_default();
+    let disposition = format!("attachment; filename=\"{name}{scenario}.{format}\"");
     let content_type = (header::CONTENT_TYPE, content_type.to_owned());
-    Ok(([content_type, (header::CONTENT_DISPOSITION, disposition)], body).into_response())
+    ([content_type, (header::CONTENT_DISPOSITION, disposition)], body).into_response()
 }
 
 fn without_timeout(mut settings: BTreeMap<String, String>) -> BTreeMap<String, String> {

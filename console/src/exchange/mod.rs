@@ -18,6 +18,7 @@ mod findings;
 mod formula;
 pub(crate) mod layout;
 mod legs;
+pub(crate) mod reports;
 mod rows;
 mod source;
 mod table_import;

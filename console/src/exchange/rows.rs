@@ -334,7 +334,7 @@ impl<'a, W: Write> RowConverter<'a, W> {
         for column in self.table.columns.iter().filter(|it| self.columns.contains(&it.name)) {
             let name = column.name;
             match (column.kind, name) {
-                (Kind::Text | Kind::Number, _) => {
+                (Kind::Text | Kind::Number | Kind::Decimal, _) => {
                     let text = match name {
                         "name" => cells.exact(name).map(|text| cells.without_apostrophe(text)),
                         _ if column.kind == Kind::Text && name != "aircraft_type" => {

@@ -7,6 +7,8 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 pub(super) enum Kind {
     Text,
     Number,
+    /// A number with a fraction, which only reports have.
+    Decimal,
     /// An interval. A number without a unit means minutes.
     Minutes,
     Date,
@@ -503,6 +505,14 @@ impl TimeMode {
 }
 
 impl Column {
+    pub(crate) fn is_number(&self) -> bool {
+        matches!(self.kind, Number | Kind::Decimal)
+    }
+
+    pub(crate) fn is_date(&self) -> bool {
+        self.kind == Date
+    }
+
     pub(crate) fn title(&self) -> &'static str {
         self.headings.first().unwrap_or(&self.name)
     }

@@ -65,10 +65,10 @@ pub(crate) struct ImportOptions {
     carrier: String,
     /// The user's [`Mapping`] as JSON.
     mapping: Option<String>,
-    /// The import target. Only `plan` is supported. Other values are reserved for scenarios.
+    /// The import target, which can only be `plan`. A scenario is part of the address instead.
     into: Option<String>,
     /// The reason for the import, stored as `rotabase.note`.
-    note: Option<String>,
+    pub(crate) note: Option<String>,
 }
 
 fn malformed(message: String) -> SqlError {
@@ -80,7 +80,8 @@ impl ImportOptions {
     pub(crate) fn settings(&self) -> BTreeMap<String, String> {
         let note = self.note.clone().map(|note| ("rotabase.note".to_owned(), note));
         let timeout = ("statement_timeout".to_owned(), "0".to_owned());
-        [timeout].into_iter().chain(note).collect()
+        let plan = self.into.as_ref().map(|_| ("rotabase.scenario".to_owned(), String::new()));
+        [timeout].into_iter().chain(note).chain(plan).collect()
     }
 
     /// Returns the COPY statement for an SSIM file or for messages.
@@ -219,7 +220,8 @@ impl Upload {
         body: Body,
     ) -> Result<(Self, oneshot::Receiver<()>)> {
         if options.into.as_deref().is_some_and(|into| into != "plan") {
-            return Err(SqlError::unsupported("scenarios are not supported"));
+            return Err(SqlError::unsupported("\"into\" can only be \"plan\"")
+                .with_hint("Begin the path with /scenario:NAME to import into a scenario."));
         }
         let (mut head, mut rest) = (Vec::new(), body.into_data_stream());
         while head.len() < HEAD_BYTES

@@ -116,8 +116,9 @@ fn write_cell(
     formats: &Formats,
 ) -> std::result::Result<(), XlsxError> {
     let number = match kind {
-        Kind::Number => text.parse::<i32>().ok(),
-        Kind::Minutes => whole_minutes(text),
+        Kind::Number => text.parse::<i32>().ok().map(f64::from),
+        Kind::Decimal => text.parse().ok(),
+        Kind::Minutes => whole_minutes(text).map(f64::from),
         _ => None,
     };
     let time = match kind {

@@ -5,22 +5,24 @@
 //! even if other users have changed the schedule in between.
 
 use maud::{Markup, html};
-use rotabase_database::session::{Notice, Session, SessionApi as _, Severity};
+use rotabase_database::session::Session;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
 use super::counted;
 use super::effects::{self, Effects};
-use crate::change::change_of;
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
 use crate::sessions::{TextRow, ask, settings, texts};
+
+/// The maximum number of written legs for which a preview has a summary.
+const DESCRIBED_LEGS_MAX: usize = 100_000;
 
 /// SQL text with its parameters.
 pub(super) type Sql = (String, Vec<Option<String>>);
 
 /// The statements of a change.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Action {
     pub(super) statements: Vec<Sql>,
     /// Queries that run before and after the statements. Their rows must not contain generated ids.
@@ -34,9 +36,9 @@ pub(super) struct Preview {
     /// The rows of each probe before and after the change.
     pub(super) probes: Vec<[Vec<TextRow>; 2]>,
     pub(super) effects: Effects,
-    /// The warnings of the statements.
-    pub(super) warnings: Vec<Notice>,
-    checksum: String,
+    /// The change in one line, as the board words it, if it was requested and the change is not too large.
+    pub(super) summary: Option<String>,
+    pub(super) checksum: String,
 }
 
 /// The end of the transaction that runs an [`Action`].
@@ -89,6 +91,24 @@ impl Action {
         visit: &AuthenticatedRequest,
         decision: Decision,
     ) -> Result<Outcome> {
+        self.execute(visit, decision, false).await
+    }
+
+    /// Like [`Self::run`], and gives a preview its summary. That needs SELECT on all tables of the schedule.
+    pub(super) async fn run_described(
+        self,
+        visit: &AuthenticatedRequest,
+        decision: Decision,
+    ) -> Result<Outcome> {
+        self.execute(visit, decision, true).await
+    }
+
+    async fn execute(
+        self,
+        visit: &AuthenticatedRequest,
+        decision: Decision,
+        describes: bool,
+    ) -> Result<Outcome> {
         let correlation = crate::token(visit.console.shared.random.as_ref());
         let mut settings = settings();
         settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
@@ -99,17 +119,21 @@ impl Action {
                 settings.insert("rotabase.note".to_owned(), note.trim().to_owned());
             }
         }
+        let own = visit.clone();
         let result = visit.work(settings, move |session| {
             Box::pin(async move {
                 // One snapshot keeps other users' changes out of the comparison.
                 session.run_text("BEGIN ISOLATION LEVEL REPEATABLE READ", &[], 0).await?;
-                let preview = self.observe(session).await?;
+                let mut preview = self.observe(session).await?;
                 if expected.as_ref() != Some(&preview.checksum) {
+                    if describes && session.written_rows().legs.len() <= DESCRIBED_LEGS_MAX {
+                        preview.summary =
+                            crate::effects::of_transaction(session).await.ok().map(|it| it.summary);
+                    }
                     session.run_text("ROLLBACK", &[], 0).await?;
                     return Ok(Outcome::Previewed(preview));
                 }
-                session.run_text("COMMIT", &[], 0).await?;
-                Ok(Outcome::Saved(saved_change(session, &correlation).await))
+                Ok(Outcome::Saved(own.commit(session, &correlation).await?.unwrap_or_default()))
             })
         });
         Ok(result.await?.value)
@@ -130,9 +154,7 @@ impl Action {
         }
         let effects = Effects::since(&violations, session).await?;
         let outcome = format!("{:?} {rows} {probes:?} {}", self.statements, effects.render().0);
-        let mut warnings = session.take_notices();
-        warnings.retain(|it| it.severity == Severity::Warning);
-        Ok(Preview { rows, probes, effects, warnings, checksum: checksum(&outcome) })
+        Ok(Preview { rows, probes, effects, summary: None, checksum: checksum(&outcome) })
     }
 }
 
@@ -144,12 +166,6 @@ pub(super) fn checksum(outcome: &str) -> String {
 /// Returns the row count of a command tag, or 0 if it has none.
 pub(super) fn affected_rows(tag: &str) -> u64 {
     tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0)
-}
-
-/// Returns the id of the change that the session has just committed, or an empty string. A failed lookup is ignored,
-/// because an error would suggest that the change was not saved.
-pub(super) async fn saved_change(session: &mut Session, correlation: &str) -> String {
-    change_of(session, correlation, "10 minutes").await.ok().flatten().unwrap_or_default()
 }
 
 impl Preview {

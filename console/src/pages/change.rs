@@ -64,7 +64,6 @@ async fn facts(visit: &AuthenticatedRequest, change: &ChangeRow, buttons: &Marku
     html! {
         (layout::title(&change.description(visit).await, "", buttons))
         p.facts {
-            @if !change.extent.is_empty() { (change.extent.to_string()) " · " }
             b { (change.by) } ", " (time::done(&change.at))
             @if !change.application.is_empty() { " via " (change.application) }
             @if !change.note.is_empty() { ": " q { (change.note) } }
@@ -75,6 +74,9 @@ async fn facts(visit: &AuthenticatedRequest, change: &ChangeRow, buttons: &Marku
 
 /// Renders the success message for the change `id`, which the user has just saved. Renders nothing for an unknown id.
 pub(super) async fn saved(visit: &AuthenticatedRequest, id: &str) -> Markup {
+    if visit.scenario.is_some() {
+        return super::scenarios::decide::saved(visit, id);
+    }
     let change = find(visit, id).await.ok().filter(|change| change.undone_by.is_empty());
     html! {
         @if let Some(change) = change {
@@ -238,14 +240,14 @@ async fn respond(visit: &AuthenticatedRequest, id: &str, decision: Decision) -> 
     let note = decision.note();
     let statement = ("CALL undo($1::uuid)".to_owned(), vec![Some(change.id.clone())]);
     let action = Action { statements: vec![statement], probes: Vec::new() };
-    let content = match action.run(visit, decision).await {
+    let content = match action.run_described(visit, decision).await {
         Ok(Outcome::Saved(undo)) => {
             let shown = if undo.is_empty() { &change.id } else { &undo };
             return Redirect::to(&format!("/changes/{shown}")).into_response();
         }
         Ok(Outcome::Previewed(preview)) => html! {
             @if note.is_some() { (action::outdated()) }
-            h2 { @if change.extent.is_empty() { "Preview" } @else { "The undo reverts " (change.extent.to_string()) } }
+            h2 { "Preview: " (preview.summary.clone().unwrap_or_else(|| format!("the undo reverts {}", change.extent))) }
             p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
             (preview.effects.render())
             (preview.controls("Undo this change", false, note.as_deref(), &format!("/changes/{}", change.id)))

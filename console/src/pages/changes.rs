@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 use super::address::Address;
 use super::labels::{KINDS, sign};
+use super::scenarios::review;
 use super::summary::{self, Extent};
 use super::{Reader, grouped, layout, listing, read, time, values};
 use crate::error::Result;
@@ -114,11 +115,22 @@ impl ChangeRow {
 
     /// Describes the change in one line.
     pub(super) async fn description(&self, visit: &AuthenticatedRequest) -> String {
-        summary::describe(visit, vec![(self.id.clone(), self.extent)]).await.concat()
+        summary::describe(visit, std::slice::from_ref(self))
+            .await
+            .into_iter()
+            .map(|it| it.0)
+            .collect()
     }
 }
 
-pub(super) async fn page(Reader(visit): Reader, Query(filter): Query<Filter>) -> Response {
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Query(filter): Query<Filter>,
+    Query(view): Query<review::View>,
+) -> Response {
+    if visit.scenario.is_some() {
+        return review::page(&visit, &view, None).await;
+    }
     let script = visit.console.shared.files.address("pages/changes.js");
     let more = html! { script type="module" src=(script) {} };
     let body = body(&visit, &filter).await;
@@ -145,8 +157,7 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     let [rows] = read(visit, [(CHANGES, parameters)]).await?;
     let has_more = rows.len() > ROWS;
     let changes: Vec<ChangeRow> = rows.into_iter().take(ROWS).map(ChangeRow::new).collect();
-    let extents = changes.iter().map(|change| (change.id.clone(), change.extent)).collect();
-    let descriptions = summary::describe(visit, extents).await;
+    let descriptions = summary::describe(visit, &changes).await;
     let table = html! {
         table.rows.sortable.changes {
             thead { tr { th { "When" } th { "User" } th { "Change" } th.number { "Legs" } th { "Reason" } th { "Violations" } } }
@@ -196,14 +207,19 @@ fn bar(filter: &Filter) -> Markup {
     }
 }
 
-fn row(change: &ChangeRow, description: &str, filter: &Filter, role: &str) -> Markup {
+fn row(
+    change: &ChangeRow,
+    (description, legs): &(String, u64),
+    filter: &Filter,
+    role: &str,
+) -> Markup {
     let is_undone = !change.undone_by.is_empty();
     html! {
         tr.ended[is_undone] data-other[change.by != role] {
             td data-sort=(time::sort_key(&change.at)) { (time::done(&change.at)) }
             td { a href=(filter.address().with("by", &change.by)) { (change.by) } div.quiet { (change.application) } }
             td { a.whole href={ "/changes/" (change.id) } { (description) } " " (undo_links(change)) }
-            td.number { @if change.extent.legs > 0 { (grouped(change.extent.legs)) } }
+            td.number { @if *legs > 0 { (grouped(*legs)) } }
             td { (change.note) }
             td.quiet { (change.violations_link("Show")) }
         }

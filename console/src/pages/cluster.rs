@@ -167,7 +167,7 @@ fn session_rows(rows: &[[String; 8]]) -> Markup {
                             @if is_active && may_cancel == "t" {
                                 form method="post" action="/cluster/cancel" {
                                     input type="hidden" name="pid" value=(pid);
-                                    button.danger type="submit" { "Cancel" }
+                                    button.danger type="submit" { "Stop" }
                                 }
                             }
                         }

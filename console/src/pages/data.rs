@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use axum::Form;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::Response;
 use maud::{Markup, html};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
-use super::action::{affected_rows, saved_change, stale_row};
 use super::address::{Address, encoded};
+use super::data_change::save;
 use super::listing::{self, ROWS, SortColumn};
-use super::tables::{Column, Kind, TABLES, Table, given};
+use super::tables::{Column, Kind, TABLES, Table};
 use super::{Reader, change, counted, layout, query, read, time, values};
 use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::{TextRow, ask};
+use crate::sessions::{TextRow, may_write};
 
 /// The maximum number of unregistered airports that are named. The button registers all of them.
 const UNREGISTERED_MAX: usize = 40;
@@ -67,9 +67,16 @@ struct Rights {
 
 impl Rights {
     async fn read(visit: &AuthenticatedRequest, table: &str) -> Result<Self> {
-        const RIGHTS: &str =
-            "SELECT has_table_privilege($1, 'INSERT'), has_table_privilege($1, 'UPDATE'),
-            has_table_privilege($1, 'DELETE'), pg_is_in_recovery()";
+        const RIGHTS: &str = concat!(
+            "SELECT ",
+            may_write!("$1", "INSERT"),
+            ", ",
+            may_write!("$1", "UPDATE"),
+            ",
+            ",
+            may_write!("$1", "DELETE"),
+            ", pg_is_in_recovery()"
+        );
         let [rights] = read(visit, [(RIGHTS, vec![Some(table.to_owned())])]).await?;
         let [insert, update, delete, is_replica] =
             values(rights.into_iter().next().unwrap_or_default());
@@ -301,7 +308,7 @@ impl View<'_> {
                         form #edit method="post" {
                             (hidden)
                             button.main type="submit" name="do" value="update" { "Save" } " "
-                            a.button href=(asked.address(table)) { "Cancel" }
+                            a.button href=(asked.address(table)) { "Close" }
                         }
                     } @else {
                         @if let Some((path, name)) = table.link { a href={ (path) (encoded(&key)) } { (name) } }
@@ -346,10 +353,9 @@ pub(super) async fn change(
     let Some(table) = Table::find(&name) else {
         return layout::answer(&visit, "/data", "Data", html! {}, Err(no_table(&name))).await;
     };
-    match store(&visit, table, &fields).await {
-        Ok(change) => {
-            Redirect::to(&asked.address(table).with("saved", change).to_string()).into_response()
-        }
+    let list = asked.address(table);
+    match save(&visit, table, &fields, &list).await {
+        Ok(response) => response,
         Err(refusal) => rejected(&visit, table, &asked, &fields, &refusal).await,
     }
 }
@@ -367,40 +373,4 @@ pub(super) async fn rejected(
     let fields = if refusal.status == StatusCode::CONFLICT { &none } else { fields };
     let body = body(visit, table, asked, Some((&refusal.error, fields))).await;
     layout::rejection(visit, "/data", table.title, refusal, body).await
-}
-
-/// Runs the statement of a submitted form and returns the id of the change.
-async fn store(
-    visit: &AuthenticatedRequest,
-    table: &'static Table,
-    fields: &Fields,
-) -> Result<String> {
-    const REGISTER: &str = "INSERT INTO airports (code, minimum_ground_time)
-        SELECT code, coalesce($1::interval, '0') FROM unregistered_airports";
-    let text = |name: &str| fields.get(name).map_or("", String::as_str);
-    let value = |column: &'static Column| given(column.kind, text(column.name));
-    let seen = [Some(text("key").to_owned()), Some(text("revision").to_owned())];
-    let (sql, parameters): (&str, Vec<Option<String>>) = match text("do") {
-        "insert" => (table.insert, table.fields().map(value).collect()),
-        "update" => (table.update, seen.into_iter().chain(table.changing().map(value)).collect()),
-        "delete" => (table.delete, seen.into()),
-        "register" if table.name == "airports" => {
-            (REGISTER, vec![given(Kind::Minutes, text("minimum_for_all"))])
-        }
-        other => {
-            return Err(HttpError::malformed(format!("unknown row action \"{other}\"")));
-        }
-    };
-    let correlation = crate::token(visit.console.shared.random.as_ref());
-    let mut settings = super::settings();
-    settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
-    let result = visit.work(settings, move |session| {
-        Box::pin(async move {
-            if affected_rows(&ask(session, sql, &parameters).await?.tag) == 0 {
-                return Err(stale_row());
-            }
-            Ok(saved_change(session, &correlation).await)
-        })
-    });
-    Ok(result.await?.value)
 }

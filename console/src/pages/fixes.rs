@@ -7,12 +7,11 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::action::saved_change;
 use super::address::Address;
-use super::{Reader, layout, read, settings, values};
+use super::{Reader, layout, read, values};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::ask;
+use crate::sessions::may_write;
 
 /// The kinds of violations that have fixes.
 pub(super) const FIXABLE: [&str; 3] = ["ground_time", "continuity", "maintenance"];
@@ -44,9 +43,9 @@ pub(super) async fn page(
 async fn list(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
     // The fixes of a future leg leave departed legs alone.
     const FIXES: &str =
-        "SELECT description, fix, has_table_privilege('legs', 'UPDATE') AND NOT pg_is_in_recovery()
+        concat!("SELECT description, fix, ", may_write!("'legs'", "UPDATE"), " AND NOT pg_is_in_recovery()
         FROM legs, suggest_fixes($1, id, not_before => CASE WHEN departure_time > now() THEN now() END)
-        WHERE id = $2::uuid ORDER BY rank";
+        WHERE id = $2::uuid ORDER BY rank");
     let parameters = vec![Some(asked.kind.clone()), Some(asked.leg.clone())];
     let [rows] = read(visit, [(FIXES, parameters)]).await?;
     Ok(html! {
@@ -65,17 +64,9 @@ async fn list(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup
 
 /// Applies a fix and returns to the Violations page.
 pub(super) async fn apply(Reader(visit): Reader, Form(chosen): Form<Chosen>) -> Response {
-    let correlation = crate::token(visit.console.shared.random.as_ref());
-    let mut settings = settings();
-    settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
-    let applied = visit.work(settings, move |session| {
-        Box::pin(async move {
-            ask(session, "CALL apply_fix($1::jsonb)", &[Some(chosen.fix)]).await?;
-            Ok(saved_change(session, &correlation).await)
-        })
-    });
-    let response = applied.await.map(|change| {
-        let list = Address::new("/violations", [("saved", change.value.as_str())]);
+    let applied = visit.save("CALL apply_fix($1::jsonb)", vec![Some(chosen.fix)]);
+    let response = applied.await.map(|(_, change)| {
+        let list = Address::new("/violations", [("saved", change.as_str())]);
         Redirect::to(&list.to_string()).into_response()
     });
     layout::or_error(&visit, "/violations", "Apply fix", response).await

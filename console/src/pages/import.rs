@@ -18,15 +18,18 @@ use super::effects::Effects;
 use super::flights::{self, Flights};
 use super::import_columns;
 use super::missing_airports::{self, MissingAirport};
+use super::overruled::{self, Overruled};
+use super::scenarios::list;
 use super::sql::notice;
+use super::summary::IMPORT_NOTE;
 use super::{Reader, counted, grouped, layout, settings};
-use crate::change::change_of;
 use crate::error::{HttpError, Result};
 use crate::exchange::layout::Layout;
 use crate::exchange::upload::{
     Copied, FileType, ImportOptions, Imported, Upload, wait_for_other_imports,
 };
 use crate::logins::AuthenticatedRequest;
+use crate::scope::in_scenario;
 use crate::sessions::texts;
 
 /// The query parameters that the upload form adds to the options of an import.
@@ -37,13 +40,17 @@ pub(super) struct FormParams {
     carriers: String,
     /// The checksum of the confirmed preview. Without one, the file is imported unconditionally.
     seen: Option<String>,
+    /// The name of a scenario to create, and to import the file into.
+    new_scenario: Option<String>,
+    /// The name of the file, for the note of the change.
+    file: Option<String>,
 }
 
 /// The part of an import's result that differs between a preview and a commit.
 enum Outcome {
     Previewed(Preview),
     Stored {
-        /// The id of the change, if anything was stored.
+        /// The id of the change, if anything was stored. It is empty in a scenario.
         change: Option<String>,
         /// The day of the first departure, if the schedule had no legs before.
         first_day: Option<String>,
@@ -56,6 +63,7 @@ struct Preview {
     /// The flights before and after the import, unless there are too many.
     flights: Option<(Flights, Flights)>,
     missing_airports: Vec<MissingAirport>,
+    overruled: Overruled,
     checksum: String,
     /// Whether this preview replaces a confirmed one that had another outcome.
     replaces_outdated: bool,
@@ -71,16 +79,24 @@ struct Report {
 /// Imports a file or previews the import. A script calls this and shows the response in the upload form.
 pub(super) async fn answer(
     Reader(visit): Reader,
-    Query(options): Query<ImportOptions>,
+    Query(mut options): Query<ImportOptions>,
     Query(form): Query<FormParams>,
     body: Body,
 ) -> Response {
+    if let Some(file) = &form.file {
+        let reason = options.note.map(|it| format!(": {it}")).unwrap_or_default();
+        options.note = Some(format!("{IMPORT_NOTE}{file}{reason}"));
+    }
     let (upload, _request) = match Upload::open(options.clone(), body).await {
         Ok(opened) => opened,
         Err(error) => return refused(error.into(), None, &[]),
     };
     let (file_type, layouts) = (upload.file_type, Arc::clone(&upload.layouts));
-    match load(&visit, &options, upload, form).await {
+    let loaded = match form.new_scenario.clone() {
+        Some(name) => load_into_new(&visit, &name, &options, upload, form).await,
+        None => load(&visit, &options, upload, form).await,
+    };
+    match loaded {
         Ok(result) => layout::bare("Import", result).into_response(),
         Err(refusal) => refused(refusal, Some(file_type), &layouts.lock()),
     }
@@ -121,6 +137,25 @@ fn with_form_hint(error: SqlError) -> SqlError {
     error.with_hint(hint)
 }
 
+/// Imports the file into a new scenario, and drops that again if the import fails.
+async fn load_into_new(
+    visit: &AuthenticatedRequest,
+    name: &str,
+    options: &ImportOptions,
+    upload: Upload,
+    form: FormParams,
+) -> Result<Markup> {
+    list::start(visit, name, options.note.as_deref().unwrap_or_default()).await?;
+    // The review of the scenario takes the place of a confirmed preview.
+    let loaded =
+        load(&visit.within(Some(name)), options, upload, FormParams { seen: None, ..form }).await;
+    if loaded.is_err() {
+        // The error of the import matters more than that of a role which cannot drop scenarios.
+        let _ = list::discard(visit, name).await;
+    }
+    loaded.map(|_| html! { section data-part data-state="loaded" data-board=(in_scenario(name, "/changes")) {} })
+}
+
 async fn load(
     visit: &AuthenticatedRequest,
     options: &ImportOptions,
@@ -136,6 +171,7 @@ async fn load(
     settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
     // The channel closes when the browser cancels the request.
     let (request, _guard) = oneshot::channel::<()>();
+    let own = visit.clone();
     let result = visit.work(settings, move |session| {
         Box::pin(async move {
             if is_preview {
@@ -143,7 +179,7 @@ async fn load(
                 session.run_text("ROLLBACK", &[], 0).await?;
                 return Ok(Report { imported, outcome: Outcome::Previewed(preview), notices });
             }
-            store(session, upload, &form, &correlation, &request).await
+            store(&own, session, upload, &form, &correlation, &request).await
         })
     });
     let result = result.await?;
@@ -171,20 +207,30 @@ async fn observe(
     if before.is_some() {
         after = flights::read(session, Side::After, carriers).await?;
     }
+    let overruled = overruled::of_transaction(session).await?;
     let (flights, notices) = (before.zip(after), session.take_notices());
     let counts: Vec<_> =
         imported.parts.iter().map(|part| (part.rows, part.new, part.changed)).collect();
     let summary = notices.iter().find_map(|it| figures(&it.error.message));
     let series = flights.as_ref().map(|(before, after)| flights::fingerprint(before, after));
-    let checksum =
-        action::checksum(&format!("{counts:?} {summary:?} {series:?} {}", effects.render().0));
-    let preview =
-        Preview { effects, flights, missing_airports, checksum, replaces_outdated: false };
+    let checksum = action::checksum(&format!(
+        "{counts:?} {summary:?} {series:?} {overruled:?} {}",
+        effects.render().0
+    ));
+    let preview = Preview {
+        effects,
+        flights,
+        missing_airports,
+        overruled,
+        checksum,
+        replaces_outdated: false,
+    };
     Ok((imported, preview, notices))
 }
 
 /// Commits the import, unless its outcome differs from the confirmed preview.
 async fn store(
+    visit: &AuthenticatedRequest,
     session: &mut Session,
     upload: Upload,
     form: &FormParams,
@@ -204,20 +250,26 @@ async fn store(
             let outcome = Outcome::Previewed(Preview { replaces_outdated: true, ..preview });
             return Ok(Report { imported, outcome, notices });
         }
-        session.run_text("COMMIT", &[], 0).await?;
         (imported, notices)
     } else {
         (upload.store(session).await?, Vec::new())
     };
-    // The import has committed, so a failure of these lookups must not be reported as a failure of the import.
-    let change = change_of(session, correlation, "1 hour").await.unwrap_or(Some(String::new()));
+    let change = visit.commit(session, correlation).await?;
+    // The import has committed, so a failure of this lookup must not be reported as a failure of the import.
     let days = if is_first {
         texts(session, FIRST_DAY, &[]).await.unwrap_or_default()
     } else {
         Vec::new()
     };
     let first_day = days.into_iter().flatten().flatten().next();
-    Ok(Report { imported, outcome: Outcome::Stored { change, first_day }, notices })
+    Ok(Report {
+        imported,
+        outcome: Outcome::Stored {
+            change: change.map(|id| if visit.scenario.is_some() { String::new() } else { id }),
+            first_day,
+        },
+        notices,
+    })
 }
 
 fn render(
@@ -246,7 +298,7 @@ fn render(
                 Outcome::Stored { change: None, .. } => p.success { "The file was imported. It contained no changes." },
                 Outcome::Stored { change: Some(id), .. } => p.success {
                     "The file was imported. "
-                    a href={ "/changes" @if !id.is_empty() { "/" (id) } } { "View or undo the change" }
+                    a href={ "/changes" @if !id.is_empty() { "/" (id) } } { @if id.is_empty() { "View the changes" } @else { "View or undo the change" } }
                 },
             }
             @match (&summary, imported.parts.as_slice()) {
@@ -255,11 +307,12 @@ fn render(
                 (None, parts) => (sheet_table(parts)),
             }
             (render_notices(notices, file_type, offers_airports))
-            @if let Outcome::Previewed(Preview { effects, flights, missing_airports, checksum, .. }) = outcome {
+            @if let Outcome::Previewed(Preview { effects, flights, missing_airports, overruled, checksum, .. }) = outcome {
                 input type="hidden" name="seen" value=(checksum);
                 (import_columns::render(layouts, false))
                 // Omit "no violations" if the summary already reports that.
                 @if summary.is_none() || !effects.is_none() { (effects.render()) }
+                (overruled.render())
                 (missing_airports::form(missing_airports))
                 @match flights {
                     Some((before, after)) => (flights::render(before, after)),

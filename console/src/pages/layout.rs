@@ -5,16 +5,18 @@ use axum::response::{IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
 use rotabase_queries::error::{SqlError, SqlState};
 
+use super::scenarios::selector::Selector;
 use super::{grouped, read, values};
 use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
 
 /// The navigation entries: path, label, and whether the entry requires SELECT on `legs`.
-const PAGES: [(&str, &str, bool); 7] = [
+const PAGES: [(&str, &str, bool); 8] = [
     ("/", "Board", true),
     ("/flights", "Flights", true),
     ("/violations", "Violations", true),
     ("/changes", "Changes", true),
+    ("/reports", "Reports", true),
     ("/data", "Data", true),
     ("/sql", "SQL", false),
     ("/cluster", "Cluster", false),
@@ -31,6 +33,7 @@ struct Head {
     is_replica: bool,
     violations: u64,
     alarm: Markup,
+    scenarios: Selector,
 }
 
 async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
@@ -49,6 +52,7 @@ async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
         may_read,
         is_replica: is_replica == "t",
         violations,
+        scenarios: Selector::read(visit).await,
         alarm: super::nodes::alarm(&visit.console),
     })
 }
@@ -68,11 +72,14 @@ pub(super) async fn page(
     let files = &visit.console.shared.files;
     let more = html! {
         script type="module" src=(files.address("pages/frame.js")) {}
+        @if path != "/" { @for module in files.page_modules() { link rel="modulepreload" href=(module); } }
         (more)
     };
-    let body = html! { (header(&head, &visit.login.role, path)) (body) };
+    let body =
+        html! { (header(&head, &visit.login.role, path)) (head.scenarios.banner(path)) (body) };
     let addresses = [files.address("style.css"), files.address("pages/icon.svg")];
-    document(&format!("{title} · Rotabase"), &addresses, &more, &body).into_response()
+    let scenario = visit.scenario.as_ref().map(|name| format!("[{name}] ")).unwrap_or_default();
+    document(&format!("{scenario}{title} · Rotabase"), &addresses, &more, &body).into_response()
 }
 
 /// Renders a page with its body, or with the error that occurred while reading the body.
@@ -170,17 +177,18 @@ fn refused(refusal: &HttpError, role: &str) -> Markup {
 
 fn header(head: &Head, role: &str, path: &str) -> Markup {
     html! {
-        header.head {
+        header.head.in-scenario[head.scenarios.is_open()] {
             a.brand href="/" { "Rotabase" }
             nav aria-label="Pages" {
                 @for (other, name, _) in PAGES.iter().filter(|it| head.may_read || !it.2) {
                     a href=(other) aria-current=[(*other == path).then_some("page")] {
                         (name)
                         @if *name == "Violations" && head.violations > 0 { " " b.count { (grouped(head.violations)) } }
-                        @if *name == "Changes" { " " b.count.news hidden title="Changes by other users since your last visit" {} }
+                        @if *name == "Changes" && !head.scenarios.is_open() { " " b.count.news hidden title="Changes by other users since your last visit" {} }
                     }
                 }
             }
+            (head.scenarios.menu(path))
             span #health role="status" { (head.alarm) }
             @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
             span.role { (role) }
@@ -213,8 +221,13 @@ pub(super) fn bare(title: &str, body: Markup) -> Markup {
     document(title, &[STYLE.to_owned(), ICON.to_owned()], &html! {}, &body)
 }
 
-/// Renders an error's message, detail and hint.
+/// Renders an error in a planner's terms.
 pub(super) fn error(error: &SqlError) -> Markup {
+    sql_error(&super::wording::for_planners(error))
+}
+
+/// Renders an error's message, detail and hint.
+pub(super) fn sql_error(error: &SqlError) -> Markup {
     html! {
         div.error role="alert" {
             p { b { (error.message) } }

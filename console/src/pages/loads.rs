@@ -11,6 +11,7 @@ use crate::error::Result;
 use crate::exchange::export::exported_tables;
 use crate::exchange::tables::TABLES;
 use crate::logins::AuthenticatedRequest;
+use crate::sessions::may_write;
 
 const TITLE: &str = "Import and export";
 
@@ -25,11 +26,12 @@ pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response 
 
 async fn body(visit: &AuthenticatedRequest, host: &str, sent: (&str, &str)) -> Result<Markup> {
     const STATE: &str =
-        "SELECT has_table_privilege('legs', 'INSERT') AND has_table_privilege('legs', 'UPDATE'),
-        pg_is_in_recovery(), current_setting('port', true)";
+        concat!("SELECT ", may_write!("'legs'", "INSERT"), " AND ", may_write!("'legs'", "UPDATE"), ",
+        pg_is_in_recovery(), current_setting('port', true), has_table_privilege('scenarios', 'INSERT')");
     const ANY_LEG: &str = "SELECT 1 FROM legs LIMIT 1";
     let [state, legs] = read(visit, [(STATE, Vec::new()), (ANY_LEG, Vec::new())]).await?;
-    let [may_load, is_replica, port] = values(state.into_iter().next().unwrap_or_default());
+    let [may_load, is_replica, port, may_start] =
+        values(state.into_iter().next().unwrap_or_default());
     let connection = format!("host={host} port={port} user={} dbname=rotabase", visit.login.role);
     Ok(html! {
         main.page.files {
@@ -41,22 +43,23 @@ async fn body(visit: &AuthenticatedRequest, host: &str, sent: (&str, &str)) -> R
                     @if is_replica == "t" {
                         p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
                     } @else if may_load == "t" {
-                        (import_form(!legs.is_empty()))
-                        details {
+                        (import_form(!legs.is_empty(), may_start == "t" && visit.scenario.is_none()))
+                        details hidden[visit.scenario.is_some()] {
                             summary { "For very large files use psql" }
                             pre.plan { "psql \"" (connection) "\" -c \"\\copy ssim FROM 'schedule.ssim'\"" }
                         }
                     } @else {
                         p.quiet { (visit.login.role) " can read legs but cannot add or change them, so importing is disabled." }
+                        @if may_start == "t" { p.quiet { "To try a file, start a scenario in the header and import it there." } }
                     }
                 }
-                section.box { h2 { "Export" } (export_form(sent)) }
+                section.box { h2 { "Export" } (export_form(sent, visit.scenario.is_some())) }
             }
         }
     })
 }
 
-fn import_form(has_legs: bool) -> Markup {
+fn import_form(has_legs: bool, offers_scenario: bool) -> Markup {
     html! {
         form #load action="/data/load" {
             label.drop hidden {
@@ -95,14 +98,15 @@ fn import_form(has_legs: bool) -> Markup {
                     label data-for="table" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
                 }
             }
-            p #progress.quiet role="status" hidden { span {} " " button #stop type="button" { "Cancel" } }
+            p #progress.quiet role="status" hidden { span {} " " button #stop type="button" { "Stop" } }
             div #registered aria-live="polite" {}
             div #outcome aria-live="polite" {
                 @if has_legs { a.quiet href="/data/airports/missing" data-part="view" { "Unregistered airports" } }
             }
             p.actions #decision hidden {
                 button.main #accept type="submit" { "Import" } " "
-                button #leave type="button" { "Cancel" } " "
+                @if offers_scenario && has_legs { button #try type="button" title="Review the file's changes, and merge them later" { "Load into a new scenario" } " " }
+                button #leave type="button" { "Discard file" } " "
                 label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
             }
             datalist #time-zones {}
@@ -110,7 +114,7 @@ fn import_form(has_legs: bool) -> Markup {
     }
 }
 
-fn export_form((since, asm_until): (&str, &str)) -> Markup {
+fn export_form((since, asm_until): (&str, &str), in_scenario: bool) -> Markup {
     let button = |title: &str, name: &str, (format, label): (&str, &str)| {
         html! {
             button.main[name == "schedule" && format == "xlsx"] type="submit" formaction={ "/data/export/" (name) "." (format) }
@@ -141,12 +145,13 @@ fn export_form((since, asm_until): (&str, &str)) -> Markup {
                 "The period refers to the day of origin."
             }
             h3 { "Changes as SSM and ASM messages" }
-            div.fields {
+            @if in_scenario { p.quiet { "Messages describe changes to the plan. Merge the scenario first." } }
+            div.fields hidden[in_scenario] {
                 label { span { "Changes since (UTC)" } input name="since" value=(since.replace('T', " ")) size="26" placeholder="2026-10-01 12:00" autocomplete="off"; }
                 label { span { "ASMs for days up to" } input type="date" name="asm_until" value=(asm_until) min=[Some(asm_until).filter(|it| !it.is_empty())] autocomplete="off"; }
                 button type="submit" formaction="/data/export/schedule.ssm" { "Messages…" }
             }
-            @if !since.is_empty() { p.quiet { "The time is the end of this browser's previous download." } }
+            @if !since.is_empty() && !in_scenario { p.quiet { "The time is the end of this browser's previous download." } }
         }
     }
 }

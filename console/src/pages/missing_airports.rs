@@ -8,7 +8,7 @@ use rotabase_database::session::inspection::Side;
 use rotabase_queries::error::SqlError;
 
 use super::{Reader, array, counted, grouped, layout, settings, time, values};
-use crate::sessions::inspected;
+use crate::sessions::{inspected, may_write};
 
 /// The maximum number of airports in the form. The busiest come first, and the others follow once they are registered.
 const AIRPORTS_MAX: usize = 200;
@@ -23,8 +23,12 @@ pub(super) struct MissingAirport {
 
 /// Returns the unregistered airports, or none if the role cannot register them.
 pub(super) async fn read(session: &mut Session) -> Result<Vec<MissingAirport>, SqlError> {
-    const MAY_REGISTER: &str = "SELECT 1 WHERE has_table_privilege('airports', 'SELECT')
-        AND has_table_privilege('airports', 'INSERT') AND NOT pg_is_in_recovery()";
+    const MAY_REGISTER: &str = concat!(
+        "SELECT 1 WHERE has_table_privilege('airports', 'SELECT')
+        AND ",
+        may_write!("'airports'", "INSERT"),
+        " AND NOT pg_is_in_recovery()"
+    );
     const AIRPORTS: &str =
         "SELECT code, legs FROM unregistered_airports ORDER BY legs DESC, code LIMIT $1";
     const OFFSETS: &str = "SELECT departure_airport, departure_utc_offset, min(departure_time)

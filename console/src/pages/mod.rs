@@ -3,12 +3,14 @@
 
 mod action;
 mod address;
+mod aircraft;
 mod assign;
 mod board;
 mod change;
 mod changes;
 mod cluster;
 mod data;
+mod data_change;
 mod delete;
 mod downloads;
 mod effects;
@@ -26,8 +28,11 @@ mod login;
 mod missing_airports;
 mod nodes;
 mod not_found;
+mod overruled;
 mod problems;
+mod reports;
 mod samples;
+mod scenarios;
 mod series;
 mod sql;
 mod summary;
@@ -37,6 +42,7 @@ mod time;
 mod time_zones;
 mod unchecked;
 mod violations;
+mod wording;
 
 use std::collections::BTreeMap;
 
@@ -54,10 +60,12 @@ use crate::Console;
 use crate::error::{HttpError, Result};
 use crate::login::log_in;
 use crate::logins::AuthenticatedRequest;
-use crate::sessions::{TextRow, settings, texts};
+use crate::scope::{Scenario, in_scenario};
+use crate::sessions::{TextRow, group_reads, settings, texts};
 
 pub(crate) use login::login_again;
 pub(crate) use samples::{Samples, sample};
+pub(crate) use time::{minutes, shift};
 
 /// Returns the routes of all pages.
 pub(crate) fn router() -> Router<Console> {
@@ -82,7 +90,8 @@ pub(crate) fn router() -> Router<Console> {
         .route("/data/{table}/delete", get(delete::page).post(delete::save))
         .route("/data/rotations/assign", get(assign::page).post(assign::save))
         .route("/flights", get(series::page))
-        .route("/flights/{operation}", get(series::form_page).post(series::submit))
+        .route("/flights/{operation}", get(series::open))
+        .route("/reports", get(reports::page))
         .route("/sql", get(sql::page).post(sql::run))
         .route("/violations", get(violations::page))
         .route("/violations/cause", get(violations::cause))
@@ -93,6 +102,10 @@ pub(crate) fn router() -> Router<Console> {
         .route("/changes/{id}/violations", get(changes::violations))
         .route("/changes/{id}/legs", get(change::legs))
         .route("/changes/{id}/undo", get(change::ask_undo).post(change::undo))
+        .route("/scenarios", get(scenarios::list::page).post(scenarios::list::create))
+        .route("/scenario/delete", get(scenarios::list::ask_delete).post(scenarios::list::delete))
+        .route("/scenario/decide", post(scenarios::decide::decide))
+        .route("/scenario/merge", get(scenarios::merge::page).post(scenarios::merge::save))
         .method_not_allowed_fallback(not_found::page)
         .fallback(not_found::page)
 }
@@ -116,7 +129,7 @@ impl FromRequestParts<Console> for Reader {
             let mut cookies = parts.headers.get_all(header::COOKIE).iter();
             let name = console.shared.cookie.as_str();
             let was_in = cookies.any(|it| it.to_str().is_ok_and(|it| it.contains(name)));
-            to_login(&parts.uri, was_in)
+            to_login(&parts.uri, parts.extensions.get(), was_in)
         })
     }
 }
@@ -137,8 +150,9 @@ fn is_fragment_request(headers: &HeaderMap) -> bool {
     headers.get("sec-fetch-dest").is_some_and(|it| it == "empty")
 }
 
-fn to_login(uri: &Uri, was_in: bool) -> Response {
+fn to_login(uri: &Uri, scenario: Option<&Scenario>, was_in: bool) -> Response {
     let next = uri.path_and_query().map_or("/", |it| it.as_str());
+    let next = &*scenario.map_or_else(|| next.to_owned(), |it| in_scenario(&it.0, next));
     // Pass the startup key on to the login page.
     let key =
         uri.query().and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("key=")));
@@ -188,6 +202,7 @@ async fn read_with<const N: usize>(
     let outcome = visit
         .work(settings, move |session| {
             Box::pin(async move {
+                group_reads(session).await?;
                 let mut all = std::array::from_fn(|_| Vec::new());
                 for (rows, (sql, parameters)) in all.iter_mut().zip(&statements) {
                     *rows = texts(session, sql, parameters).await?;
@@ -236,7 +251,7 @@ fn array<'i>(ids: impl IntoIterator<Item = &'i str>) -> Option<String> {
 }
 
 /// Formats a number with thousands separators, as in `1,500,568`.
-fn grouped(number: u64) -> String {
+pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (at, digit) in digits.chars().enumerate() {
@@ -249,7 +264,7 @@ fn grouped(number: u64) -> String {
 }
 
 /// Formats a count with its noun, as in `1 leg` or `2 legs`.
-fn counted(number: u64, one: &str) -> String {
+pub(crate) fn counted(number: u64, one: &str) -> String {
     let end = if number == 1 || one == "aircraft" { "" } else { "s" };
     format!("{} {one}{end}", grouped(number))
 }

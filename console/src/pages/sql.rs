@@ -12,6 +12,7 @@ use maud::{Markup, html};
 use rotabase_database::session::{Notice, Reply, SessionApi as _, Severity};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::plan::OutputColumn;
+use rotabase_queries::types::Datum;
 use serde::Deserialize;
 
 use super::address::Address;
@@ -122,6 +123,8 @@ async fn run_text(
     let outcome = visit
         .work(settings, move |session| {
             Box::pin(async move {
+                // The banner states where the statements write.
+                session.pin_scenario(true);
                 let begun = Instant::now();
                 let replies = session.run_text(&sql, &[], ROWS_MAX).await?;
                 let took = begun.elapsed();
@@ -216,7 +219,7 @@ fn form(asked: &PageParams) -> Markup {
                 button.main type="submit" name="give" value="rows" title="Ctrl+Enter" { "Run" }
                 button type="submit" name="give" value="plan" title="Show the plan. A query is run and timed; a write is not executed." { "Plan" }
                 button type="submit" name="give" value="csv" title="Download all rows as CSV" { "CSV" }
-                button #cancel type="button" hidden { "Cancel" }
+                button #cancel type="button" hidden { "Stop" }
                 button #save type="button" hidden { "Save…" }
                 label.switch { input type="checkbox" name="write" value="on" checked[asked.write.is_some()]; " Allow changes" }
                 span #state.quiet role="status" {}
@@ -252,6 +255,9 @@ fn given(given: &Given) -> Markup {
         section #answer data-part {
             @for notice in &given.notices { (self::notice(notice)) }
             @if given.is_estimate { p.note { "This statement writes, so it was not executed. The plan shows estimates." } }
+            @if given.results.last().is_some_and(|(reply, _)| reply.tag == "SET") {
+                p.notice { "The setting has had no effect, because it ends with the run. Put it before the statements that need it." }
+            }
             @if given.is_open { p.notice { "The transaction was not committed and has been rolled back. Add COMMIT, or remove BEGIN." } }
             @for (reply, rows) in &given.results { (result(reply, rows)) }
             p.quiet.took { (took(given.took)) }
@@ -289,6 +295,7 @@ fn result(reply: &Reply, rows: &[TextRow]) -> Markup {
         @if is_plan {
             pre.plan tabindex="0" { @for line in rows.iter().flatten().flatten() { (line) "\n" } }
         } @else if reply.columns.is_empty() {
+            (copied(reply))
             p.success { code { (reply.tag) } }
         } @else {
             div.scroll tabindex="0" { (table(&reply.columns, rows)) }
@@ -298,6 +305,21 @@ fn result(reply: &Reply, rows: &[TextRow]) -> Markup {
                 @if !reply.tag.starts_with("SELECT") { " · " code { (reply.tag) } }
             }
         }
+    }
+}
+
+/// Renders the first lines of the output of a `COPY … TO STDOUT`, which a reply holds in chunks of bytes.
+fn copied(reply: &Reply) -> Markup {
+    let chunks = reply
+        .rows
+        .iter()
+        .flatten()
+        .filter_map(|it| if let Datum::Bytea(bytes) = it { Some(&**bytes) } else { None });
+    let mut lines = chunks.flat_map(|chunk| chunk.split_inclusive(|byte| *byte == b'\n'));
+    let shown: Vec<u8> = lines.by_ref().take(ROWS_MAX).flatten().copied().collect();
+    html! {
+        @if !shown.is_empty() { pre.plan tabindex="0" { (String::from_utf8_lossy(&shown)) } }
+        @if lines.next().is_some() { p.pages { "The first " (ROWS_MAX) " lines. The " a href="/data" { "Data page" } " downloads whole files." } }
     }
 }
 
@@ -342,7 +364,7 @@ fn failed(sql: &str, error: &SqlError, before: usize) -> Markup {
     let marked = place.and_then(|place| Marked::new(sql, place));
     html! {
         section #answer data-part data-place=[marked.as_ref().and(place)] {
-            (layout::error(error))
+            (layout::sql_error(error))
             @if let Some(Marked { line, before, at, after }) = marked {
                 pre.plan tabindex="0" { span.quiet { "Line " (line) ": " } (before) mark { (at) } (after) }
             }

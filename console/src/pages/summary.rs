@@ -4,11 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_engine::schedule::{ScenarioEntry, row_json};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::{ChangedRow, sample_change};
 use serde_json::Value;
 
+use super::aircraft::Assignments;
+use super::changes::ChangeRow;
 use super::{counted, grouped, read, time, values};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
@@ -39,13 +42,6 @@ pub(super) struct Extent {
     pub(super) others: [u64; 3],
 }
 
-impl Extent {
-    /// Returns whether the change affected no rows, as the import of an unchanged file does.
-    pub(super) fn is_empty(self) -> bool {
-        self.legs == 0 && self.others == [0; 3]
-    }
-}
-
 impl std::fmt::Display for Extent {
     /// Writes the counts, as in `24 legs, 2 rotations`.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -72,7 +68,17 @@ pub(super) struct Difference {
 }
 
 impl Difference {
-    fn new(row: ChangedRow) -> Self {
+    /// Converts a row that a transaction has changed.
+    pub(super) fn of_entry(ScenarioEntry { key, before, after }: &ScenarioEntry) -> Self {
+        let [before, after] = [before, after].map(|row| {
+            let mut text = String::new();
+            row_json(row.as_ref()?, &mut text);
+            Some(text)
+        });
+        Self::new(ChangedRow { table: key.table(), key: key.to_string(), before, after })
+    }
+
+    pub(super) fn new(row: ChangedRow) -> Self {
         let parsed = |text: Option<String>| {
             text.and_then(|it| serde_json::from_str(&it).ok()).unwrap_or_default()
         };
@@ -89,7 +95,7 @@ impl Difference {
         if self.after.is_null() { &self.before } else { &self.after }
     }
 
-    fn differs(&self, field: &str) -> bool {
+    pub(super) fn differs(&self, field: &str) -> bool {
         self.before[field] != self.after[field]
     }
 }
@@ -131,33 +137,56 @@ pub(super) async fn sample<T: Send + 'static>(
         .map_err(|error| SqlError::internal(format!("could not read a change: {error}")))??)
 }
 
-/// Describes each change, given as its id and extent. If the log cannot be read, the description is the extent.
+/// The start of the note of an import, which the name of the file follows.
+pub(super) const IMPORT_NOTE: &str = "Import of ";
+
+/// Describes each change, and counts the legs that it affects. If the log cannot be read, the description is the extent.
 pub(super) async fn describe(
     visit: &AuthenticatedRequest,
-    changes: Vec<(String, Extent)>,
-) -> Vec<String> {
-    let extents: Vec<Extent> = changes.iter().map(|(_, extent)| *extent).collect();
-    let plain: Vec<String> = extents.iter().map(Extent::to_string).collect();
+    changes: &[ChangeRow],
+) -> Vec<(String, u64)> {
     let is_small =
         |it: Extent| it.others.into_iter().chain([it.legs]).all(|count| count <= LEGS_MAX);
-    let changes =
-        changes.into_iter().map(|(id, it)| (id, if is_small(it) { LEGS_MAX } else { SAMPLE_ROWS }));
+    let exact: Vec<bool> = changes.iter().map(|it| is_small(it.extent)).collect();
+    let sizes = changes
+        .iter()
+        .map(|it| (it.id.clone(), if is_small(it.extent) { LEGS_MAX } else { SAMPLE_ROWS }));
     let digest = move |index: usize, rows: Vec<Difference>| {
-        let (extent, is_exact) = (extents[index], is_small(extents[index]));
-        let mut phrases = leg_phrases(&rows, is_exact);
-        for (table, noun) in OTHERS.into_iter().chain(CHILDREN) {
-            // Examples from one table suffice, because the extent counts the rows of all tables.
-            if is_exact || phrases.is_empty() {
-                phrases.extend(other_phrases(&rows, table, noun, is_exact));
-            }
-        }
-        match (phrases.is_empty(), is_exact) {
+        (
+            phrases(&rows, exact[index]),
+            if exact[index] { Assignments::of(&rows) } else { Assignments::default() },
+        )
+    };
+    let mut digests = sample(visit, sizes.collect(), digest).await.unwrap_or_default().into_iter();
+    let mut described = Vec::new();
+    for ChangeRow { extent, at, note, .. } in changes {
+        let (phrases, assignments) = digests.next().unwrap_or_default();
+        let aircraft = assignments.reassignments(visit, at).await.unwrap_or_default();
+        let phrases: Vec<String> = aircraft.phrase().into_iter().chain(phrases).collect();
+        let text = match (phrases.is_empty(), is_small(*extent)) {
             (true, _) => extent.to_string(),
             (false, true) => phrases.join("; "),
             (false, false) => format!("{extent}, including: {}", phrases.join("; ")),
+        };
+        let import = note.split(": ").next().filter(|it| it.starts_with(IMPORT_NOTE));
+        described.push((
+            import.map(|it| format!("{it}: {text}")).unwrap_or(text),
+            extent.legs.max(aircraft.legs),
+        ));
+    }
+    described
+}
+
+/// Describes changed rows, which are a sample unless `is_exact`.
+pub(super) fn phrases(rows: &[Difference], is_exact: bool) -> Vec<String> {
+    let mut phrases = leg_phrases(rows, is_exact);
+    for (table, noun) in OTHERS.into_iter().chain(CHILDREN) {
+        // Examples from one table suffice, because the extent counts the rows of all tables.
+        if is_exact || phrases.is_empty() {
+            phrases.extend(other_phrases(rows, table, noun, is_exact));
         }
-    };
-    sample(visit, changes.collect(), digest).await.unwrap_or(plain)
+    }
+    phrases
 }
 
 /// The rows to which one verb applies.
@@ -206,7 +235,7 @@ fn leg_phrases(rows: &[Difference], is_exact: bool) -> Vec<String> {
     worded(phrases, "flight", is_exact)
 }
 
-fn leg_verbs(leg: &Difference) -> Vec<String> {
+pub(super) fn leg_verbs(leg: &Difference) -> Vec<String> {
     let Difference { before, after, .. } = leg;
     if before.is_null() || after.is_null() {
         return vec![if before.is_null() { "added" } else { "cancelled" }.to_owned()];
@@ -267,25 +296,29 @@ fn other_phrases(rows: &[Difference], table: &str, noun: &str, is_exact: bool) -
         if verbs.is_empty() {
             continue;
         }
-        let named = if row.before.is_null() { &row.after } else { &row.before };
-        let name = match (table, text(named, "name")) {
-            ("rotations", "") => format!("rotation {}", row.key),
-            ("rotations", name) => format!("rotation {name}"),
-            ("maintenance_periods", _) => format!("maintenance of {}", row.key),
-            ("ground_time_rules", _) => {
-                format!("rule for {} at {}", text(named, "aircraft_type"), row.key)
-            }
-            _ => row.key.clone(),
-        };
         let phrase = phrases.entry(verbs.join(", ")).or_default();
-        phrase.names.insert(name);
+        phrase.names.insert(other_name(row));
         phrase.rows += 1;
     }
     worded(phrases, noun, is_exact)
 }
 
+/// Names a row that is not a leg.
+pub(super) fn other_name(row: &Difference) -> String {
+    let named = if row.before.is_null() { &row.after } else { &row.before };
+    // The key of a child row begins with that of its owner.
+    let owner = row.key.split(',').next().unwrap_or_default();
+    match (row.table, text(named, "name")) {
+        ("rotations", "") => format!("rotation {owner}"),
+        ("rotations", name) => format!("rotation {name}"),
+        ("maintenance_periods", _) => format!("maintenance of {owner}"),
+        ("ground_time_rules", _) => format!("rule for {} at {owner}", text(named, "aircraft_type")),
+        _ => row.key.clone(),
+    }
+}
+
 /// Describes the change to a row that is not a leg.
-fn other_verbs(row: &Difference) -> Vec<String> {
+pub(super) fn other_verbs(row: &Difference) -> Vec<String> {
     match (row.before.is_null(), row.after.is_null()) {
         (true, true) => return Vec::new(),
         (true, false) => return vec!["added".to_owned()],
@@ -321,7 +354,7 @@ fn other_verbs(row: &Difference) -> Vec<String> {
 }
 
 /// Returns the ids of an airplane's rotations.
-fn assigned_rotations(airplane: &Value) -> BTreeSet<&str> {
+pub(super) fn assigned_rotations(airplane: &Value) -> BTreeSet<&str> {
     let several = airplane["rotations"].as_array().into_iter().flatten();
     several.chain([&airplane["rotation_id"]]).filter_map(Value::as_str).collect()
 }

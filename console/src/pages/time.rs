@@ -41,7 +41,7 @@ pub(super) fn day_number(at: &str) -> Option<i64> {
 }
 
 /// Returns the number of minutes from 1 January 2000 to a UTC timestamp, or 0 if the timestamp is invalid.
-pub(super) fn minutes(at: &str) -> i64 {
+pub(crate) fn minutes(at: &str) -> i64 {
     day_number(at).unwrap_or(0) * 1440 + clock_minutes(clock(at)).unwrap_or(0)
 }
 
@@ -115,7 +115,7 @@ pub(super) fn interval(text: &str) -> String {
 }
 
 /// Formats a signed number of minutes as `+10 min` or `−1:30`.
-pub(super) fn shift(minutes: i64) -> String {
+pub(crate) fn shift(minutes: i64) -> String {
     let (sign, size) = (if minutes < 0 { '−' } else { '+' }, minutes.saturating_abs());
     if size < 60 { format!("{sign}{size} min") } else { format!("{sign}{}", duration(size)) }
 }

@@ -31,14 +31,27 @@ async fn fields(
     visit: &AuthenticatedRequest,
     entered: &BTreeMap<String, String>,
 ) -> Result<Markup> {
-    const ZONES: &str = "SELECT name FROM pg_timezone_names ORDER BY 1";
-    let [rows] = read(visit, [(ZONES, Vec::new())]).await?;
-    let zones: Vec<String> = rows.into_iter().flatten().flatten().collect();
+    let zones = names(visit).await?;
     Ok(html! {
         @for (airport, text) in entered {
             input type="hidden" name=(airport) value=(find_zone(&zones, airport, text.trim())?);
         }
     })
+}
+
+async fn names(visit: &AuthenticatedRequest) -> Result<Vec<String>> {
+    let [rows] =
+        read(visit, [("SELECT name FROM pg_timezone_names ORDER BY 1", Vec::new())]).await?;
+    Ok(rows.into_iter().flatten().flatten().collect())
+}
+
+/// Returns the name of the time zone that a user has entered for an airport.
+pub(super) async fn find(
+    visit: &AuthenticatedRequest,
+    airport: &str,
+    text: &str,
+) -> Result<String> {
+    find_zone(&names(visit).await?, airport, text.trim()).map(str::to_owned)
 }
 
 /// Returns the zone whose name or city is `text`. A part of a city does not match, because Kos is not Kosrae.

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
+use crate::sessions::may_write;
 
 /// The number of facet values shown while collapsed. `VALUES_MAX` applies when expanded.
 const VALUES: usize = 8;
@@ -39,8 +40,12 @@ pub(super) async fn page(
 }
 
 async fn body(visit: &AuthenticatedRequest, filter: &Filter, saved: &Markup) -> Result<Markup> {
-    const STATE: &str = "SELECT (SELECT count(*) FROM schedule_violations),
-        has_table_privilege('legs', 'INSERT') AND NOT pg_is_in_recovery()";
+    const STATE: &str = concat!(
+        "SELECT (SELECT count(*) FROM schedule_violations),
+        ",
+        may_write!("'legs'", "INSERT"),
+        " AND NOT pg_is_in_recovery()"
+    );
     let [state] = read(visit, [(STATE, Vec::new())]).await?;
     let [total, may_insert] = values(state.into_iter().next().unwrap_or_default());
     if total == "0" {
@@ -287,7 +292,7 @@ async fn cause_of(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Ma
     let [rows] = read(visit, [statement]).await?;
     let [change, at, by, note] = values(rows.into_iter().next().unwrap_or_default());
     Ok(html! {
-        @if change.is_empty() { "unknown" } @else {
+        @if change.is_empty() { @if visit.scenario.is_some() { "this scenario" } @else { "unknown" } } @else {
             a href={ "/changes/" (change) } { (time::done(&at)) } " " (by)
             @if !note.is_empty() { ", " q title=(note) { (note) } }
         }

@@ -1,5 +1,6 @@
 // The form that assigns a whole rotation to an aircraft from a list.
 
+import { BASE } from '../../board/early.js';
 import { allLines, fliesIn } from '../../board/lines.js';
 import { make } from '../../board/page.js';
 import { dayOf, daysName } from '../../board/time.js';
@@ -54,7 +55,7 @@ export function openAssign(board, changes, id) {
         .sort((a, b) => (a.first ?? Infinity) - (b.first ?? Infinity)).slice(0, LISTED_MAX);
     const listed = [rotations.get(id ?? '') ?? [], unassigned].flat();
     if (!listed[0]) return report(board, 'warning', 'No rotation is unassigned. Select a leg to reassign its rotation.');
-    if (!airplanes.size) return report(board, 'warning', 'The fleet has no aircraft yet.', [{ name: 'Open Fleet', run: () => location.assign('/data/airplanes') }]);
+    if (!airplanes.size) return report(board, 'warning', 'The fleet has no aircraft yet.', [{ name: 'Open Fleet', run: () => location.assign(`${BASE}/data/airplanes`) }]);
     const choice = selectInput('rotation', listed.map(it => [it.id, labelOf(it)]), listed[0].id);
     const aircraft = make('select', { name: 'aircraft', size: '8', autofocus: '' });
     let shown = '';

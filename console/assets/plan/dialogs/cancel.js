@@ -1,14 +1,15 @@
-// The form that cancels a leg, its series or a selection.
+// The forms that cancel or unassign the selected legs or their series.
 
 import { flightOf } from '../../board/bar.js';
 import { make } from '../../board/page.js';
-import { dayName } from '../../board/time.js';
-import { cancel, ofSeason } from '../statements.js';
-import { counted, nameOfLeg } from '../words.js';
+import { isoDay } from '../../board/time.js';
+import { wholeFlights } from '../hand.js';
+import { cancel, place, quoted } from '../statements.js';
+import { nameOfLeg } from '../words.js';
 import { tick } from './fields.js';
 import { Form } from './form.js';
-import { routeName } from './leg.js';
-import { DAILY, Scope, periodName } from './series.js';
+import { selectionName } from './leg.js';
+import { NO_LEGS, Scope } from './series.js';
 
 /**
  * @param {import('../../board/board.js').Board} board
@@ -19,23 +20,38 @@ import { DAILY, Scope, periodName } from './series.js';
 export function openCancel(board, changes, legs, preset) {
     const [leg] = legs;
     if (!leg) return null;
-    const options = { save: 'Confirm cancellation', dismiss: 'Close', isDestructive: true };
-    /** @type {(title: string, statements: import('../statements.js').Statement[]) => import('../hand.js').Change} */
-    const change = (title, statements) => ({ title, statements, moves: [], onSaved: () => board.pick([...board.picked].filter(id => board.leg(id))) });
-    if (legs.length > 1) {
-        const name = counted(legs.length, 'leg');
-        return new Form(board, changes, `Cancel ${name}`, [], () => change(`${name} cancelled`, cancel(legs)), options).open();
-    }
-    const scope = new Scope(board, leg.day, leg, preset);
+    const scope = new Scope(board, leg.day, legs, preset);
     const whole = tick(`Include the other legs of ${flightOf(leg)} on the same days`, false, { name: 'whole_flight' });
-    const fields = [make('p', { class: 'subject' }, nameOfLeg(leg)), ...scope.elements, whole.label];
-    return new Form(board, changes, 'Cancel leg or series', fields, async () => {
-        const isWhole = whole.input.checked;
-        if (!scope.isSeries && !isWhole) return change(`${nameOfLeg(leg)} cancelled`, cancel(legs));
-        const period = scope.isSeries ? await scope.period() : { firstDay: leg.day, lastDay: leg.day, weekdays: DAILY };
-        if (typeof period === 'string') return period;
-        const days = scope.isSeries ? `, ${periodName(period)}` : ` on ${dayName(leg.day)}`;
-        const sql = `DELETE FROM legs\n  WHERE ${ofSeason({ ...leg, ...period, to: isWhole ? null : leg.to })}`;
-        return change(`${isWhole ? flightOf(leg) : routeName(leg)} cancelled${days}`, [{ sql }]);
-    }, options).open();
+    const isOne = legs.length === 1;
+    const fields = [make('p', { class: 'subject' }, isOne ? nameOfLeg(leg) : selectionName(legs)), ...scope.elements, ...isOne ? [whole.label] : []];
+    return new Form(board, changes, isOne ? 'Cancel leg or series' : `Cancel ${selectionName(legs)}`, fields, async () => {
+        const selection = await scope.read();
+        if (typeof selection === 'string') return selection;
+        const [first] = selection.legs;
+        if (!first) return NO_LEGS;
+        const statements = cancel(selection.legs);
+        if (whole.input.checked) {
+            statements.push({ sql: `DELETE FROM legs WHERE carrier = ${quoted(first.carrier)} AND flight_number = ${first.number} AND suffix = ${quoted(first.suffix)}
+    AND day_of_origin IN (${selection.legs.map(it => quoted(isoDay(it.day))).join(', ')})` });
+        }
+        const title = `${whole.input.checked ? flightOf(leg) : selectionName(legs)} cancelled${selection.days}`;
+        return { title, statements, moves: [], onSaved: () => board.pick([...board.picked].filter(id => board.leg(id))) };
+    }, { save: 'Confirm cancellation', isDestructive: true }).open();
+}
+
+/**
+ * @param {import('../../board/board.js').Board} board
+ * @param {import('../changes.js').Changes} changes
+ * @param {import('../rules.js').Leg[]} legs
+ */
+export function openUnassign(board, changes, legs) {
+    const whole = wholeFlights(board, legs);
+    const scope = new Scope(board, whole[0]?.day ?? 0, whole, null);
+    scope.choose(!scope.choice.disabled);
+    return new Form(board, changes, `Unassign ${selectionName(whole)}`, scope.elements, async () => {
+        const selection = await scope.read();
+        if (typeof selection === 'string') return selection;
+        const statements = place(selection.legs.map(leg => ({ ...leg, leg, rotation: null })));
+        return statements.length ? { title: `${selectionName(whole)} unassigned${selection.days}`, statements, moves: [] } : 'None of these legs is assigned.';
+    }, { save: 'Unassign' }).open();
 }

@@ -1,6 +1,7 @@
 // The dialog that reports a conflict with a concurrent change and lets the user choose a version.
 
 import { button, make } from '../../board/page.js';
+import { SCENARIO } from '../../board/early.js';
 import { flightOf } from '../../board/bar.js';
 import { clock, dayName, dayOf } from '../../board/time.js';
 import { nameOf } from '../hand.js';
@@ -47,7 +48,7 @@ export async function showConflict(board, changes, change, states) {
     if (!move) return;
     const sql = `SELECT changed_by, extract(epoch FROM changed_at)::float8 FROM leg_history
         WHERE leg_id = $1 ORDER BY changed_at DESC LIMIT 1`;
-    const [row] = await board.remote.rows(sql, [move.leg.id]).catch(() => []);
+    const [row] = SCENARIO ? [] : await board.remote.rows(sql, [move.leg.id]).catch(() => []);
     const who = row?.[0] === board.me?.user ? 'You' : row?.[0] ?? 'Another user';
     const when = row?.[1] ? ` ${since(Number(row[1]) * 1e6)}` : '';
     const flight = flightOf(move.leg);

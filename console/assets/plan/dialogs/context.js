@@ -37,9 +37,10 @@ function forLegs(board, actions) {
     const cancel = { ...item(actions.cancel, {}, legs.length > 1 ? 'Cancel legs…' : 'Cancel leg or series…'), isDestructive: true };
     return [
         ferries(actions, legs[0] && legs.length === 1 ? mismatchesOf(board, legs[0]) : []),
-        [item(actions.edit), item(actions.retime), item(actions.copy), item(actions.new)],
+        legs.length === 1 ? [item(actions.trip, {}, actions.trip.label)] : [],
+        [item(actions.edit), item(actions.retime), item(actions.copy), item(actions.new), item(actions.back)],
         [item(actions.move), ...rows.size === 2 ? [item(actions.swap)] : [],
-            ...isAssigned ? [item(actions.assign), item(actions.unassign, {}, actions.unassign.label)] : []],
+            ...isAssigned ? [item(actions.assign), item(actions.unassign, {}, actions.unassign.label), item(actions.release)] : []],
         legs[0] && board.lineOf(legs[0])?.registration ? [item(actions.ground)] : [],
         [cancel],
     ];

@@ -1,19 +1,21 @@
-// Forms that add legs: a new leg or series, and a copy of a leg, a series or a selection.
+// Forms that add legs: a new leg or series with its return flight, and a copy of a leg, a series or a selection.
 
-import { airportMinimum } from '../../board/lines.js';
 import { flightOf } from '../../board/bar.js';
-import { allLines } from '../../board/lines.js';
+import { airportMinimum, allLines } from '../../board/lines.js';
 import { make } from '../../board/page.js';
-import { DAY, MINUTE, dayName, dayOf, isoDay } from '../../board/time.js';
-import { nameOf, rotationFor } from '../hand.js';
-import { newId, newRotation, push } from '../statements.js';
-import { counted } from '../words.js';
-import { dateInput, field, fieldRow, readDay, selectInput, tick } from './fields.js';
+import { look } from '../../board/theme.js';
+import { DAY, MINUTE, dayName, dayOf, duration, isoDay } from '../../board/time.js';
+import { nameOf } from '../hand.js';
+import { push } from '../statements.js';
+import { dateInput, field, fieldRow, readDay, selectInput, textInput, tick } from './fields.js';
 import { Form } from './form.js';
-import { LegFields, routeName } from './leg.js';
+import { LegFields, flightText, readFlight, routeName, selectionName } from './leg.js';
+import { placeOn } from './lines.js';
+import { Overlaps } from './overlaps.js';
+import { fitting } from './repair.js';
 import { Scope, daysOf, periodName } from './series.js';
 import { READ_MAX, insertLegs, readLegs, withIds } from './stored.js';
-import { Stations, arrivalOf, instantOf, offsetAt } from './timing.js';
+import { Stations, instantOf, offsetAt } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../../board/lines.js').Line} Line */
@@ -22,14 +24,21 @@ import { Stations, arrivalOf, instantOf, offsetAt } from './timing.js';
 /** @typedef {import('../rules.js').Leg} Leg */
 /** @typedef {import('./stored.js').NewLeg} NewLeg */
 /**
- * The initial state of the form. `source` is the leg to copy, and `rotation` overrides the choice of the rotation on
+ * The initial state of the form. `source` is the leg to copy or to return from, and `rotation` overrides the choice of the rotation on
  * `line`. `next` is a leg that the form offers to delay if the new leg leaves it too little ground time.
  * @typedef {{ title: string, leg: Partial<Leg> & { day: number }, day?: number, line?: Line|null, rotation?: string|null,
- *    source?: Leg, period?: import('./series.js').Period|null|undefined, notice?: string, next?: Leg }} Start
+ *    source?: Leg, period?: import('./series.js').Period|null|undefined, notice?: string, next?: Leg,
+ *    isSeries?: boolean|undefined }} Start
  */
 
 /** The step to which a clicked time is rounded. */
 const STEP = 5 * MINUTE;
+
+/** The ground time before a return flight if neither the airport nor the fleet has a minimum. */
+const DEFAULT_TURN = 30 * MINUTE;
+
+/** The entry of the list of aircraft that lets the solver choose. No registration has a space. */
+const ANY = 'any aircraft';
 
 /** How far to search along a line for the leg before a clicked time. */
 const FAR = 21 * DAY;
@@ -62,12 +71,13 @@ export const addition = (board, title, statements) => ({
  * @param {Leg[]} selected
  * @param {import('../actions.js').Context} context
  */
-export function openNew(board, changes, selected, { line: clicked, time }) {
+export function openNew(board, changes, selected, { line: clicked, time, isSeries }) {
     const last = time === undefined ? selected.at(-1) : undefined;
     const line = last ? board.lineOf(last) : clicked ?? null;
     const before = last ?? (line && time !== undefined ? board.legsOf(line, time - FAR, time).at(-1) : undefined);
-    const type = line?.type ?? before?.type ?? '';
-    if (!before) return openCreate(board, changes, { title: 'New leg', line, leg: { type, day: dayOf(time ?? board.span[0] + 2 * board.scale.perPixel) } });
+    const types = new Set([...board.airplanes.values()].map(it => it.type));
+    const type = line?.type ?? before?.type ?? (types.size === 1 ? [...types][0] : null) ?? '';
+    if (!before) return openCreate(board, changes, { title: 'New leg', line, isSeries, leg: { type, day: dayOf(time ?? board.span[0] + 2 * board.scale.perPixel) } });
     const departure = Math.ceil(Math.max(time ?? 0, before.arrival + minimumGroundTime(board, line, before)) / STEP) * STEP;
     const leg = { carrier: before.carrier, from: before.to, departure, departureOffset: before.arrivalOffset, type };
     const station = new Stations(board, []).of(before.to, before.arrivalOffset);
@@ -89,48 +99,122 @@ export function openCopy(board, changes, legs, period) {
 }
 
 /**
- * Creates the list of the rows that can get the new legs.
- * @param {Board} board
- * @param {Line|null|undefined} initial
+ * Returns the shortest ground time after a leg that suits the line or, without one, every aircraft of the leg's type.
+ * @param {Board} board @param {Line|null} line @param {{ to: string, type: string }} leg
  */
-function lineInput(board, initial) {
-    const lines = allLines(board.schedule).filter(line => line.registration !== null || line.id === initial?.id);
-    const options = lines.map(line => /** @type {const} */ ([line.id, line.type ? `${nameOf(line)} · ${line.type}` : nameOf(line)]));
-    const select = selectInput('aircraft', [['', 'Unassigned'], ...options], initial?.id ?? '');
-    return { element: field('Aircraft', select), get line() { return lines.find(it => it.id === select.value) ?? null; } };
+function minimumTurn(board, line, leg) {
+    const fleet = line?.registration ? [] : [...board.airplanes.values()].filter(it => !leg.type || it.type === leg.type).map(it => it.minutes * MINUTE);
+    return Math.ceil(Math.max(minimumGroundTime(board, line, leg), ...fleet) / STEP) * STEP || DEFAULT_TURN;
 }
 
 /**
- * Returns the statements that insert legs on a line. They create a rotation for the legs that precede all of its
- * rotations.
- * @param {NewLeg[]} legs
- * @param {Line|null} line
+ * Opens the form for the flight that returns from the last selected leg's destination.
+ * @param {Board} board
+ * @param {Changes} changes
+ * @param {Leg[]} legs
  */
-function insertOn(legs, line) {
-    if (!line) return [insertLegs(legs)];
-    const created = newId();
-    const placed = legs.map(leg => ({ ...leg, rotation: leg.rotation ?? rotationFor(line, leg.departure)?.id ?? created }));
-    const first = placed.find(leg => leg.rotation === created);
-    // Use the same naming scheme as `chain_open_legs`.
-    const name = first && `${flightOf(/** @type {Leg} */ (first))} ${first.from} ${isoDay(first.day)}`;
-    return [...name ? newRotation(created, name, line.registration) : [], insertLegs(placed)];
+export function openReturn(board, changes, legs) {
+    const source = legs.at(-1);
+    if (!source) return null;
+    const line = board.lineOf(source);
+    const departure = source.arrival + minimumTurn(board, line, source);
+    const leg = {
+        ...source, number: source.number + 1, suffix: '', from: source.to, to: source.from, departure, arrival: departure + source.arrival - source.departure,
+        departureOffset: source.arrivalOffset, arrivalOffset: source.departureOffset, day: dayOf(departure, source.arrivalOffset),
+    };
+    return openCreate(board, changes, { title: `Return flight of ${routeName(source)}`, leg, source, line, rotation: source.rotation });
+}
+
+/** The choice of the aircraft for new legs. */
+class Target {
+    /**
+     * @param {Board} board
+     * @param {Line|null|undefined} initial
+     */
+    constructor(board, initial) {
+        this.board = board;
+        this.lines = allLines(board.schedule).filter(line => line.registration !== null || line.id === initial?.id);
+        const options = this.lines.map(line => /** @type {const} */ ([line.id, line.type ? `${nameOf(line)} · ${line.type}` : nameOf(line)]));
+        const any = board.airplanes.size ? [/** @type {const} */ ([ANY, 'Any aircraft that fits'])] : [];
+        this.select = selectInput('aircraft', [['', 'Unassigned'], ...any, ...options], initial?.id ?? '');
+        this.element = field('Aircraft', this.select);
+        this.overlaps = new Overlaps(board);
+    }
+
+    get line() {
+        return this.lines.find(it => it.id === this.select.value) ?? null;
+    }
+
+    /**
+     * Returns the statements that insert legs on the chosen aircraft, or a prompt.
+     * @param {(NewLeg & { occurrence: number })[]} legs
+     * @param {boolean} isUtc
+     * @param {boolean} [makesRoom] whether earlier statements clear the way
+     */
+    async insert(legs, isUtc, makesRoom = false) {
+        if (legs.length >= READ_MAX) return 'This would add too many legs. Choose a shorter period.';
+        const { moves, creation } = placeOn(this.line, legs.map(leg => ({ ...leg, leg: { ...leg, id: '', isShared: false } })));
+        const placed = await this.overlaps.resolve(makesRoom ? [] : moves, isUtc);
+        if (typeof placed === 'string') return placed;
+        const stored = makesRoom ? moves : placed.moves;
+        return [...creation(stored), insertLegs(stored), ...this.select.value === ANY ? await fitting(this.board, moves) : placed.after];
+    }
+}
+
+/** The optional return flight of a new leg. Its fields follow that leg until the user edits them. */
+class Return {
+    tick = tick('Add return flight', false, { name: 'return' });
+    flight = textInput('return_flight', '', { class: 'code' });
+    turn = textInput('return_turn', '');
+    block = textInput('return_block', '');
+    fields = fieldRow(field('Return flight', this.flight), field('Ground time before it', this.turn), field('Its block time', this.block));
+    /** @type {Set<EventTarget|null>} */
+    #edited = new Set();
+
+    constructor() {
+        this.fields.hidden = true;
+        this.fields.addEventListener('input', ({ target }) => this.#edited.add(target));
+        this.tick.input.addEventListener('input', () => (this.fields.hidden = !this.tick.input.checked));
+    }
+
+    /**
+     * Returns the return flights of legs, or a prompt.
+     * @template {NewLeg} T
+     * @param {T[]} legs @param {Stations} stations @param {number} minimum the ground time
+     */
+    of(legs, stations, minimum) {
+        const [first] = legs;
+        if (!first || !this.tick.input.checked) return [];
+        const defaults = [flightText({ carrier: first.carrier, number: first.number + 1 }), duration(minimum / MINUTE), duration((first.arrival - first.departure) / MINUTE)];
+        for (const [at, input] of [this.flight, this.turn, this.block].entries()) if (!this.#edited.has(input)) input.value = defaults[at] ?? '';
+        const flight = readFlight(this.flight);
+        const [turn, block] = [this.turn, this.block].map(({ value }) => {
+            const [, hours, minutes] = /^(?:(\d{1,2}):)?(\d{1,4})$/.exec(value.trim()) ?? [];
+            return (Number(hours ?? 0) * 60 + Number(minutes)) * MINUTE;
+        });
+        if (!flight) return 'Enter the number of the return flight, such as RB155.';
+        if (turn === undefined || Number.isNaN(turn) || !block) return 'Enter the ground time and the block time as 1:30, or in minutes.';
+        return legs.map(leg => {
+            const [departure, arrival] = [leg.arrival + turn, leg.arrival + turn + block];
+            const [departureOffset, arrivalOffset] = [offsetAt(stations.of(leg.to), departure), offsetAt(stations.of(leg.from), arrival)];
+            return { ...leg, ...flight, from: leg.to, to: leg.from, departure, arrival, departureOffset, arrivalOffset, day: dayOf(departure, departureOffset), sequence: 1 };
+        });
+    }
 }
 
 /**
  * Returns the leg that the values describe on a day.
  * @param {import('./leg.js').Values} values
- * @param {Stations} stations
+ * @param {LegFields} fields
  * @param {number} day
- * @returns {NewLeg}
  */
-function legOn({ std, sta, ...values }, stations, day) {
-    const [origin, destination] = [stations.of(values.from), stations.of(values.to)];
-    const departure = instantOf(std, day, origin);
-    const arrival = arrivalOf(sta, day, destination, departure);
-    const [departureOffset, arrivalOffset] = [offsetAt(origin, departure), offsetAt(destination, arrival)];
+function legOn(values, fields, day) {
+    const { std, sta: _, sequence, ...others } = values;
+    const { departure, arrival } = fields.times(values, day);
+    const [departureOffset, arrivalOffset] = [offsetAt(fields.stations.of(values.from), departure), offsetAt(fields.stations.of(values.to), arrival)];
     // A plain time in UTC refers to a UTC date, but the day of origin is a local date.
     const localDay = std.isUtc && std.days === null ? dayOf(departure, departureOffset) : day;
-    return { ...values, rotation: null, day: localDay, departure, arrival, departureOffset, arrivalOffset };
+    return { ...others, ...sequence ? { sequence } : {}, day: localDay, departure, arrival, departureOffset, arrivalOffset, occurrence: day };
 }
 
 /**
@@ -140,16 +224,16 @@ function legOn({ std, sta, ...values }, stations, day) {
  * @param {Start} start
  */
 export function openCreate(board, changes, start) {
-    const { source = null, day = start.leg.day } = start;
+    const { source = null, day = start.leg.day, next } = start;
     const date = dateInput('date', isoDay(day));
-    const scope = new Scope(board, start.leg.day, source, start.period, [field('Date', date)]);
+    const scope = new Scope(board, start.leg.day, source ? [source] : [], start.period, [field('Date', date)]);
+    if (start.isSeries) scope.choose(true);
     const fields = new LegFields(board, start.leg, () => readDay((scope.isSeries ? scope.from : date).value) ?? day);
-    const aircraft = lineInput(board, start.line);
-    fields.elements.at(-1)?.append(aircraft.element);
-    const { next } = start;
+    const [target, back] = [new Target(board, start.line), new Return()];
+    fields.elements.at(-1)?.append(target.element);
     const delay = tick(`Delay ${next ? flightOf(next) : ''} as far as needed, and propagate the delay`, true, { name: 'delay' });
-    const elements = [...fields.elements, ...scope.elements, ...next ? [delay.label] : [], fields.hint];
-    return new Form(board, changes, start.title, elements, async () => {
+    const optional = next ? [delay.label] : source ? [] : [back.tick.label, back.fields];
+    return new Form(board, changes, start.title, [...fields.elements, ...optional, ...scope.elements, fields.hint, target.overlaps.element], async () => {
         const values = await fields.read();
         if (typeof values === 'string') return values;
         const period = scope.isSeries ? await scope.period() : readDay(date.value) ?? 'Enter the date.';
@@ -158,21 +242,25 @@ export function openCreate(board, changes, start) {
         const isSameFlight = source && flightOf(source) === `${values.carrier}${values.number}${values.suffix}`;
         const [stored] = isSameFlight ? await readLegs(board, withIds([source.id])) : [];
         const extras = stored ? { sequence: stored.sequence, variation: stored.variation, operator: stored.operator } : {};
-        const { line } = aircraft;
+        const { line } = target;
         const rotation = typeof period === 'number' && line?.id === start.line?.id ? start.rotation ?? null : null;
-        const legs = (typeof period === 'number' ? [period] : daysOf(period)).map(it => ({ ...legOn(values, fields.stations, it), ...extras, rotation }));
-        if (legs.some(leg => leg.arrival <= leg.departure)) return 'The STA must be later than the STD.';
-        const days = typeof period === 'number' ? ` on ${dayName(period)}` : `, ${periodName(period)}`;
+        const legs = (typeof period === 'number' ? [period] : daysOf(period)).map(it => ({ ...extras, ...legOn(values, fields, it), rotation }));
+        if (legs.some(leg => leg.arrival <= leg.departure)) return fields.reversed;
+        const returns = back.of(legs, fields.stations, minimumTurn(board, line, values));
+        if (typeof returns === 'string') return returns;
         delay.input.disabled = rotation === null;
         const ready = (legs[0]?.arrival ?? 0) + minimumGroundTime(board, line, values);
         const isDelayed = next && rotation !== null && delay.input.checked && ready > next.departure;
         const delays = isDelayed ? push(next, Math.ceil((ready - next.departure) / MINUTE)) : [];
-        return addition(board, `${routeName(values)} added${days}`, [...delays, ...insertOn(legs, line)]);
+        const inserts = await target.insert([...legs, ...returns].sort((a, b) => a.departure - b.departure), fields.isUtc, delays.length > 0);
+        if (typeof inserts === 'string') return inserts;
+        const days = typeof period === 'number' ? ` on ${dayName(period)}` : `, ${periodName(period)}`;
+        return addition(board, `${routeName(values)}${returns.length ? ' and its return' : ''} added${days}`, [...delays, ...inserts]);
     }).open(start.notice);
 }
 
 /**
- * Opens the form that copies several legs to other days, at the same local times.
+ * Opens the form that copies several legs to another date or to the days of a period, at the same local times.
  * @param {Board} board
  * @param {Changes} changes
  * @param {Leg[]} legs
@@ -181,23 +269,26 @@ function openCopySeveral(board, changes, legs) {
     const [first, last] = [legs.reduce((day, leg) => Math.min(day, leg.day), Infinity), legs.reduce((day, leg) => Math.max(day, leg.day), 0)];
     const date = dateInput('date', isoDay(last + 1));
     date.autofocus = true;
-    const aircraft = lineInput(board, null);
+    const [scope, target] = [new Scope(board, last + 1, [], null, [field('First date of the copies', date)]), new Target(board, null)];
     const stations = new Stations(board, []);
     const subject = make('p', { class: 'subject' }, `The selection starts on ${dayName(first, true)}. The copies keep their local departure times.`);
-    const fields = [subject, fieldRow(field('First date of the copies', date), aircraft.element)];
-    return new Form(board, changes, `Copy ${counted(legs.length, 'leg')}`, fields, async () => {
-        const day = readDay(date.value);
-        if (day === null) return 'Enter the date.';
-        if (legs.length > READ_MAX) return `Select at most ${counted(READ_MAX, 'leg')}.`;
-        const copies = (await readLegs(board, withIds(legs.map(leg => leg.id)))).map(leg => {
+    return new Form(board, changes, `Copy ${selectionName(legs)}`, [subject, ...scope.elements, target.element, target.overlaps.element], async () => {
+        const period = scope.isSeries ? await scope.period() : readDay(date.value) ?? 'Enter the date.';
+        if (typeof period === 'string') return period;
+        const days = typeof period === 'number' ? [period] : daysOf(period);
+        if (legs.length * days.length >= READ_MAX) return 'This would add too many legs. Select fewer legs or days.';
+        const sources = await readLegs(board, withIds(legs.map(leg => leg.id)));
+        if (sources.length < legs.length) return 'Some of these legs no longer exist.';
+        const copies = days.flatMap(day => sources.map(leg => {
             const [origin, destination] = [stations.of(leg.from, leg.departureOffset), stations.of(leg.to, leg.arrivalOffset)];
             const local = leg.departure + offsetAt(origin, leg.departure) * MINUTE;
             const departure = instantOf({ minutes: (local - dayOf(local) * DAY) / MINUTE, isUtc: false, days: day - first }, dayOf(local), origin);
             const arrival = departure + leg.arrival - leg.departure;
             const offsets = { departureOffset: offsetAt(origin, departure), arrivalOffset: offsetAt(destination, arrival) };
-            return { ...leg, ...offsets, rotation: null, day: leg.day + day - first, departure, arrival };
-        });
-        if (!copies.length) return 'The selected legs no longer exist.';
-        return addition(board, `${counted(copies.length, 'leg')} copied to ${dayName(day)}`, insertOn(copies, aircraft.line));
+            return { ...leg, ...offsets, rotation: null, day: leg.day + day - first, departure, arrival, occurrence: day };
+        }));
+        const statements = await target.insert(copies, !look.isLocal);
+        if (typeof statements === 'string') return statements;
+        return addition(board, `${selectionName(legs)} copied to ${typeof period === 'number' ? dayName(period) : periodName(period)}`, statements);
     }).open();
 }

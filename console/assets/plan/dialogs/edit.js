@@ -1,73 +1,95 @@
-// Forms that edit a leg, its series or a selection. They write only the fields that the user has changed.
+// Forms that edit the selected legs or their series. They write only the fields that the user has changed.
 
 import { make } from '../../board/page.js';
-import { dayName, isoDay } from '../../board/time.js';
-import { idOrNull, instant, ofSeason, quoted } from '../statements.js';
+import { isoDay } from '../../board/time.js';
+import { idOrNull, place, quoted } from '../statements.js';
 import { counted, nameOfLeg } from '../words.js';
-import { dateInput, field, fieldRow, readDay, textInput } from './fields.js';
+import { dateInput, field, fieldRow, readDay, selectInput, textInput } from './fields.js';
 import { Form } from './form.js';
-import { LegFields, codeOf, routeName, serviceInput, typePrompt } from './leg.js';
-import { Scope, periodName } from './series.js';
-import { readLegs, withIds } from './stored.js';
-import { arrivalOf, instantOf } from './timing.js';
+import { LegFields, codeOf, selectionName, serviceInput, typePrompt } from './leg.js';
+import { Overlaps } from './overlaps.js';
+import { fitting } from './repair.js';
+import { NO_LEGS, Scope } from './series.js';
+import { insertLegs, withIds } from './stored.js';
+import { offsetAt } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Changes} Changes */
 /** @typedef {import('../rules.js').Leg} Leg */
-/** @typedef {import('./leg.js').Values} Values */
+/** @typedef {import('./stored.js').StoredLeg} StoredLeg */
+/** @typedef {Partial<Pick<StoredLeg, keyof typeof COLUMNS>>} Edited */
 
-/** The columns of the values that are the same for all legs of a series. */
-const COLUMNS = /** @type {const} */ ([
-    ['carrier', 'carrier'], ['number', 'flight_number'], ['suffix', 'suffix'], ['from', 'departure_airport'],
-    ['to', 'arrival_airport'], ['type', 'aircraft_type'], ['service', 'service_type'],
-]);
+/** The column and the display name of each field besides the times. */
+const COLUMNS = /** @type {const} */ ({
+    carrier: ['carrier', 'airline'], number: ['flight_number', 'flight number'], suffix: ['suffix', 'suffix'],
+    from: ['departure_airport', 'origin'], to: ['arrival_airport', 'destination'], type: ['aircraft_type', 'aircraft type'],
+    service: ['service_type', 'service type'], sequence: ['leg_sequence', 'leg number'], day: ['day_of_origin', 'date'],
+});
+
+/** @param {Edited} edited */
+const namesOf = edited => /** @type {(keyof typeof COLUMNS)[]} */ (Object.keys(edited));
+
+/** @type {(name: keyof typeof COLUMNS, value: string|number|undefined) => string|number} */
+const literal = (name, value = '') => (name === 'day' ? quoted(isoDay(Number(value))) : typeof value === 'number' ? value : idOrNull(name === 'type' ? value || null : value));
 
 /**
- * Returns the assignments for the changed values other than times.
- * @param {Leg} leg the leg that the form started with
- * @param {Values} values
- * @param {LegFields} fields
+ * Returns the statements that set fields of legs, if these fields still have the values that the preview showed.
+ * @param {readonly StoredLeg[]} legs
+ * @param {Edited} edited
+ * @param {string[]} [more] further assignments
  */
-function assignments(leg, values, { stations }) {
-    const set = COLUMNS.filter(([name]) => values[name] !== leg[name]).map(([name, column]) => {
-        const value = values[name];
-        return `${column} = ${typeof value === 'number' ? value : idOrNull(name === 'type' ? value || null : value)}`;
-    });
-    // The database derives an offset only from a time zone.
-    for (const [name, column] of /** @type {const} */ ([['from', 'departure_utc_offset'], ['to', 'arrival_utc_offset']])) {
-        const offset = stations.of(values[name]);
-        if (values[name] !== leg[name] && typeof offset === 'number') set.push(`${column} = ${offset}`);
+function update(legs, edited, more = []) {
+    const names = namesOf(edited);
+    /** @type {Map<string, string[]>} */
+    const seen = new Map();
+    for (const leg of names.length ? legs : []) {
+        const values = names.map(name => `${COLUMNS[name][0]} IS NOT DISTINCT FROM ${literal(name, leg[name])}`).join(' AND ');
+        if (seen.get(values)?.push(leg.id) === undefined) seen.set(values, [leg.id]);
     }
-    return set;
+    const set = [...names.map(name => `${COLUMNS[name][0]} = ${literal(name, edited[name])}`), ...more].join(', ');
+    return [...seen].map(([values, ids]) => ({ sql: `UPDATE legs SET ${set}\n  WHERE ${values} AND ${withIds(ids)}`, rows: ids.length }));
 }
 
 /**
- * Returns the statement that applies the form to legs, or a prompt.
- * @param {import('./stored.js').StoredLeg[]} legs
- * @param {Leg} initial the leg that the form started with
- * @param {Values} values
- * @param {LegFields} fields
- * @param {number|null} day the new day of origin, if it changes
+ * Returns the assignments of the UTC offsets at new airports. The database derives an offset only from a time zone.
+ * @param {Edited} edited @param {LegFields} fields
  */
-function update(legs, initial, values, fields, day) {
-    const [hasStd, hasSta] = [day !== null || fields.isChanged('departure'), day !== null || fields.isChanged('arrival')];
-    const set = assignments(initial, values, fields);
-    if (day !== null) set.push(`day_of_origin = ${quoted(isoDay(day))}`);
-    if (hasStd) set.push('departure_time = edited.departure');
-    if (hasSta) set.push('arrival_time = edited.arrival');
-    if (!set.length) return 'Change a field.';
-    const edited = legs.map(leg => {
-        const origin = fields.stations.of(values.from, values.from === leg.from ? leg.departureOffset : undefined);
-        const destination = fields.stations.of(values.to, values.to === leg.to ? leg.arrivalOffset : undefined);
-        const departure = hasStd ? instantOf(values.std, day ?? leg.day, origin) : leg.departure;
-        return { ...leg, departure, arrival: hasSta ? arrivalOf(values.sta, day ?? leg.day, destination, departure) : leg.arrival };
-    });
-    const reversed = edited.find(leg => leg.arrival <= leg.departure);
-    if (reversed) return `The STA must be later than the STD, but is not on ${dayName(day ?? reversed.day)}.`;
-    const rows = edited.map(leg => `(uuid ${quoted(leg.id)}, ${leg.revision}, timestamptz ${instant(leg.departure)}, timestamptz ${instant(leg.arrival)})`);
-    const sql = `UPDATE legs SET ${set.join(', ')}\n  FROM (VALUES\n    ${rows.join(',\n    ')}) AS edited (leg, seen, departure, arrival)
-  WHERE id = edited.leg AND revision = edited.seen`;
-    return { sql, rows: legs.length };
+const offsets = (edited, { stations }) => /** @type {const} */ ([[edited.from, 'departure'], [edited.to, 'arrival']])
+    .flatMap(([code, end]) => (code && typeof stations.of(code) === 'number' ? [`${end}_utc_offset = ${stations.of(code)}`] : []));
+
+/**
+ * Describes the edited fields that another user has also changed since the form opened.
+ * @param {Leg} initial @param {Leg} current @param {Edited} edited @param {LegFields} fields
+ */
+function conflictOf(initial, current, edited, fields) {
+    const names = [
+        ...namesOf(edited).flatMap(name => (name !== 'sequence' && initial[name] !== current[name] && current[name] !== edited[name] ? [COLUMNS[name][1]] : [])),
+        ...fields.hasNewStd && initial.departure !== current.departure ? ['STD'] : [],
+        ...!fields.keepsBlockTime && initial.arrival !== current.arrival ? ['STA'] : [],
+    ];
+    return names.length ? { warning: `Another user has changed the ${names.join(' and the ')} since you opened this form. Saving replaces that change.` } : {};
+}
+
+/** The choice for the days on which an edit extends a series. */
+class Extension {
+    select = selectInput('extension', [['open', 'Add them unassigned'], ['fit', 'Add them on any aircraft that fits'], ['none', 'Do not add them']], 'open');
+    element = field('', this.select);
+
+    /**
+     * Returns the statements that add a leg like `leg` on each of the days.
+     * @param {Board} board @param {number[]} days @param {StoredLeg} leg @param {import('./leg.js').Values} values @param {LegFields} fields
+     */
+    async statements(board, days, leg, values, fields) {
+        this.element.hidden = !days.length;
+        this.element.firstElementChild?.replaceChildren(`The period extends the series by ${counted(days.length, 'leg')}`);
+        if (!days.length || this.select.value === 'none') return [];
+        const legs = days.map(day => {
+            const { departure, arrival } = fields.times(values, day, leg);
+            const [departureOffset, arrivalOffset] = [offsetAt(fields.stations.of(leg.from), departure), offsetAt(fields.stations.of(leg.to), arrival)];
+            return { ...leg, day, departure, arrival, departureOffset, arrivalOffset, rotation: null };
+        });
+        return [insertLegs(legs), ...this.select.value === 'fit' ? await fitting(board, legs.map(it => ({ ...it, leg: it }))) : []];
+    }
 }
 
 /**
@@ -82,21 +104,30 @@ export function openEdit(board, changes, selected, preset) {
     if (!leg) return null;
     if (selected.length > 1) return openEditSeveral(board, changes, selected);
     const date = dateInput('date', isoDay(leg.day));
-    const scope = new Scope(board, leg.day, leg, preset, [field('Date', date)]);
-    const fields = new LegFields(board, leg, () => leg.day);
-    const elements = [make('p', { class: 'subject' }, nameOfLeg(leg)), ...fields.elements, ...scope.elements, fields.hint];
+    const scope = new Scope(board, leg.day, selected, preset, [field('Date', date)]);
+    const [fields, overlaps, extension] = [new LegFields(board, leg, () => leg.day, true), new Overlaps(board), new Extension()];
+    extension.element.hidden = true;
+    const elements = [make('p', { class: 'subject' }, nameOfLeg(leg)), ...fields.elements, ...scope.elements, extension.element, fields.hint, overlaps.element];
     return new Form(board, changes, 'Edit leg or series', elements, async () => {
         const values = await fields.read();
         if (typeof values === 'string') return values;
-        const period = scope.isSeries ? await scope.period() : readDay(date.value) ?? 'Enter the date.';
-        if (typeof period === 'string') return period;
-        const isOne = typeof period === 'number';
-        const legs = await readLegs(board, isOne ? withIds([leg.id]) : ofSeason({ ...leg, ...period }));
-        if (!legs.length) return isOne ? 'This leg no longer exists.' : 'The flight has no legs on these days.';
-        const statement = update(legs, leg, values, fields, isOne && period !== leg.day ? period : null);
-        if (typeof statement === 'string') return statement;
-        const title = isOne ? `${nameOfLeg(leg)} edited` : `${routeName(leg)} edited, ${periodName(period)}`;
-        return { title, statements: [statement], moves: [] };
+        const day = scope.isSeries ? leg.day : readDay(date.value);
+        if (day === null) return 'Enter the date.';
+        const selection = await scope.read();
+        if (typeof selection === 'string') return selection;
+        const { legs, selected: [current] } = selection;
+        if (!current) return NO_LEGS;
+        const { std: _std, sta: _sta, sequence, ...entered } = { ...values, day };
+        /** @type {Edited} */
+        const edited = { ...Object.fromEntries(namesOf(entered).flatMap(name => (name === 'sequence' || entered[name] === leg[name] ? [] : [[name, entered[name]]]))), ...sequence ? { sequence } : {} };
+        const moves = legs.map(it => ({ leg: it, ...fields.times(values, edited.day ?? it.day, it), rotation: it.rotation, occurrence: it.occurrence }));
+        if (moves.some(it => it.arrival <= it.departure)) return fields.reversed;
+        const placed = await overlaps.resolve(moves, fields.isUtc);
+        if (typeof placed === 'string') return placed;
+        const added = await extension.statements(board, selection.extension, { ...current, ...edited }, values, fields);
+        const statements = [...update(legs, edited, offsets(edited, fields)), ...place(placed.moves), ...placed.after, ...added];
+        if (!statements.length) return legs.length ? 'Change a field.' : NO_LEGS;
+        return { title: `${selectionName(selected)} edited${selection.days}`, statements, moves: [], ...conflictOf(leg, current, edited, fields) };
     }).open();
 }
 
@@ -109,11 +140,14 @@ export function openEdit(board, changes, selected, preset) {
 function openEditSeveral(board, changes, legs) {
     const type = textInput('aircraft_type', '', { autofocus: '', class: 'code', maxlength: '4', placeholder: 'Unchanged' });
     const service = serviceInput('');
-    const name = counted(legs.length, 'leg');
-    return new Form(board, changes, `Edit ${name}`, [fieldRow(field('Aircraft type', type), field('Service type', service))], () => {
-        const set = [['aircraft_type', codeOf(type)], ['service_type', service.value]].flatMap(([column, value]) => (value ? [`${column} = ${quoted(value)}`] : []));
-        if (typePrompt(codeOf(type)) || !set.length) return typePrompt(codeOf(type)) || 'Change a field.';
-        const sql = `UPDATE legs SET ${set.join(', ')}\n  WHERE ${withIds(legs.map(leg => leg.id))}`;
-        return { title: `${name} edited`, statements: [{ sql, rows: legs.length }], moves: [] };
+    const scope = new Scope(board, legs[0]?.day ?? 0, legs, null);
+    const fields = [fieldRow(field('Aircraft type', type), field('Service type', service)), ...scope.elements];
+    return new Form(board, changes, `Edit ${selectionName(legs)}`, fields, async () => {
+        const edited = { ...codeOf(type) ? { type: codeOf(type) } : {}, ...service.value ? { service: service.value } : {} };
+        if (typePrompt(codeOf(type)) || !namesOf(edited).length) return typePrompt(codeOf(type)) || 'Change a field.';
+        const selection = await scope.read();
+        if (typeof selection === 'string') return selection;
+        if (!selection.legs.length) return NO_LEGS;
+        return { title: `${selectionName(legs)} edited${selection.days}`, statements: update(selection.legs, edited), moves: [] };
     }).open();
 }

@@ -1,7 +1,9 @@
 // The input fields of dialogs.
 
-import { make } from '../../board/page.js';
-import { isoTime } from '../../board/time.js';
+import { button, make } from '../../board/page.js';
+import { formZone, look } from '../../board/theme.js';
+import { MINUTE, isoTime } from '../../board/time.js';
+import { localInstant } from '../moments.js';
 
 const WEEKDAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 
@@ -44,11 +46,14 @@ export const dateInput = (name, value) => make('input', { type: 'date', name, va
 export const readDay = value => (/^[1-9]\d{3}-\d\d-\d\d$/.test(value) && !Number.isNaN(Date.parse(value)) ? Date.parse(value) / 86400e3 : null);
 
 /**
- * Creates an input for a date with a time in UTC.
+ * Creates an input for a date with a time in `formZone`.
  * @param {string} name
  * @param {number} time
  */
-export const timeInput = (name, time) => make('input', { type: 'datetime-local', name, value: Number.isFinite(time) ? isoTime(time).slice(0, 16) : '', max: '9999-12-31T23:59' });
+export function timeInput(name, time) {
+    const value = Number.isFinite(time) ? isoTime(time + formZone().offset(time) * MINUTE).slice(0, 16) : '';
+    return make('input', { type: 'datetime-local', name, value, max: '9999-12-31T23:59' });
+}
 
 /**
  * Returns the timestamp in a `timeInput`, or null if it is incomplete. An unchanged input returns `initial`, which can have
@@ -58,7 +63,8 @@ export const timeInput = (name, time) => make('input', { type: 'datetime-local',
  */
 export function readTime({ value, defaultValue }, initial) {
     if (value === defaultValue) return initial;
-    return readDay(value.slice(0, 10)) === null ? null : Date.parse(`${value}Z`) * 1000;
+    const day = readDay(value.slice(0, 10));
+    return day === null ? null : localInstant(day, Date.parse(`1970-01-01${value.slice(10)}Z`) / 60e3, formZone());
 }
 
 /**
@@ -73,6 +79,9 @@ export function selectInput(name, options, value) {
     select.value = value;
     return select;
 }
+
+/** Creates the choice between local times and UTC, which starts with the board's. The form's preview follows it. */
+export const modeInput = () => selectInput('time_mode', [['local', 'Local time'], ['utc', 'UTC']], look.isLocal ? 'local' : 'utc');
 
 /**
  * Creates a labelled checkbox or radio button.
@@ -93,6 +102,10 @@ export function tick(label, isChecked = false, attributes = {}) {
 export function weekdayTicks(initial) {
     const ticks = WEEKDAYS.map((name, at) => tick(name, initial.includes(at + 1), { name: `day${at + 1}` }));
     const element = make('fieldset', { class: 'weekdays' }, make('legend', {}, 'Days of operation'), ...ticks.map(it => it.label));
+    element.append(button('Daily', () => {
+        for (const { input } of ticks) input.checked = true;
+        element.dispatchEvent(new Event('input', { bubbles: true }));
+    }));
     let [last, isRange] = [0, false];
     element.addEventListener('keydown', event => {
         if (event.key === '-') isRange = last > 0;

@@ -13,9 +13,9 @@ import { changesOf, warningsOf } from './preview.js';
 /** @typedef {import('../changes.js').Answer} Answer */
 /** @typedef {import('../effects.js').Effects} Effects */
 /**
- * `save` and `dismiss` are the labels of the buttons. A destructive change cannot be confirmed before its preview is
+ * `save` is the label of the button. A destructive change cannot be confirmed before its preview is
  * shown. `details` replaces the table of changed legs. `remedies` returns controls that help after an error.
- * @typedef {{ save?: string, dismiss?: string, isDestructive?: boolean, details?: (effects: Effects, answer: Answer) => Node[],
+ * @typedef {{ save?: string, isDestructive?: boolean, details?: (effects: Effects, answer: Answer) => Node[],
  *    remedies?: (error: ApiError) => Node[] }} Options
  */
 
@@ -60,7 +60,7 @@ export class Form {
         this.options = options;
         this.save = make('button', { type: 'submit', class: options.isDestructive ? 'main danger' : 'main' }, options.save ?? 'Save');
         const statements = make('details', {}, make('summary', {}, 'SQL'), this.#sql);
-        const buttons = make('div', { class: 'buttons' }, button(options.dismiss ?? 'Cancel', () => this.close()), this.save);
+        const buttons = make('div', { class: 'buttons' }, button('Close', () => this.close()), this.save);
         this.form = make('form', { novalidate: '' }, make('div', { class: 'body' }, this.#notice, ...fields, this.#preview, statements), buttons);
         this.form.addEventListener('submit', event => {
             event.preventDefault();
@@ -137,11 +137,13 @@ export class Form {
             // Equal counts do not imply equal times, because a shift also applies to a leg that another user has moved.
             const checks = scope ? [requireChecksum(scope, answer.results.at(-1)?.rows?.[0]?.[0] ?? '')] : [];
             if (isChange(effects.counts)) this.#previewed = { ...change, statements: [...statements, ...checks], previewed: effects.counts };
-            const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
+            const mode = this.form.querySelector('[name=time_mode]');
+            const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects, mode instanceof HTMLSelectElement ? mode.value === 'utc' : undefined);
             const warnings = answer.notices.filter(it => it.severity === 'WARNING')
                 .map(it => make('p', { class: 'notice' }, `${it.message}. ${it.detail?.split('\n')[0] ?? ''}`));
+            if (change.warning) warnings.unshift(make('p', { class: 'notice' }, change.warning));
             this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warnings, ...warningsOf(effects), ...details]);
-            if (this.#isWanted) this.#submit();
+            if (this.#isWanted && !change.warning) this.#submit();
         } catch (error) {
             if (signal.aborted) return;
             if (!(error instanceof ApiError)) throw error;

@@ -2,14 +2,15 @@
 
 import { flightOf } from '../../board/bar.js';
 import { make } from '../../board/page.js';
-import { duration } from '../../board/time.js';
-import { field, fieldRow, selectInput, textInput } from './fields.js';
-import { Stations, arrivalOf, instantOf, readTime, timeText } from './timing.js';
+import { dayOf, duration } from '../../board/time.js';
+import { movedDeparture } from '../moments.js';
+import { field, fieldRow, modeInput, selectInput, textInput } from './fields.js';
+import { Stations, arrivalOf, instantOf, offsetAt, readTime, timeText } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
 /** @typedef {import('./timing.js').Time} Time */
-/** @typedef {Pick<Leg, 'carrier'|'number'|'suffix'|'from'|'to'|'type'|'service'> & { std: Time, sta: Time }} Values */
+/** @typedef {Pick<Leg, 'carrier'|'number'|'suffix'|'from'|'to'|'type'|'service'> & { std: Time, sta: Time, sequence: number|null }} Values */
 
 /** An airline code of two letters or digits, or of three letters, then the number and the suffix. */
 const FLIGHT = /^([A-Z]{3}|[A-Z0-9]{2}|[A-Z0-9]{3}(?=\s))\s*(\d{1,4})\s*([A-Z]?)$/;
@@ -42,8 +43,17 @@ export const typePrompt = type => (/^[A-Z0-9]{0,4}$/.test(type) ? '' : 'An aircr
 /** @param {HTMLInputElement} input */
 export const codeOf = input => input.value.trim().toUpperCase();
 
+/**
+ * Parses a flight such as `RB154A`. Returns null for invalid input.
+ * @param {HTMLInputElement} input
+ */
+export function readFlight(input) {
+    const [, carrier, number, suffix = ''] = FLIGHT.exec(codeOf(input)) ?? [];
+    return carrier && Number(number) ? { carrier, number: Number(number), suffix } : null;
+}
+
 /** @param {Partial<Leg>} leg */
-function flightText({ carrier = '', number, suffix = '' }) {
+export function flightText({ carrier = '', number, suffix = '' }) {
     // Without a space, the last digit of a three-character code would belong to the number.
     return `${carrier}${/^..\d$|^\d..$|^.\d.$/.test(carrier) ? ' ' : ''}${number ?? ''}${suffix}`;
 }
@@ -56,8 +66,10 @@ export class LegFields {
      * @param {Board} board
      * @param {Partial<Leg> & { day: number }} leg the initial values
      * @param {() => number} dayOfOrigin returns the first day to which the times apply
+     * @param {boolean} [isEdit] whether the leg itself changes, so that a new STD stays near the old one
      */
-    constructor(board, leg, dayOfOrigin) {
+    constructor(board, leg, dayOfOrigin, isEdit = false) {
+        this.isEdit = isEdit;
         this.leg = leg;
         this.dayOfOrigin = dayOfOrigin;
         const ends = /** @type {const} */ ([[leg.from, leg.departureOffset], [leg.to, leg.arrivalOffset]]);
@@ -66,16 +78,17 @@ export class LegFields {
         this.flight = textInput('flight', flightText(leg), { autofocus: '', class: 'code', placeholder: 'RB154' });
         this.from = textInput('from', leg.from ?? '', { class: 'code', maxlength: '3' });
         this.to = textInput('to', leg.to ?? '', { class: 'code', maxlength: '3' });
-        this.mode = selectInput('time_mode', [['local', 'Local time'], ['utc', 'UTC']], 'local');
+        this.mode = modeInput();
         this.std = textInput('std', this.#initial('departure'), { placeholder: '09:45' });
         this.sta = textInput('sta', this.#initial('arrival'), { placeholder: '01:30 +1' });
         this.type = textInput('aircraft_type', leg.type ?? '', { class: 'code', maxlength: '4' });
         this.service = serviceInput(leg.service ?? 'J');
+        this.sequence = textInput('leg_sequence', '', { maxlength: '2', placeholder: leg.number ? 'Unchanged' : '1' });
         this.hint = make('p', { class: 'hint' });
         this.elements = [
             fieldRow(field('Flight', this.flight), field('From', this.from), field('To', this.to),
                 field('STD', this.std), field('STA', this.sta), field('Times in', this.mode)),
-            fieldRow(field('Aircraft type', this.type), field('Service type', this.service)),
+            fieldRow(field('Aircraft type', this.type), field('Service type', this.service), field('Leg of the flight', this.sequence)),
         ];
         this.std.addEventListener('input', () => this.#keepBlockTime());
         this.sta.addEventListener('input', () => {
@@ -88,13 +101,38 @@ export class LegFields {
         return this.mode.value === 'utc';
     }
 
+    /** Whether the input has another meaning than the initial STD. */
+    get hasNewStd() {
+        return this.std.value.trim() !== this.#initial('departure') || (!this.isUtc && codeOf(this.from) !== this.leg.from);
+    }
+
+    /** Whether the STA follows the STD, because neither it nor a station was edited. */
+    get keepsBlockTime() {
+        return this.#block !== null && codeOf(this.from) === this.leg.from && codeOf(this.to) === this.leg.to;
+    }
+
     /**
-     * Returns whether the input has another meaning than the initial time.
-     * @param {'departure'|'arrival'} end
+     * Returns the departure and the arrival on a day of origin. All days share one block time, also across a clock change.
+     * @param {Values} values
+     * @param {number} day
+     * @param {Leg} [leg] a leg that keeps its own STD and block time, unless the user has changed them
      */
-    isChanged(end) {
-        const [time, airport, initial] = end === 'departure' ? [this.std, this.from, this.leg.from] : [this.sta, this.to, this.leg.to];
-        return time.value.trim() !== this.#initial(end) || (!this.isUtc && codeOf(airport) !== initial);
+    times({ from, to, std, sta }, day, leg) {
+        const origin = this.stations.of(from, leg?.from === from ? leg.departureOffset : undefined);
+        const departure = leg && day === leg.day && !this.hasNewStd ? leg.departure : instantOf(std, day, origin);
+        if (this.keepsBlockTime) return { departure, arrival: departure + (leg ? leg.arrival - leg.departure : this.#block ?? 0) };
+        const first = instantOf(std, this.dayOfOrigin(), this.stations.of(from));
+        return { departure, arrival: departure + arrivalOf(sta, this.dayOfOrigin(), this.stations.of(to), first) - first };
+    }
+
+    /** Parses the STD. An edited leg moves to the nearer of two days. */
+    #readStd() {
+        const std = readTime(this.std.value, this.isUtc);
+        const { departure, day } = this.leg;
+        if (!std || std.days !== null || !this.isEdit || departure === undefined) return std;
+        const station = std.isUtc ? 0 : this.stations.of(codeOf(this.from));
+        const moved = movedDeparture({ departure, departureOffset: offsetAt(station, departure) }, { at: std.minutes, isUtc: false }, null);
+        return { ...std, days: dayOf(moved, offsetAt(station, departure)) - day };
     }
 
     /**
@@ -102,20 +140,22 @@ export class LegFields {
      * @returns {Promise<Values|string>}
      */
     async read() {
-        const [, carrier, number, suffix = ''] = FLIGHT.exec(codeOf(this.flight)) ?? [];
+        if (this.keepsBlockTime) this.#keepBlockTime();
+        const flight = readFlight(this.flight);
         const [from, to, type] = [codeOf(this.from), codeOf(this.to), codeOf(this.type)];
-        const [std, sta] = [readTime(this.std.value, this.isUtc), readTime(this.sta.value, this.isUtc)];
-        if (!carrier || !Number(number)) return 'Enter the airline code and the flight number, such as RB154.';
+        const [std, sta] = [this.#readStd(), readTime(this.sta.value, this.isUtc)];
+        if (!flight) return 'Enter the airline code and the flight number, such as RB154.';
         if (![from, to].every(code => /^[A-Z]{3}$/.test(code))) return 'Enter both stations as three-letter codes.';
         if (!std || !sta) return `Enter the ${std ? 'STA' : 'STD'} as 09:45. Add +1 for the day after the day of origin.`;
         if (typePrompt(type)) return typePrompt(type);
+        if (!/^\d{0,2}$/.test(this.sequence.value.trim())) return 'The legs of a flight are numbered from 1.';
         await this.stations.load([from, to], this.dayOfOrigin());
         const assumed = [...new Set([from, to])].flatMap(code => {
             const offset = this.stations.of(code);
             return typeof offset === 'number' ? [`UTC${offset > 0 ? '+' : ''}${offset ? duration(offset) : ''} at ${code}`] : [];
         });
         this.hint.textContent = assumed.length && !this.isUtc ? `No time zone is registered, so local time is ${assumed.join(' and ')}.` : '';
-        return { carrier, number: Number(number), suffix, from, to, type, service: this.service.value, std, sta };
+        return { ...flight, from, to, type, service: this.service.value, std, sta, sequence: Number(this.sequence.value) || null };
     }
 
     /** @param {'departure'|'arrival'} end */
@@ -136,16 +176,21 @@ export class LegFields {
     }
 
     #keepBlockTime() {
-        const std = readTime(this.std.value, this.isUtc);
+        const std = this.#readStd();
         if (!std || this.#block === null) return;
         this.#write(this.sta, this.to, instantOf(std, this.dayOfOrigin(), this.stations.of(codeOf(this.from))) + this.#block);
+    }
+
+    /** Returns the prompt for an STA that is not after the STD, with its likely cause. */
+    get reversed() {
+        return `The STA must be later than the STD. ${this.hint.textContent}`.trim();
     }
 
     /** Rewrites the times after the time mode has changed, so that they keep their meaning. */
     #convert() {
         const day = this.dayOfOrigin();
         const [std, sta] = [readTime(this.std.value, !this.isUtc), readTime(this.sta.value, !this.isUtc)];
-        if (!std || !this.leg.arrival) return;
+        if (!std || !this.leg.departure) return;
         const departure = instantOf(std, day, this.stations.of(codeOf(this.from)));
         this.#write(this.std, this.from, departure);
         if (sta) this.#write(this.sta, this.to, arrivalOf(sta, day, this.stations.of(codeOf(this.to)), departure));
@@ -157,3 +202,12 @@ export class LegFields {
  * @param {Pick<Leg, 'carrier'|'number'|'suffix'|'from'|'to'>} leg
  */
 export const routeName = leg => `${flightOf(/** @type {Leg} */ (leg))} ${leg.from}–${leg.to}`;
+
+/**
+ * Names selected legs in a title: `RB154 FRA–DXB`, `RB154, RB155` or `12 legs`.
+ * @param {readonly Leg[]} legs
+ */
+export function selectionName(legs) {
+    if (legs.length > 4) return `${legs.length.toLocaleString('en')} legs`;
+    return legs.map(leg => (legs.length > 1 ? flightOf(leg) : routeName(leg))).join(', ');
+}

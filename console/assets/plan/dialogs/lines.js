@@ -1,16 +1,21 @@
-// Forms for assigning legs to an aircraft, and for swapping the remaining legs of two aircraft.
+// Forms for assigning legs or their series to an aircraft, and for swapping the legs of two aircraft.
 
 import { flightOf } from '../../board/bar.js';
 import { allLines } from '../../board/lines.js';
 import { button, make } from '../../board/page.js';
-import { dayName } from '../../board/time.js';
+import { look } from '../../board/theme.js';
+import { dayName, isoDay } from '../../board/time.js';
 import { fittingLines } from '../fits.js';
 import { Hand, laterRotations, nameOf, rotationFor, wholeFlights } from '../hand.js';
 import { report } from '../messages.js';
-import { moveFrom, swap } from '../statements.js';
+import { instant, moveFrom, newId, newRotation, place, quoted, swap } from '../statements.js';
 import { counted, nameOfLeg } from '../words.js';
-import { field, textInput, tick } from './fields.js';
+import { dateInput, field, readDay, textInput, tick } from './fields.js';
 import { Form } from './form.js';
+import { selectionName } from './leg.js';
+import { Overlaps } from './overlaps.js';
+import { Scope } from './series.js';
+import { READ_MAX, readLegs } from './stored.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../../board/board.js').Line} Line */
@@ -32,6 +37,42 @@ function find(lines, text) {
     const at = names.findIndex(it => it.includes(wanted));
     const near = at < 0 ? names.flatMap((it, index) => (it.some(name => name?.includes(wanted)) ? [index] : [])) : [at];
     return near.length === 1 ? lines[near[0] ?? -1] ?? null : null;
+}
+
+/**
+ * Gives each move without a rotation the one that the line flies at that time. `creation` returns the statements that
+ * create a rotation for the moves that precede all of the line's.
+ * @template {{ leg: Leg, departure: number, rotation: string|null }} T
+ * @param {Line|null} line null leaves the moves unassigned
+ * @param {readonly T[]} moves
+ */
+export function placeOn(line, moves) {
+    const created = newId();
+    return {
+        moves: moves.map(it => ({ ...it, rotation: line && (it.rotation ?? rotationFor(line, it.departure)?.id ?? created) })),
+        /** @param {readonly { leg: Leg, rotation: string|null }[]} stored */
+        creation: stored => {
+            const first = stored.find(it => it.rotation === created)?.leg;
+            // Use the same naming scheme as `chain_open_legs`.
+            return first ? newRotation(created, `${flightOf(first)} ${first.from} ${isoDay(first.day)}`, line?.registration ?? null) : [];
+        },
+    };
+}
+
+/**
+ * Builds the change that assigns the legs of a scope's series to a line.
+ * @param {Scope} scope @param {Overlaps} overlaps @param {Line} line
+ */
+async function seriesOn(scope, overlaps, line) {
+    const selection = await scope.read();
+    if (typeof selection === 'string') return selection;
+    const others = selection.legs.filter(leg => line.rotations.every(it => it.id !== leg.rotation));
+    const { moves, creation } = placeOn(line, others.map(leg => ({ ...leg, leg, rotation: null })));
+    const placed = await overlaps.resolve(moves, !look.isLocal);
+    if (typeof placed === 'string') return placed;
+    const statements = [...creation(placed.moves), ...place(placed.moves), ...placed.after];
+    const title = `${selectionName(selection.selected)} assigned to ${nameOf(line)}${selection.days}`;
+    return statements.length ? { title, statements, moves: [] } : 'No leg would change its aircraft.';
 }
 
 /**
@@ -65,12 +106,16 @@ export function openMove(board, changes, legs) {
         make('p', { class: 'subject' }, whole.length === 1 ? nameOfLeg(first) : counted(whole.length, 'leg')),
         field('Aircraft', input, 'A registration or a rotation name'), names,
     ];
-    fields.push(offers);
+    const [scope, overlaps] = [new Scope(board, first.day, whole, null), new Overlaps(board)];
+    fields.push(offers, ...scope.elements, overlaps.element);
     if (first.rotation !== null) fields.push(behind.label);
     const form = new Form(board, changes, 'Assign to aircraft', fields, () => {
+        behind.label.hidden = scope.isSeries;
+        if (!scope.isSeries) overlaps.element.hidden = true;
         const line = find(lines, input.value);
         if (!line) return input.value.trim() ? 'This name does not identify exactly one aircraft or rotation.' : 'Choose an aircraft.';
         const shown = board.lines.find(it => it.id === line.id) ?? line;
+        if (scope.isSeries) return seriesOn(scope, overlaps, shown);
         if (behind.input.checked && first.rotation !== null) return fromHere(board, first, shown);
         hand.aim(0, shown);
         if (!hand.isMoved) return 'The legs are already assigned there.';
@@ -120,7 +165,21 @@ export function openSwap(board, changes, legs) {
     if (one.registration === null || two.registration === null) [one.later, two.later] = [[], []];
     const from = [one, two].map(it => `${nameOf(it.line)} starting with ${nameOfLeg(it.leg)}`);
     const title = `${nameOf(one.line)} and ${nameOf(two.line)} swapped from ${dayName(one.leg.day)}`;
-    const change = { title, statements: swap(one, two), moves: [] };
-    const fields = from.map(it => make('p', { class: 'subject' }, it));
-    return new Form(board, changes, 'Swap aircraft', fields, () => change).open();
+    const until = dateInput('until', '');
+    const fields = [...from.map(it => make('p', { class: 'subject' }, it)), field('Last day (optional)', until, 'The aircraft return to their own legs after this day of origin.')];
+    return new Form(board, changes, 'Swap aircraft', fields, async () => {
+        if (!until.value && !until.validity.badInput) return { title, statements: swap(one, two), moves: [] };
+        const last = readDay(until.value);
+        if (last === null) return 'Complete the last day, or clear it.';
+        if (last < Math.max(one.leg.day, two.leg.day)) return 'The swap ends before it starts.';
+        const moves = [];
+        for (const [side, other] of /** @type {const} */ ([[one, two], [two, one]])) {
+            const rotations = [side.leg.rotation ?? '', ...side.later].map(quoted).join(', ');
+            const read = await readLegs(board, `rotation_id IN (${rotations}) AND departure_time >= ${instant(side.leg.departure)} AND day_of_origin <= ${quoted(isoDay(last))}`);
+            if (read.length >= READ_MAX) return 'The swap has too many legs. Choose an earlier last day.';
+            const rotationAt = (/** @type {number} */ time) => (other.later.length ? rotationFor(other.line, Math.max(time, other.leg.departure))?.id : null) ?? other.leg.rotation;
+            moves.push(...read.map(leg => ({ ...leg, leg, rotation: rotationAt(leg.departure) })));
+        }
+        return { title: `${title} to ${dayName(last)}`, statements: place(moves), moves: [] };
+    }).open();
 }

@@ -2,6 +2,7 @@
 
 import { report } from '../messages.js';
 import { DAILY, readPeriod } from './series.js';
+import { readLegs, withIds } from './stored.js';
 
 /** The actions that open a dialog. */
 const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 'assign', 'ferry', 'build', 'fit']);
@@ -11,14 +12,16 @@ const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 
  * @param {import('../actions.js').Actions} actions
  * @param {URLSearchParams} query
  */
-export function followLink(board, actions, query) {
+export async function followLink(board, actions, query) {
     const name = NAMES.find(it => it === query.get('do'));
     if (!name) return report(board, 'error', `The link names an unknown action, “${query.get('do')}”.`);
     const [from = '', to = ''] = query.get('period')?.split('/') ?? [];
     const days = query.get('days');
-    const period = query.has('period') ? readPeriod(from, to, DAILY.filter(day => !days || days.includes(String(day)))) : null;
+    const period = query.has('period') ? readPeriod(from, to, DAILY.filter(day => !days || days.includes(String(day))), query.get('rate') === '2' ? 2 : 1) : null;
     if (typeof period === 'string') return report(board, 'error', `The link has an invalid period. ${period}`);
     const leg = query.get('leg');
-    if (leg && !board.leg(leg) && name !== 'ferry') return report(board, 'error', 'The linked leg no longer exists.');
-    actions[name].run({ period, rotation: query.get('rotation'), asks: true, ...leg ? { arrival: leg } : {} });
+    // The board does not show a leg that another carrier operates.
+    const legs = leg && !board.leg(leg) && name !== 'ferry' ? await readLegs(board, withIds([leg])).catch(() => []) : null;
+    if (legs?.length === 0) return report(board, 'error', 'The linked leg no longer exists.');
+    actions[name].run({ period, rotation: query.get('rotation'), asks: true, isSeries: query.has('series'), ...legs ? { legs } : {}, ...leg ? { arrival: leg } : {} });
 }

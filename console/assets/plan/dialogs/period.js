@@ -1,6 +1,8 @@
 // The form that adds, edits and deletes a maintenance period.
 
+import { BASE } from '../../board/early.js';
 import { button } from '../../board/page.js';
+import { formZone } from '../../board/theme.js';
 import { HOUR } from '../../board/time.js';
 import { report } from '../messages.js';
 import { periodChange } from '../periods.js';
@@ -23,7 +25,7 @@ import { Form } from './form.js';
 export function newPeriod(board, leg, { line, time }, length) {
     const registration = (line ?? (leg && board.lineOf(leg)))?.registration ?? [...board.airplanes.keys()][0];
     if (!registration) {
-        report(board, 'warning', 'The fleet has no aircraft yet.', [{ name: 'Open Fleet', run: () => location.assign('/data/airplanes') }]);
+        report(board, 'warning', 'The fleet has no aircraft yet.', [{ name: 'Open Fleet', run: () => location.assign(`${BASE}/data/airplanes`) }]);
         return null;
     }
     const start = time === undefined && leg ? leg.departure : Math.round((time ?? board.span[0] + HOUR) / HOUR) * HOUR;
@@ -43,7 +45,7 @@ export function periodFields(board, period) {
     const description = textInput('description', period.description ?? '');
     return {
         elements: [
-            fieldRow(field('Aircraft', aircraft), field('Start (UTC)', start), field('End (UTC)', end)),
+            fieldRow(field('Aircraft', aircraft), field(`Start (${formZone().name})`, start), field(`End (${formZone().name})`, end)),
             fieldRow(field('Airport (optional)', airport), field('Description (optional)', description)),
         ],
         /** @returns {Period|string} */

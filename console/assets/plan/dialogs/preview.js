@@ -1,9 +1,11 @@
 // Renders the effects of a change in a dialog: its new violations, its warnings and the changed legs.
 
 import { make } from '../../board/page.js';
-import { clock, dayName, dayOf } from '../../board/time.js';
+import { look } from '../../board/theme.js';
+import { dayName } from '../../board/time.js';
 import { mismatchOf, sumOf, timeOf } from '../effects.js';
 import { counted, signOf, worded } from '../words.js';
+import { shownOffset, timeText } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../effects.js').Effects} Effects */
@@ -69,20 +71,22 @@ function transition(before, after) {
  * Returns the table of the changed legs.
  * @param {Board} board
  * @param {Effects} effects
+ * @param {boolean} [isUtc]
  */
-export function changesOf(board, { counts, legs }) {
-    /** @type {(leg: LegState, time: string) => string} */
-    const timeOn = (leg, time) => {
-        const days = dayOf(timeOf(time)) - Date.parse(leg.day) / 86400e3;
-        return `${clock(timeOf(time))}${days ? ` ${days > 0 ? '+' : '−'}${Math.abs(days)}` : ''}`;
+export function changesOf(board, { counts, legs }, isUtc = !look.isLocal) {
+    /** @type {(leg: LegState, end: 0|1) => string} */
+    const timeOn = (leg, end) => {
+        const time = timeOf(end ? leg.arrival : leg.departure);
+        return timeText(time, Date.parse(leg.day) / 86400e3, shownOffset(board, isUtc, end ? leg.to : leg.from, time, Number(leg.offsets[end])));
     };
+    const mode = isUtc ? 'UTC' : 'local';
     /** @type {[string, (leg: LegState) => string][]} */
     const columns = [
         ['Flight', leg => leg.flight],
         ['Date', leg => dayName(Date.parse(leg.day) / 86400e3)],
         ['Route', leg => `${leg.from}–${leg.to}`],
-        ['STD (UTC)', leg => timeOn(leg, leg.departure)],
-        ['STA (UTC)', leg => timeOn(leg, leg.arrival)],
+        [`STD (${mode})`, leg => timeOn(leg, 0)],
+        [`STA (${mode})`, leg => timeOn(leg, 1)],
         ['Type', leg => leg.aircraft_type || 'none'],
         ['Service', leg => leg.service_type],
         ['Aircraft', leg => leg.aircraft.map(it => it.registration).join(', ')

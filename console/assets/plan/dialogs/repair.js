@@ -2,6 +2,7 @@
 
 import { make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
+import { formZone } from '../../board/theme.js';
 import { DAY, HOUR, MINUTE } from '../../board/time.js';
 import { periodChange } from '../periods.js';
 import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
@@ -29,6 +30,9 @@ const SIZES = `SELECT slot, max(legs * airplanes) FROM (
         WHERE l.departure_time >= $1::timestamptz AND l.departure_time < $2::timestamptz GROUP BY 1, 3) slots
     JOIN (SELECT coalesce(aircraft_type, '') AS fleet, count(*) AS airplanes FROM airplanes GROUP BY 1) fleets USING (fleet)
     GROUP BY 1 ORDER BY 1`;
+
+/** The maximum number of separate periods in which one change fits legs. */
+const PERIODS_MAX = 60;
 
 /** The longest period of a repair. It keeps the slots within the rows of one response. */
 const PERIOD_MAX = 1000 * DAY;
@@ -66,6 +70,27 @@ async function repairs(board, period, type) {
     const windows = windowsOf(period, rows.map(([slot, size]) => [period[0] + Number(slot) * SLOT, Number(size)]));
     const types = type ? `, ARRAY[${quoted(type)}]` : '';
     return windows.map(([from, to]) => ({ sql: `CALL repair_routing(${instant(from)}, ${instant(to)}${types})` }));
+}
+
+/**
+ * Returns the statements that fit unassigned legs onto aircraft. They repair only the days around these legs.
+ * @param {Board} board
+ * @param {readonly { departure: number, arrival: number, leg: { type: string } }[]} moves
+ */
+export async function fitting(board, moves) {
+    /** @type {[number, number][]} */
+    const periods = [];
+    for (const { departure, arrival } of [...moves].sort((a, b) => a.departure - b.departure)) {
+        // The extra day lets aircraft that have swapped legs return to their own.
+        const [from, to] = [Math.floor(departure / DAY) * DAY, Math.ceil(arrival / DAY) * DAY + DAY];
+        const last = periods.at(-1);
+        if (last && (from <= last[1] || periods.length >= PERIODS_MAX)) last[1] = Math.max(last[1], to);
+        else periods.push([from, to]);
+    }
+    const types = new Set(moves.map(it => it.leg.type));
+    const calls = [];
+    for (const period of periods) calls.push(...await repairs(board, period, (types.size === 1 && [...types][0]) || null));
+    return [LONGER_TIMEOUT, ...calls];
 }
 
 /**
@@ -134,7 +159,8 @@ export function openFit(board, changes, legs) {
     const initialFrom = now > firstDay && now < initialTo ? now : firstDay;
     const [start, end] = [timeInput('start', initialFrom), timeInput('end', initialTo)];
     const hint = make('p', { class: 'quiet' }, 'Other legs change aircraft only to make room or to end a violation.');
-    new Form(board, changes, 'Fit unassigned legs', [fieldRow(field('Departures from (UTC)', start), field('Until (UTC)', end)), hint], async () => {
+    const period = fieldRow(field(`Departures from (${formZone().name})`, start), field('Until', end));
+    new Form(board, changes, 'Fit unassigned legs', [period, hint], async () => {
         const [from, to] = [readTime(start, initialFrom), readTime(end, initialTo)];
         if (from === null || to === null) return 'Complete the start and the end.';
         if (to <= from) return 'The end must be later than the start.';

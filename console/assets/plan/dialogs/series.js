@@ -1,17 +1,30 @@
-// Series: the legs of one flight and route on the days of operation of a period.
+// A series is the legs of one flight and route that have the same local times. Every form applies to the selected legs,
+// or to their series on the days of a period.
 
 import { make } from '../../board/page.js';
-import { daysName, isoDay, weekday } from '../../board/time.js';
-import { ofSeason } from '../statements.js';
-import { daysOfOperation } from '../words.js';
-import { dateInput, field, fieldRow, readDay, tick, weekdayTicks } from './fields.js';
+import { DAY, MINUTE, dayName, daysName, isoDay, weekday } from '../../board/time.js';
+import { quoted } from '../statements.js';
+import { counted, daysOfOperation } from '../words.js';
+import { dateInput, field, fieldRow, readDay, selectInput, tick, weekdayTicks } from './fields.js';
+import { READ_MAX, readLegs, withIds } from './stored.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
+/** @typedef {import('./stored.js').StoredLeg} StoredLeg */
 /**
- * Days of origin, counted from 1970. Weekdays start at 1 for Monday.
- * @typedef {{ firstDay: number, lastDay: number, weekdays: readonly number[] }} Period
+ * Days of origin, counted from 1970. Weekdays start at 1 for Monday. `rate` is 2 for every second week.
+ * @typedef {{ firstDay: number, lastDay: number, weekdays: readonly number[], rate: number }} Period
  */
+/**
+ * The current state of the legs that a form changes. `selected` are the legs that the user chose. The legs of one
+ * `occurrence` repeat the selection on another day. `days` ends the title of the change. `extension` holds the days of
+ * the period on which the first flight would newly operate.
+ * @typedef {{ selected: StoredLeg[], legs: (StoredLeg & { occurrence: number })[], days: string, extension: number[] }} Selection
+ */
+
+/** The maximum number of selected legs, and of days between them, that can be repeated as series. */
+const SELECTED_MAX = 8;
+const SPREAD_MAX = 6;
 
 /** The maximum length of a period, in days. */
 const PERIOD_MAX = 1100;
@@ -23,68 +36,115 @@ export const DAILY = [1, 2, 3, 4, 5, 6, 7];
  * @param {string} from
  * @param {string} to
  * @param {readonly number[]} weekdays
+ * @param {number} [rate]
  * @returns {Period|string}
  */
-export function readPeriod(from, to, weekdays) {
+export function readPeriod(from, to, weekdays, rate = 1) {
     const [firstDay, lastDay] = [readDay(from), readDay(to)];
     if (firstDay === null || lastDay === null) return 'Enter the first and the last day of the period.';
     if (lastDay < firstDay) return 'The period ends before it starts.';
     if (lastDay - firstDay >= PERIOD_MAX) return `A period can have at most ${PERIOD_MAX.toLocaleString('en')} days.`;
     if (!weekdays.length) return 'Select the days of operation.';
-    const period = { firstDay, lastDay, weekdays };
+    const period = { firstDay, lastDay, weekdays, rate };
     return daysOf(period).length ? period : 'The period contains none of the days of operation.';
 }
 
 /** @param {Period} period */
-export const daysOf = ({ firstDay, lastDay, weekdays }) =>
-    Array.from({ length: lastDay - firstDay + 1 }, (_, at) => firstDay + at).filter(day => weekdays.includes(weekday(day) + 1));
+export const daysOf = ({ firstDay, lastDay, weekdays, rate }) => Array.from({ length: lastDay - firstDay + 1 }, (_, at) => firstDay + at)
+    .filter(day => weekdays.includes(weekday(day) + 1) && Math.floor((day - firstDay) / 7) % rate === 0);
 
 /**
  * Formats a period: `1.3.5.. Mon 2 Nov 2026 – Fri 26 Mar 2027`.
  * @param {Period} period
  */
-export const periodName = ({ firstDay, lastDay, weekdays }) =>
-    `${weekdays.length === 7 ? 'daily' : daysOfOperation(weekdays)} ${daysName(firstDay, lastDay)}`;
+export const periodName = ({ firstDay, lastDay, weekdays, rate }) =>
+    `${weekdays.length === 7 ? 'daily' : daysOfOperation(weekdays)} ${rate > 1 ? `every ${rate} weeks ` : ''}${daysName(firstDay, lastDay)}`;
 
-/** The choice between one leg and a series, with the fields of the series. */
+/** @type {(a: Leg, b: Leg) => boolean} */
+const isSameRoute = (a, b) => a.carrier === b.carrier && a.number === b.number && a.suffix === b.suffix && a.from === b.from && a.to === b.to;
+
+/**
+ * Returns whether two legs have the same local times. A clock change at one airport alters the STA or the block time.
+ * @type {(a: Leg, b: Leg) => boolean}
+ */
+function isSameTiming(a, b) {
+    const days = (a.day - b.day) * DAY;
+    const std = a.departure - b.departure - days + (a.departureOffset - b.departureOffset) * MINUTE;
+    const sta = a.arrival - b.arrival - days + (a.arrivalOffset - b.arrivalOffset) * MINUTE;
+    return std === 0 && (sta === 0 || a.arrival - a.departure === b.arrival - b.departure);
+}
+
+/**
+ * Reads all legs that share a flight and route with one of the legs.
+ * @param {Board} board @param {readonly Leg[]} legs
+ */
+const readFlights = (board, legs) => readLegs(board, legs.map(({ carrier, number, suffix, from, to, day }) =>
+    `carrier = ${quoted(carrier)} AND flight_number = ${number} AND suffix = ${quoted(suffix)} AND departure_airport = ${quoted(from)}
+    AND arrival_airport = ${quoted(to)} AND day_of_origin BETWEEN ${quoted(isoDay(day - PERIOD_MAX))} AND ${quoted(isoDay(day + PERIOD_MAX))}`).join(' OR '));
+
+/** The choice between the selected legs and their series, with the fields of the period. */
 export class Scope {
-    /**
-     * The leg whose series has yet to fill the fields.
-     * @type {Leg|null}
-     */
-    #source;
+    /** Whether the user or a link has chosen the last day, and the days of operation. */
+    #isSet = { to: false, days: false };
 
     /**
      * @param {Board} board
      * @param {number} day the default for the first day
-     * @param {Leg|null} leg the leg whose remaining series is the default period
+     * @param {readonly Leg[]} legs by departure. The rest of the first one's series is the default period.
      * @param {Period|null|undefined} preset
-     * @param {HTMLElement[]} [single] the fields that apply only to one leg
+     * @param {HTMLElement[]} [single] the fields that do not apply to a series
      */
-    constructor(board, day, leg, preset, single = []) {
+    constructor(board, day, legs, preset, single = []) {
         this.board = board;
-        this.#source = preset ? null : leg;
-        const one = tick('One leg', !preset, { type: 'radio', name: 'scope', value: 'leg' });
+        this.legs = legs;
+        this.#isSet = { to: Boolean(preset), days: Boolean(preset) };
+        const one = tick(legs.length > 1 ? 'These legs' : legs.length ? 'One leg' : 'One date', !preset, { type: 'radio', name: 'scope', value: 'leg' });
         const series = tick('Series', Boolean(preset), { type: 'radio', name: 'scope', value: 'series' });
         this.choice = series.input;
+        this.choice.disabled = legs.length > SELECTED_MAX || legs.some(it => Math.abs(it.day - (legs[0]?.day ?? 0)) > SPREAD_MAX);
+        if (this.choice.disabled) series.label.title = `Select up to ${SELECTED_MAX} legs of one week.`;
         this.from = dateInput('period_from', isoDay(preset?.firstDay ?? day));
         this.to = dateInput('period_to', preset ? isoDay(preset.lastDay) : '');
-        this.ticks = weekdayTicks(preset?.weekdays ?? DAILY);
-        const period = fieldRow(field('Period from', this.from), field('Period to', this.to), this.ticks.element);
-        const others = fieldRow(...single);
+        this.ticks = weekdayTicks(preset?.weekdays ?? [weekday(day) + 1]);
+        this.rate = selectInput('rate', [['1', 'Weekly'], ['2', 'Every 2 weeks']], String(preset?.rate ?? 1));
+        this.others = tick('', false, { name: 'other_times' });
+        this.others.label.append(make('span'));
+        this.others.label.hidden = true;
+        const fields = fieldRow(field('Period from', this.from), field('Period to', this.to), field('Frequency', this.rate));
+        this.series = make('div', { class: 'series' }, fields, this.ticks.element, this.others.label);
+        this.single = fieldRow(...single);
         const choices = make('fieldset', { class: 'scope', 'aria-label': 'Scope' }, one.label, series.label);
-        this.elements = [choices, others, period];
-        const show = () => {
-            period.hidden = !this.isSeries;
-            others.hidden = this.isSeries || !single.length;
-        };
-        choices.addEventListener('input', show);
-        period.addEventListener('input', () => {
-            this.#source = null;
-        });
-        show();
+        this.elements = [choices, this.single, this.series];
+        this.#listen(choices);
+        this.choose(Boolean(preset));
         // A failure leaves the fields to the user, and the preview reports the cause.
-        this.filled = this.#fill().catch(() => null);
+        this.filled = this.#fill(day).catch(() => null);
+    }
+
+    /** @param {HTMLElement} choices */
+    #listen(choices) {
+        choices.addEventListener('input', () => this.choose(this.isSeries));
+        // Typing a weekday chooses a series on that day.
+        choices.addEventListener('keydown', ({ key }) => {
+            if (!/^[1-7]$/.test(key) || this.choice.disabled) return;
+            this.choose(true);
+            this.ticks.days = [];
+            this.ticks.element.querySelector('input')?.focus();
+            this.ticks.element.dispatchEvent(new KeyboardEvent('keydown', { key }));
+        });
+        this.to.addEventListener('input', () => (this.#isSet.to = true));
+        this.ticks.element.addEventListener('input', () => (this.#isSet.days = true));
+        this.from.addEventListener('input', () => {
+            const day = readDay(this.from.value);
+            if (day !== null && !this.legs.length && !this.#isSet.days) this.ticks.days = [weekday(day) + 1];
+        });
+    }
+
+    /** @param {boolean} isSeries */
+    choose(isSeries) {
+        if (isSeries) this.choice.checked = true;
+        this.series.hidden = !isSeries;
+        this.single.hidden = isSeries || !this.single.childElementCount;
     }
 
     get isSeries() {
@@ -94,18 +154,54 @@ export class Scope {
     /** Returns the period of the series, or a prompt if it is invalid. */
     async period() {
         await this.filled;
-        return readPeriod(this.from.value, this.to.value, this.ticks.days);
+        return readPeriod(this.from.value, this.to.value, this.ticks.days, Number(this.rate.value));
     }
 
-    /** Fills in the last day and the days of operation of the leg's series, unless the user has typed first. */
-    async #fill() {
-        const leg = this.#source;
+    /**
+     * Reads the legs in scope, which another user may have changed since the form opened. Returns a prompt if there are none.
+     * @returns {Promise<Selection|string>}
+     */
+    async read() {
+        if (this.legs.length >= READ_MAX) return `Select fewer than ${counted(READ_MAX, 'leg')}.`;
+        const selected = await readLegs(this.board, withIds(this.legs.map(it => it.id)));
+        const [first] = selected;
+        if (!first || selected.length < this.legs.length) return this.legs.length > 1 ? 'Some of these legs no longer exist.' : 'This leg no longer exists.';
+        if (!this.isSeries) return { selected, legs: selected.map(it => ({ ...it, occurrence: first.day })), days: ` on ${dayName(first.day)}`, extension: [] };
+        const period = await this.period();
+        if (typeof period === 'string') return period;
+        const flights = await readFlights(this.board, selected);
+        if (flights.length >= READ_MAX) return 'These flights have too many legs. Select fewer flights.';
+        const days = new Set(daysOf(period));
+        const inPeriod = flights.flatMap(leg => {
+            const like = selected.filter(it => isSameRoute(it, leg) && days.has(leg.day - it.day + first.day));
+            const same = like.find(it => isSameTiming(it, leg));
+            return like[0] ? [{ ...leg, occurrence: leg.day - (same ?? like[0]).day + first.day, isSame: same !== undefined }] : [];
+        });
+        const others = inPeriod.filter(it => !it.isSame).length;
+        this.others.label.hidden = !others;
+        this.others.label.lastElementChild?.replaceChildren(`Include ${counted(others, 'leg')} with other times on these days`);
+        const legs = inPeriod.filter(it => it.isSame || this.others.input.checked);
+        // A gap within the series is a cancelled date, and not an extension.
+        const flown = flights.filter(it => isSameRoute(it, first));
+        const own = flown.filter(it => isSameTiming(it, first)).map(it => it.day);
+        const isOutside = (/** @type {number} */ day) => day < Math.min(...own) || day > Math.max(...own) || own.every(it => weekday(it) !== weekday(day));
+        const extension = [...days].filter(day => flown.every(it => it.day !== day) && isOutside(day));
+        return { selected, legs, days: `, ${periodName(period)}`, extension };
+    }
+
+    /**
+     * Fills in the last day and the days of operation of the first leg's series, unless the user has typed first.
+     * @param {number} day the first day, which is later than the leg's for a return flight after midnight
+     */
+    async #fill(day) {
+        const [leg] = this.legs;
         if (!leg) return;
-        const days = { ...leg, firstDay: leg.day, lastDay: leg.day + PERIOD_MAX - 1, weekdays: DAILY };
-        const rows = await this.board.remote.rows(`SELECT extract(isodow FROM day_of_origin), max(day_of_origin) FROM legs
-            WHERE ${ofSeason(days)} GROUP BY 1 ORDER BY 2 DESC`);
-        if (!this.#source) return;
-        this.to.value = rows[0]?.[1] ?? '';
-        this.ticks.days = rows.map(([day]) => Number(day));
+        const shift = day - leg.day;
+        const days = (await readFlights(this.board, [leg])).filter(it => it.day >= leg.day && isSameTiming(it, leg)).map(it => it.day);
+        if (!this.#isSet.to) this.to.value = isoDay(Math.min(Math.max(leg.day, ...days), leg.day + PERIOD_MAX - 1) + shift);
+        if (!this.#isSet.days && days.length) this.ticks.days = days.map(it => weekday(it + shift) + 1);
     }
 }
+
+/** The prompt for a period without legs. */
+export const NO_LEGS = 'The series has no legs on these days.';

@@ -1,6 +1,6 @@
 // Converts between the times that planners type, such as `23:40 +1`, and timestamps.
 
-import { DAY, MINUTE, Zone, clock, dayOf } from '../../board/time.js';
+import { DAY, MINUTE, clock, dayOf, zoneAt } from '../../board/time.js';
 import { localInstant } from '../moments.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -10,7 +10,7 @@ import { localInstant } from '../moments.js';
  */
 /**
  * The clock of an airport: its time zone or, if that is unknown, a fixed UTC offset in minutes.
- * @typedef {Zone|number} Station
+ * @typedef {import('../../board/time.js').Zone|number} Station
  */
 
 const TIME = /^(\d{1,2}):?(\d\d)\s*(z|utc)?\s*(?:([+\-−])\s*(\d))?$/i;
@@ -37,6 +37,13 @@ export function readTime(text, isUtc) {
  * @param {number} time
  */
 export const offsetAt = (station, time) => (typeof station === 'number' ? station : station.offset(time));
+
+/**
+ * Returns the UTC offset with which a form shows a time at an airport. A leg's own offset is stale if the airport got its
+ * time zone later.
+ * @param {Board} board @param {boolean} isUtc @param {string} code @param {number} time @param {number} offset the leg's
+ */
+export const shownOffset = (board, isUtc, code, time, offset) => (isUtc ? 0 : zoneAt(board.airports, code)?.offset(time) ?? offset);
 
 /**
  * Formats a timestamp as [readTime] reads it.
@@ -77,9 +84,6 @@ export function arrivalOf(time, day, station, departure) {
 
 /** The clocks of airports. An airport without a time zone gets the UTC offset of its nearest leg. */
 export class Stations {
-    /** @type {Map<string, Station>} */
-    #known = new Map();
-
     /**
      * @param {Board} board
      * @param {[string, number][]} offsets known UTC offsets by airport
@@ -95,11 +99,7 @@ export class Stations {
      * @param {number} [offset] the offset of a leg at this airport, which applies if the airport has no time zone
      */
     of(code, offset) {
-        const name = this.board.airports.get(code)?.zone;
-        if (!name) return offset ?? this.offsets.get(code) ?? 0;
-        const zone = this.#known.get(name) ?? new Zone(name);
-        this.#known.set(name, zone);
-        return zone;
+        return zoneAt(this.board.airports, code) ?? offset ?? this.offsets.get(code) ?? 0;
     }
 
     /**

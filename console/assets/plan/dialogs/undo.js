@@ -7,7 +7,7 @@ import { undo } from '../statements.js';
 import { counted } from '../words.js';
 import { Form } from './form.js';
 
-const CHANGE = 'SELECT changed_by, changed_at, note, legs, airplanes, airports FROM changes WHERE id = $1';
+const CHANGE = 'SELECT changed_by, changed_at, note FROM changes WHERE id = $1';
 
 /**
  * Opens the form for a change.
@@ -44,13 +44,11 @@ export function openUndo(board, changes, id, entry) {
     const form = new Form(board, changes, `${verb} this change?`, [subject, origin], async () => {
         const [row] = await board.remote.rows(CHANGE, [id]);
         if (!row) return 'This change does not exist in this database.';
-        const [user, at, note, legs, airplanes, airports] = row;
+        const [user, at, note] = row;
         const time = timeOf(at ?? '');
         const when = `${dayName(dayOf(time), true)} at ${clock(time)} UTC`;
-        const covers = [counted(Number(legs), 'leg'), counted(Number(airplanes), 'aircraft', 'aircraft'), counted(Number(airports), 'airport')]
-            .filter(it => !it.startsWith('0')).join(', ');
         subject.textContent = entry?.title ?? note ?? '';
-        origin.textContent = `${entry?.undone ? 'Undone' : 'Saved'} by ${user} on ${when}. ${verb} applies to the whole change${covers ? ` (${covers})` : ''}`
+        origin.textContent = `${entry?.undone ? 'Undone' : 'Saved'} by ${user} on ${when}. ${verb} applies to the whole change`
             + `${later.length ? ` and to ${counted(later.length, 'later change')}` : ''}. Later changes to other legs or fields are kept.`;
         const title = entry?.title ?? `Undo of ${note ? `“${note}”` : `the change by ${user} on ${when}`}`;
         return { title, statements: undo(id, ...later), moves: [], ...entry ? { reverts: entry } : {} };

@@ -3,15 +3,15 @@
 use axum::extract::Query;
 use axum::response::Response;
 use maud::{Markup, html};
+use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
-use super::form::{parse_day, parse_flight};
 use super::row::{COLUMNS, SELECT, SELECTED, Series};
 use crate::error::Result;
 use crate::logins::AuthenticatedRequest;
 use crate::pages::address::Address;
-use crate::pages::{Reader, change, layout, listing, no_legs, query, read, values};
-use crate::sessions::TextRow;
+use crate::pages::{Reader, layout, listing, no_legs, query, read, time, values};
+use crate::sessions::{TextRow, may_write};
 
 /// The order in which `flight_series` computes its rows. A page in this order reads only the flights up to its end.
 const ORDER: &str = "carrier, flight_number, suffix, series_number";
@@ -30,8 +30,6 @@ pub(in crate::pages) struct Filter {
     to: String,
     sort: String,
     page: usize,
-    /// The id of the change that the user has just saved.
-    saved: String,
 }
 
 impl Filter {
@@ -67,7 +65,13 @@ impl Filter {
             [("period_to >= ?", "Period from", from), ("period_from <= ?", "Period to", to)]
         {
             if !day.is_empty() {
-                parse_day(label, &day)?;
+                if day.len() != 10 || time::day_number(&day).is_none() {
+                    let error = SqlError::new(
+                        SqlState::INVALID_PARAMETER_VALUE,
+                        format!("{label} is not a valid date: \"{day}\""),
+                    );
+                    return Err(error.with_hint("Enter a date such as 2026-11-02.").into());
+                }
                 terms.push((term, day));
             }
         }
@@ -92,6 +96,19 @@ impl Filter {
     }
 }
 
+/// Splits a flight such as `RB145A` or `X1 20` into carrier, number and suffix.
+fn parse_flight(text: &str) -> Option<[String; 3]> {
+    let text = text.trim().to_uppercase();
+    // The third character of a carrier is a letter, so a digit there starts the number.
+    let length = if text.as_bytes().get(2)?.is_ascii_alphabetic() { 3 } else { 2 };
+    let (carrier, rest) = text.split_once(' ').or_else(|| text.split_at_checked(length))?;
+    let rest = rest.trim();
+    let (digits, suffix) =
+        rest.split_at(rest.find(|it: char| !it.is_ascii_digit()).unwrap_or(rest.len()));
+    let number: u16 = digits.parse().ok()?;
+    (suffix.len() <= 1).then(|| [carrier.to_owned(), number.to_string(), suffix.to_owned()])
+}
+
 pub(in crate::pages) async fn page(
     Reader(visit): Reader,
     Query(filter): Query<Filter>,
@@ -101,9 +118,16 @@ pub(in crate::pages) async fn page(
 }
 
 async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
-    const RIGHTS: &str =
-        "SELECT has_table_privilege('legs', 'UPDATE'), has_table_privilege('legs', 'INSERT'),
-        has_table_privilege('legs', 'DELETE') WHERE NOT pg_is_in_recovery()";
+    const RIGHTS: &str = concat!(
+        "SELECT ",
+        may_write!("'legs'", "UPDATE"),
+        ", ",
+        may_write!("'legs'", "INSERT"),
+        ",
+        ",
+        may_write!("'legs'", "DELETE"),
+        " WHERE NOT pg_is_in_recovery()"
+    );
     let (condition, parameters) = filter.condition()?;
     let sql = format!(
         "SELECT {SELECT}, leg_ids[1] FROM flight_series WHERE {condition} ORDER BY {} {}",
@@ -130,7 +154,6 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     Ok(html! {
         main.page {
             (layout::title("Flights", "One row per series. Times are local, followed by UTC.", &new))
-            (change::saved(visit, &filter.saved).await)
             (filters(filter))
             @if !rows.is_empty() { (listing::frame("Flight series", &table)) }
             @else if filter.is_set() || filter.page > 0 { p.empty.box { "No flights match the filter." } }
@@ -161,12 +184,12 @@ fn row(row: &TextRow, [may_update, may_insert, may_delete]: [bool; 3]) -> Markup
     let (board, edit) = (format!("/?leg={leg}"), format!("/flights/edit?leg={leg}"));
     html! {
         tr {
-            (Series::new(row.clone()).cells(Some(if may_update { &edit } else { &board })))
+            (Series::new(row.clone()).cells(if may_update { &edit } else { &board }))
             td.links {
                 a href=(board) { "Board" }
                 @if may_update { a href=(edit) { "Edit" } }
                 @if may_insert { a href={ "/flights/copy?leg=" (leg) } { "Copy" } }
-                @if may_delete { a.bad href={ "/flights/cancel?leg=" (leg) } { "Cancel…" } }
+                @if may_delete { a.bad href={ "/flights/cancel?leg=" (leg) } { "Cancel flights…" } }
             }
         }
     }

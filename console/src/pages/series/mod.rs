@@ -1,10 +1,8 @@
-//! The Flights page, which lists the view `flight_series`, and the pages that create, edit, copy and cancel a series.
+//! The Flights page, which lists the view `flight_series`. The board's forms edit a series.
 
-mod edit;
-mod form;
+mod editor;
 mod list;
 mod row;
-mod statements;
 
-pub(super) use edit::{form_page, submit};
+pub(super) use editor::open;
 pub(super) use list::page;

@@ -31,15 +31,15 @@ pub(super) const COLUMNS: [SortColumn; 10] = [
 ];
 
 /// The departure or the arrival of a series.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct End {
-    pub(super) airport: String,
+#[derive(Debug)]
+struct End {
+    airport: String,
     /// The local time, as in `07:05`.
-    pub(super) time: String,
+    time: String,
     /// The number of days from the day of origin to the local date.
-    pub(super) day_offset: i64,
+    day_offset: i64,
     /// The UTC offset in minutes.
-    pub(super) utc_offset: i64,
+    utc_offset: i64,
 }
 
 impl End {
@@ -54,7 +54,7 @@ impl End {
     }
 
     /// Returns the number of minutes from the local midnight of the day of origin.
-    pub(super) fn local_minutes(&self) -> i64 {
+    fn local_minutes(&self) -> i64 {
         self.day_offset * 1440 + time::clock_minutes(&self.time).unwrap_or(0)
     }
 
@@ -72,24 +72,24 @@ impl End {
 }
 
 /// One leg of a flight over a period.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) struct Series {
     /// The carrier, flight number and suffix.
-    pub(super) flight: [String; 3],
+    flight: [String; 3],
     /// The first and the last day of origin.
-    pub(super) period: [String; 2],
+    period: [String; 2],
     /// The days of operation, as in `1.3.5..`.
-    pub(super) days: String,
+    days: String,
     /// The number of weeks from one week of operation to the next.
-    pub(super) rate: String,
-    pub(super) aircraft_type: String,
-    pub(super) service_type: String,
-    pub(super) operating_carrier: String,
-    pub(super) leg_sequence: String,
-    pub(super) legs: u64,
+    rate: String,
+    aircraft_type: String,
+    service_type: String,
+    operating_carrier: String,
+    leg_sequence: String,
+    legs: u64,
     unassigned: u64,
-    pub(super) departure: End,
-    pub(super) arrival: End,
+    departure: End,
+    arrival: End,
 }
 
 impl Series {
@@ -123,17 +123,17 @@ impl Series {
     }
 
     /// Returns the block time in minutes.
-    pub(super) fn block_time(&self) -> i64 {
+    fn block_time(&self) -> i64 {
         self.arrival.utc_minutes() - self.departure.utc_minutes()
     }
 
-    /// Renders the cells of [`COLUMNS`]. With `link`, a click on the row follows it.
-    pub(super) fn cells(&self, link: Option<&str>) -> Markup {
+    /// Renders the cells of [`COLUMNS`]. A click on the row follows `link`.
+    pub(super) fn cells(&self, link: &str) -> Markup {
         let Self { period: [first, last], departure, arrival, .. } = self;
         let flight = html! { b { (self.flight.concat()) } };
         html! {
             td.tight {
-                @if let Some(link) = link { a.whole href=(link) { (flight) } } @else { (flight) }
+                a.whole href=(link) { (flight) }
                 @if self.leg_sequence != "1" { div.quiet { "leg " (self.leg_sequence) } }
                 @if !self.operating_carrier.is_empty() { div.quiet { "operated by " (self.operating_carrier) } }
             }

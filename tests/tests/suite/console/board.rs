@@ -43,7 +43,7 @@ fn wait_for_flights(browser: &Browser, numbers: &str) {
 }
 
 /// Waits until the rows of the board, when redrawn, contain all of the texts.
-fn wait_for_labels(browser: &Browser, texts: &[&str]) {
+pub(super) fn wait_for_labels(browser: &Browser, texts: &[&str]) {
     browser.run(&format!(
         "const draw = window.fillText ??= CanvasRenderingContext2D.prototype.fillText;
          window.labels = new Set();
@@ -200,7 +200,7 @@ fn day_and_week_have_labels_and_an_active_button() {
     active("");
     browser.press("Day");
     active("Day");
-    wait_for_labels(&browser, &["04:00-05:00", "MUC 9:10", "FRA", "HAM"]);
+    wait_for_labels(&browser, &["04:00-05:00", "MUC · 9h10", "FRA", "HAM"]);
     browser.press("Week");
     active("Week");
     wait_for_labels(&browser, &["701", "704"]);

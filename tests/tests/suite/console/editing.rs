@@ -14,7 +14,7 @@ use super::{BOARD, asked, bar, enter, line, look, said};
 const DELETE: char = '\u{E017}';
 const F10: char = '\u{E03A}';
 
-fn right_click(browser: &Browser, (x, y): Place) {
+pub(super) fn right_click(browser: &Browser, (x, y): Place) {
     for kind in ["mousePressed", "mouseReleased"] {
         let event = json!({ "type": kind, "x": x, "y": y, "button": "right", "clickCount": 1 });
         browser.devtools("Input.dispatchMouseEvent", &event);
@@ -23,7 +23,7 @@ fn right_click(browser: &Browser, (x, y): Place) {
 
 /// Replaces the values of the open dialog's fields. Dates and lists are set directly, because the keys that they
 /// accept depend on the locale.
-fn enter_values(browser: &Browser, values: &[(&str, &str)]) {
+pub(super) fn enter_values(browser: &Browser, values: &[(&str, &str)]) {
     for (name, value) in values {
         let selector = format!("dialog[open] [name={name}]");
         if browser.wait(&format!("document.querySelector('{selector}').type")) == "text" {
@@ -37,8 +37,16 @@ fn enter_values(browser: &Browser, values: &[(&str, &str)]) {
     }
 }
 
+/// Extends the open dialog's series to the end of the small schedule, which adds legs with another local time.
+pub(super) fn include_other_times(browser: &Browser, legs: u32) {
+    browser.wait("document.querySelector('dialog[open] [name=period_to]').value");
+    enter_values(browser, &[("period_to", "2026-11-01")]);
+    browser.wait_for_text(&format!("Include {legs} legs with other times"));
+    browser.click("dialog[open] [name=other_times]");
+}
+
 /// Returns the legs of a flight with their times in UTC.
-fn flight(server: &Server, number: u32) -> String {
+pub(super) fn flight(server: &Server, number: u32) -> String {
     let sql = format!(
         "SELECT day_of_origin, departure_airport || arrival_airport, to_char(departure_time, 'DD HH24:MI'),
             to_char(arrival_time, 'DD HH24:MI'), aircraft_type, service_type, registration
@@ -53,8 +61,14 @@ fn first_leg_is_created_on_an_empty_board() {
     let browser = enter(&server);
     browser.click(".edit-tools:not([hidden]) button:last-child");
     preview(&browser, "Enter the airline code");
-    let values =
-        [("flight", "x1 7a"), ("from", "fra"), ("to", "jfk"), ("std", "2230"), ("sta", "25:00")];
+    let values = [
+        ("time_mode", "local"),
+        ("flight", "x1 7a"),
+        ("from", "fra"),
+        ("to", "jfk"),
+        ("std", "2230"),
+        ("sta", "25:00"),
+    ];
     enter_values(&browser, &values);
     preview(&browser, "Enter the STA");
     enter_values(&browser, &[("sta", "06:15"), ("date", "2030-05-01")]);
@@ -75,15 +89,20 @@ fn new_series_keeps_its_local_time_across_a_clock_change() {
     // The row provides the origin, the aircraft and its type.
     enter_values(
         &browser,
-        &[("flight", "RB500"), ("to", "DXB"), ("std", "21:00"), ("sta", "05:30")],
+        &[
+            ("time_mode", "local"),
+            ("flight", "RB500"),
+            ("to", "DXB"),
+            ("std", "21:00"),
+            ("sta", "05:30"),
+        ],
     );
     browser.click("dialog[open] [value=series]");
     enter_values(&browser, &[("period_from", "2026-10-23"), ("period_to", "2026-10-26")]);
-    for weekend in ["day6", "day7"] {
-        browser.click(&format!("dialog[open] [name={weekend}]"));
-    }
+    // The first day of the period is already selected.
+    browser.click("dialog[open] [name=day1]");
     assert_eq!(save_as_previewed(&server, &browser, "2 legs added"), [2, 1, 0]);
-    let wanted = "2026-10-23|FRADXB|23 19:00|24 01:30|320|J|D-B\n2026-10-26|FRADXB|26 20:00|27 01:30|320|J|D-B";
+    let wanted = "2026-10-23|FRADXB|23 19:00|24 01:30|320|J|D-B\n2026-10-26|FRADXB|26 20:00|27 02:30|320|J|D-B";
     assert_eq!(flight(&server, 500), wanted);
 }
 
@@ -94,6 +113,8 @@ fn editing_writes_only_the_changed_fields() {
     open_with(&browser, "e");
     browser.click("dialog[open] [value=series]");
     enter_values(&browser, &[("flight", "RB156"), ("aircraft_type", "351"), ("service_type", "C")]);
+    browser.press("Daily");
+    include_other_times(&browser, 8);
     assert_eq!(save_as_previewed(&server, &browser, "14 legs edited"), [14, 0, 0]);
     // The series has two local times, and both remain.
     let times = "SELECT DISTINCT departure_time::time, aircraft_type, service_type FROM legs WHERE flight_number = 156";
@@ -102,7 +123,10 @@ fn editing_writes_only_the_changed_fields() {
     // The STA follows the STD, and a new destination breaks the continuity.
     browser.press("Edit");
     enter_values(&browser, &[("time_mode", "utc"), ("std", "05:00"), ("to", "DOH")]);
-    assert_eq!(save_as_previewed(&server, &browser, "1 leg: 1 retimed, 1 edited"), [1, 1, 0]);
+    assert_eq!(
+        save_as_previewed(&server, &browser, "1 leg: 1 retimed (−1:00), 1 edited"),
+        [1, 1, 0]
+    );
     assert!(flight(&server, 156).starts_with("2026-10-19|FRADOH|19 05:00|19 11:00|351|C|D-A\n"));
 
     browser.press("Edit");
@@ -120,14 +144,14 @@ fn legs_and_series_are_copied_and_cancelled() {
     preview(&browser, "2 new duplicate flight numbers");
     enter_values(&browser, &[("flight", "RB158")]);
     browser.click("dialog[open] [value=series]");
-    assert_eq!(save_as_previewed(&server, &browser, "14 legs added"), [14, 0, 0]);
+    assert_eq!(save_as_previewed(&server, &browser, "6 legs added"), [6, 0, 0]);
     assert!(flight(&server, 158).starts_with("2026-10-19|FRADXB|19 06:00|19 12:00|359|J|\n"));
 
     browser.wait(&format!("{BOARD}.picked.has('{}')", first_leg(&server, 158)));
     browser.chord(&[key::SHIFT], F10);
     browser.press("Cancel leg or series");
     browser.click("dialog[open] [value=series]");
-    assert_eq!(save_as_previewed(&server, &browser, "14 legs cancelled"), [14, 0, 0]);
+    assert_eq!(save_as_previewed(&server, &browser, "6 legs cancelled"), [6, 0, 0]);
     assert_eq!(State::of(&server), original);
 
     select(&server, &browser, 400);
@@ -184,7 +208,9 @@ fn rotation_is_assigned_by_dragging_and_from_a_list() {
     let y = line(&browser, "D-C");
     let event = json!({ "type": "mouseMoved", "x": 300, "y": y, "button": "left", "buttons": 1 });
     browser.devtools("Input.dispatchMouseEvent", &event);
-    browser.wait_for_text("2 legs change aircraft · 1 rotation assigned\nno new violation");
+    browser.wait_for_text(
+        "2 legs change aircraft (none → D-C) · 1 rotation assigned\nno new violation",
+    );
     await_saving(&browser, || Browser::drop(&browser));
     assert_eq!(asked(&server, aircraft), "D-C");
 

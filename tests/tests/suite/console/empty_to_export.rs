@@ -53,13 +53,13 @@ fn regional_season() -> String {
     ssim::file("X1", first, last, &records)
 }
 
-fn open(browser: &Browser, path: &str) {
+pub(super) fn open(browser: &Browser, path: &str) {
     browser.click(&format!("nav a[href='{path}']"));
     browser.wait(&format!("location.pathname === '{path}' && document.readyState === 'complete'"));
 }
 
 /// Presses the export button for a file, and returns the downloaded content.
-fn download(browser: &Browser, directory: &Path, name: &str) -> Vec<u8> {
+pub(super) fn download(browser: &Browser, directory: &Path, name: &str) -> Vec<u8> {
     browser.click(&format!("#export [formaction$='/{name}']"));
     // The browser gives the file its name once it is complete.
     eventually(name, || {

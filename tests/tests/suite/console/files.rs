@@ -114,6 +114,13 @@ fn edited(workbook: &[u8], edit: impl FnOnce(&Path)) -> Vec<u8> {
     fs::read(directory.path().join("new.xlsx")).unwrap()
 }
 
+/// Returns the XML of a workbook's first sheet.
+pub(super) fn first_sheet(workbook: &[u8]) -> String {
+    let mut sheet = String::new();
+    edited(workbook, |xl| sheet = fs::read_to_string(xl.join("worksheets/sheet1.xml")).unwrap());
+    sheet
+}
+
 fn replace(file: &Path, old: &str, new: &str) {
     let text = fs::read_to_string(file).unwrap();
     assert!(text.contains(old), "{old} is not in {text}");

@@ -1,19 +1,11 @@
-//! Tests of the Flights page. Each preview is compared with the state in SQL after saving.
+//! Tests of the Flights page. Its links open the forms of the board.
 
 use rotabase_tests::server::Server;
 
-use super::forms::{Page, shuttle, shuttle_on};
-use super::{Client, asked};
-
-/// The form for RB100 as it is, without the days to which it applies.
-const RB100: &str =
-    "flight=RB100&sequence=1&origin=FRA&std=07:00&destination=MUC&sta=08:00&type=320&service=J";
-const WEEKDAYS: &str = "from=2026-11-02&to=2026-11-15&day1=on&day2=on&day3=on&day4=on&day5=on";
-const CHANGES: &str = "SELECT count(*) FROM changes";
-
-fn save(client: &Client, path: &str, fields: &str, preview: &Page) -> Page {
-    client.submit_form(path, &format!("{fields}&{}", preview.confirmation()))
-}
+use super::editing::enter_values;
+use super::forms::{shuttle, shuttle_on};
+use super::previews::{preview, save_as_previewed};
+use super::{Client, asked, enter};
 
 #[test]
 fn flights_are_listed_filtered_and_sorted_by_series() {
@@ -54,106 +46,68 @@ fn flights_are_listed_filtered_and_sorted_by_series() {
 }
 
 #[test]
-fn a_new_series_keeps_its_local_times_across_a_clock_change() {
-    let (server, client) = shuttle();
-    let fields = "flight=x1+20&sequence=1&origin=fra&std=2330&destination=XRY&sta=1:05&sta_day=1&type=321&service=C\
-        &from=2026-10-19&to=2026-10-28&day1=on&day3=on";
-    let preview = client.submit_form("/flights/new", fields).shows(&[
-        "4 legs would be added.",
-        "New X120 Mon 19 Oct – Wed 21 Oct 2026 1.3.... FRA–XRY 23:30 21:30Z 01:05+1",
-        "New X120 Mon 26 Oct – Wed 28 Oct 2026 1.3.... FRA–XRY 23:30 22:30Z 01:05+1",
-        "XRY has no time zone",
-    ]);
-    let stored = "SET TimeZone = 'UTC'; SELECT string_agg(to_char(departure_time, 'DD HH24:MI') || to_char(arrival_time, '-DD HH24:MI'),
-        ', ' ORDER BY departure_time) FROM legs WHERE carrier = 'X1' AND flight_number = 20 AND service_type = 'C'";
-    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "28");
-    save(&client, "/flights/new", fields, &preview).shows(&["Saved: X120 added, 4 days."]);
-    let times = asked(&server, stored);
-    assert!(
-        times.ends_with(
-            "19 21:30-20 01:05, 21 21:30-22 01:05, 26 22:30-27 01:05, 28 22:30-29 01:05"
-        ),
-        "{times}"
-    );
-
-    // A resubmitted form would create duplicates, which the preview did not show.
-    save(&client, "/flights/new", fields, &preview)
-        .shows(&["Nothing was saved", "8 violations would be added"]);
-    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "32");
-}
-
-#[test]
-fn an_edit_of_some_days_equals_its_preview() {
-    let (server, client) = shuttle_on(Server::start_sharded());
-    let path = client.open("/flights?flight=RB100").link("/flights/edit");
-    client.open(&path).shows(&["Edit RB100 FRA–MUC"]);
-    client.submit_form(&path, &format!("{RB100}&{WEEKDAYS}")).shows(&["Nothing would change."]);
-    let fields =
-        format!("{}&{WEEKDAYS}&note=slots", RB100.replace(":00", ":20").replace("320", "321"));
-    let changes = asked(&server, CHANGES);
-    let preview = client.submit_form(&path, &fields).shows(&[
-        "10 legs would be changed.",
-        "12345.. FRA–MUC 07:20 06:20Z 08:20 07:20Z 1:00 321",
-        "Type mismatch on 10 legs",
-        "10 violations would be added",
-        "Ground time at MUC 0:40, minimum 0:45 RB100/02NOV FRA–MUC → RB101/02NOV MUC–FRA Mon 2 Nov – Fri 13 Nov 2026 12345.. 10",
-    ]);
-    assert_eq!(asked(&server, CHANGES), changes);
-    save(&client, &path, &fields, &preview)
-        .shows(&["Saved: RB100 retimed +20 min, type set to 321, 10 days."]);
-    let state = "SELECT (SELECT legs FROM changes WHERE note = 'slots'), (SELECT count(*) FROM schedule_violations),
-        (SELECT count(*) FROM type_mismatches), (SELECT count(*) FROM legs WHERE (departure_time AT TIME ZONE 'UTC')::time = '06:20')";
-    assert_eq!(asked(&server, state), "10|10|10|10");
-}
-
-#[test]
-fn a_copy_and_a_cancellation_equal_their_previews() {
-    let (server, client) = shuttle();
-    let list = client.open("/flights?flight=RB100");
-    let (copy, cancel) = (list.link("/flights/copy"), list.link("/flights/cancel"));
-    let fields = format!(
-        "{}&from=2026-11-02&to=2026-11-29&day1=on&rate=2",
-        RB100.replace("RB100", "RB102A")
-    );
-    let preview = client.submit_form(&copy, &fields).shows(&["2 legs would be added.", "RB102A"]);
-    save(&client, &copy, &fields, &preview).shows(&["Saved: RB102A added, 2 days."]);
-    let copied = "SELECT string_agg(day_of_origin::text, ' ' ORDER BY day_of_origin) FROM open_legs WHERE suffix = 'A'";
-    assert_eq!(asked(&server, copied), "2026-11-02 2026-11-16");
-
-    client.open(&cancel).shows(&["14 legs would be cancelled."]);
-    let preview = client
-        .submit_form(&cancel, WEEKDAYS)
-        .shows(&["10 legs would be cancelled.", "9 violations would be added"]);
-    // Another user cancels one of the legs first, so the preview is outdated.
-    asked(&server, "DELETE FROM legs WHERE flight_number = 100 AND day_of_origin = '2026-11-15'");
-    let preview = save(&client, &cancel, WEEKDAYS, &preview).shows(&[
-        "Nothing was saved",
-        "10 legs would be cancelled.",
-        "9 violations would be added",
-    ]);
-    save(&client, &cancel, WEEKDAYS, &preview).shows(&["Saved: RB100 cancelled, 10 days."]);
-    let state = "SELECT count(*), (SELECT count(*) FROM schedule_violations) FROM legs WHERE flight_number = 100";
-    assert_eq!(asked(&server, state), "3|10");
-}
-
-#[test]
-fn invalid_forms_are_rejected_with_a_reason() {
-    let (server, client) = shuttle();
-    let path = client.open("/flights?flight=RB100").link("/flights/edit");
-    let changes = asked(&server, CHANGES);
-    for (valid, invalid, message) in [
-        ("std=07:00", "std=25:00", "STD (local) is not a valid time"),
-        ("flight=RB100", "flight=%C3%84", "is not a valid flight"),
-        ("to=2026-11-15", "to=2026-11-01", "the period ends before it starts"),
-        ("to=2026-11-15", "to=2026-12-15", "the selected days lie outside the series"),
-        ("&day", "&other", "no day of operation is selected"),
-        ("sta=08:00", "sta=09:30", "overlap"),
-    ] {
-        let page = client
-            .submit_form(&path, &format!("{RB100}&{WEEKDAYS}&do=save").replace(valid, invalid));
-        assert!(page.0.status >= 400, "{invalid}");
-        page.shows(&[message]);
+fn flights_page_preloads_the_modules_that_its_scripts_import() {
+    let (_server, client) = shuttle();
+    let page = client.get("/flights").body;
+    let scripts = page.split("<script type=\"module\" src=\"").skip(1);
+    let mut imports = 0;
+    for script in scripts.filter_map(|rest| rest.split('"').next()) {
+        for line in client.get(script).body.lines().filter(|line| line.starts_with("import ")) {
+            let name = line.rsplit('/').next().unwrap().trim_end_matches("';");
+            let mut preloads = page.split("rel=\"modulepreload\" href=\"").skip(1);
+            assert!(preloads.any(|rest| rest.split('"').next().unwrap().ends_with(name)), "{name}");
+            imports += 1;
+        }
     }
+    assert!(imports > 0, "{page}");
     assert_eq!(client.get("/flights/edit?leg=none").status, 404);
-    assert_eq!(asked(&server, CHANGES), changes);
+}
+
+#[test]
+fn an_edit_from_the_flights_page_keeps_the_change_of_a_colleague() {
+    const STATE: &str = "SELECT departure_time::time, service_type, count(*) FROM legs WHERE flight_number = 100 GROUP BY 1, 2";
+    const RETIME: &str = "UPDATE legs SET departure_time = departure_time - interval '20 minutes' WHERE flight_number = 100";
+    let (server, _) = shuttle_on(Server::start_sharded());
+    let browser = enter(&server);
+    browser.press("Flights");
+    browser.press("Edit");
+    preview(&browser, "Change a field");
+    asked(&server, RETIME);
+    enter_values(&browser, &[("service_type", "C")]);
+    assert_eq!(save_as_previewed(&server, &browser, "14 legs edited"), [14, 0, 0]);
+    assert_eq!(asked(&server, STATE), "05:40:00|C|14");
+
+    // A change of the same field is a conflict. The STD is local, as on the page.
+    browser.press("Flights");
+    browser.press("Edit");
+    preview(&browser, "Change a field");
+    asked(&server, RETIME);
+    enter_values(&browser, &[("std", "06:30")]);
+    browser.wait_for_text("Another user has changed the STD since you opened this form");
+    save_as_previewed(&server, &browser, "14 legs retimed (largest shift +10 min)");
+    assert_eq!(asked(&server, STATE), "05:30:00|C|14");
+}
+
+#[test]
+fn a_series_is_copied_and_cancelled_from_the_flights_page() {
+    let (server, _) = shuttle();
+    let browser = enter(&server);
+    browser.press("Flights");
+    browser.press("Copy");
+    preview(&browser, "14 legs added");
+    enter_values(&browser, &[("flight", "RB102A"), ("period_to", "2026-11-29"), ("rate", "2")]);
+    assert_eq!(
+        save_as_previewed(&server, &browser, "14 legs added · 14 left unassigned · no new"),
+        [14, 0, 0]
+    );
+    let weeks = "SELECT DISTINCT extract(week FROM day_of_origin) FROM open_legs WHERE suffix = 'A' ORDER BY 1";
+    assert_eq!(asked(&server, weeks), "45\n47");
+
+    browser.press("Flights");
+    browser.press("Cancel flights");
+    preview(&browser, "14 legs cancelled");
+    for weekend in ["day6", "day7"] {
+        browser.click(&format!("dialog[open] [name={weekend}]"));
+    }
+    assert_eq!(save_as_previewed(&server, &browser, "10 legs cancelled"), [10, 9, 0]);
 }

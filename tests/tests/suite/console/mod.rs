@@ -21,12 +21,18 @@ mod picture;
 mod planner_tasks;
 mod previews;
 mod proxy;
+mod readability;
+mod reports;
 mod resending;
 mod retiming;
 mod review_pages;
 mod routing;
+mod scenario_decisions;
+mod scenarios;
+mod series;
 mod sheets;
 mod views;
+mod week;
 
 use rotabase_tests::browser::{Browser, Place};
 use rotabase_tests::http::{self, Answer};

@@ -1,4 +1,4 @@
-//! Tests that the previews of overlaps, imports, tail assignments and copied series equal their outcomes.
+//! Tests that the previews of overlaps, imports, tail assignments, minimums and undos equal their outcomes.
 
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
@@ -53,9 +53,7 @@ fn overlaps_are_previewed_only_when_they_are_added_or_resolved() {
     assert_eq!(asked(&server, OVERLAPS), "1");
 
     client.open("/data/airplanes/delete?key=D-BBBB").shows(&[UNAFFECTED]);
-    let flight = "flight=RB300&sequence=1&origin=FRA&std=07:00&destination=MUC&sta=08:00&service=J\
-        &from=2026-11-02&to=2026-11-02&day1=on";
-    client.submit_form("/flights/new", flight).shows(&[UNAFFECTED]);
+    client.open("/data/airports/delete?key=MUC").shows(&[UNAFFECTED]);
     client
         .open(&format!("/data/rotations/delete?key={extra}"))
         .shows(&["1 violation would be resolved", "Overlapping rotations"])
@@ -151,21 +149,67 @@ fn tail_assignments_equal_their_previews() {
 }
 
 #[test]
-fn a_copy_warns_if_a_clock_change_alters_its_block_time() {
+fn a_minimum_ground_time_is_previewed_if_it_adds_violations() {
+    const LIST: &str = "/data/airports";
     let (server, client) = shuttle();
-    let copy = client.open("/flights?flight=RB100").link("/flights/copy");
-    let fields = "flight=RB100&sequence=1&origin=FRA&std=07:00&destination=MUC&sta=08:30&type=320&service=J\
-        &from=2026-10-19&to=2026-10-26&day1=on";
+    let form = |minimum: &str, revision: u32| {
+        format!(
+            "do=update&key=MUC&revision={revision}&minimum_ground_time={minimum}&time_zone=Vienna"
+        )
+    };
+    client.submit_form(LIST, &form("50", 1)).shows(&["Saved:", "Europe/Vienna"]);
+    let preview =
+        client.submit_form(LIST, &form("1:30", 2)).shows(&["14 violations would be added"]);
+    let state = "SELECT minimum_ground_time, (SELECT count(*) FROM schedule_violations) FROM airports WHERE code = 'MUC'";
+    assert_eq!(asked(&server, state), "00:50:00|0");
     client
-        .submit_form(&copy, fields)
-        .shows(&["2 legs would be added."])
-        .lacks("block time")
-        .lacks("time zone");
-    asked(&server, "UPDATE airports SET time_zone = NULL WHERE code = 'MUC'");
-    client.submit_form(&copy, fields).shows(&[
-        "The block time changes from 1:30 to 2:30",
-        "MUC has no time zone, so it keeps the UTC offset of the selected series",
+        .submit_form(LIST, &format!("{}&{}", preview.confirmation(), form("1:30", 2)))
+        .shows(&["Saved:"]);
+    assert_eq!(asked(&server, state), "01:30:00|14");
+    client
+        .submit_form(LIST, "do=insert&code=MUC")
+        .shows(&["Airport MUC already exists."])
+        .lacks("Key (");
+}
+
+#[test]
+fn a_swap_and_its_undo_count_the_legs_that_change_aircraft() {
+    let (server, client) = shuttle();
+    let change = asked(
+        &server,
+        "BEGIN; DELETE FROM airplane_rotations; INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Shuttle');
+         COMMIT; SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1",
+    );
+    client.open("/changes").shows(&["28 legs change aircraft (D-AAAA → D-BBBB)"]);
+    let page = format!("/changes/{}", change.lines().last().unwrap());
+    let undo =
+        client.open(&page).shows(&["28 legs change aircraft (D-AAAA → D-BBBB)"]).link("/undo");
+    client.open(&undo).shows(&["Preview: 28 legs change aircraft (D-BBBB → D-AAAA)"]);
+}
+
+#[test]
+fn an_import_names_its_file_and_previews_the_edits_that_it_overrules() {
+    let (server, client) = shuttle();
+    client.submit_form(&format!("{IMPORT}&file=week+45.ssim"), &mondays(&[1, 2]));
+    client.open("/changes").shows(&["Import of week 45.ssim: XY1, XY2 added"]);
+    asked(
+        &server,
+        "CREATE ROLE ben; GRANT ALL ON legs TO ben; SET SESSION AUTHORIZATION ben;
+         UPDATE legs SET arrival_time = arrival_time + '10 min' WHERE flight_number = 2",
+    );
+    let later = mondays(&[1, 2]).replace("09000900", "09300930");
+    client.submit_form(&format!("{IMPORT}&preview=true"), &later).shows(&[
+        "The file overrules planners' edits of 2 legs",
+        "XY2 FRA–MUC retimed STA +20 min ben Mon 2 Nov – Mon 9 Nov 2026 2",
     ]);
+}
+
+#[test]
+fn the_sql_page_shows_the_output_of_copy() {
+    let (_server, client) = shuttle();
+    let page = client
+        .submit_form("/sql", "sql=COPY (SELECT lower(code) FROM airports ORDER BY 1) TO STDOUT");
+    page.shows(&["fra muc", "COPY 2"]);
 }
 
 #[test]

@@ -47,7 +47,7 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
     browser.wait_for_text("07:15\t08:55");
     browser.click("input[name=replace]");
     browser.wait_for_text("1 cancelled");
-    browser.press("Cancel");
+    browser.press("Discard file");
     assert_eq!(asked(server, times), "17|03:00:00");
     browser.choose("input[type=file]", &file);
     browser.wait_for_text("17 retimed");
@@ -208,12 +208,12 @@ fn cluster_page_shows_a_down_node_and_cancels_a_statement() {
     let slow = Client::with_key(cluster.node(1), "rotabase");
     let slow = std::thread::spawn(move || slow.sql("SELECT pg_sleep(29)"));
     browser.wait_for_text("pg_sleep(29)");
-    browser.press("Cancel");
+    browser.press("Stop");
     let answer = slow.join().unwrap();
     assert_eq!(answer.json()["sqlstate"], "57014", "{}", answer.body);
     eventually("it is not shown any more", || {
         let text = browser.text();
-        if text.contains("pg_sleep(29)") && text.contains("Cancel") { Err(text) } else { Ok(()) }
+        if text.contains("pg_sleep(29)") && text.contains("Stop") { Err(text) } else { Ok(()) }
     });
 }
 

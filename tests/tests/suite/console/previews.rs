@@ -6,6 +6,7 @@ use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::server::Server;
 use serde_json::json;
 
+use super::editing::include_other_times;
 use super::{BOARD, Client, DAY, asked, bar, demo_as, enter, line, look, said};
 
 /// Two weeks around the end of daylight saving time in Europe. An A350 flies FRA-DXB-FRA daily. An A320 flies FRA-MUC
@@ -172,7 +173,9 @@ fn retiming_previews_series_and_propagated_delays() {
     select(&server, &browser, 154);
     open_with(&browser, "t");
     browser.keys(&format!("+45{}1-5", key::TAB));
-    assert_eq!(save_as_previewed(&server, &browser, "10 legs retimed"), [10, 10, 0]);
+    include_other_times(&browser, 5);
+    let headline = "10 legs retimed (largest shift +45 min)";
+    assert_eq!(save_as_previewed(&server, &browser, headline), [10, 10, 0]);
     assert_eq!(tone(&browser), "warning");
     open_with(&browser, "t");
     browser.keys("+10");

@@ -84,7 +84,9 @@ fn fixes_are_previewed_and_applied_on_the_board_and_the_violations_page() {
     let place =
         browser.wait("document.querySelector('.fixes button')?.getBoundingClientRect().toJSON()");
     browser.point((place["x"].as_f64().unwrap() + 9.0, place["y"].as_f64().unwrap() + 9.0));
-    browser.wait_for_text("Preview: 2 legs change aircraft · 1 maintenance conflict resolved");
+    browser.wait_for_text(
+        "Preview: 2 legs change aircraft (D-A → D-B) · 1 maintenance conflict resolved",
+    );
     assert_eq!(asked(&server, TAILS), "1A 2A 3A 4A 5B 6B");
     await_saving(&browser, || browser.click(".fixes button.is-shown"));
     assert_eq!(asked(&server, TAILS), "1B 2B 3A 4A 5B 6B");
@@ -93,7 +95,7 @@ fn fixes_are_previewed_and_applied_on_the_board_and_the_violations_page() {
     browser.press("Show fixes");
     browser.wait_for_text("Delay RB1/02NOV26 FRA-MUC by 60 min");
     browser.press("Apply");
-    browser.wait_for_text("Saved: RB1, RB2 reassigned");
+    browser.wait_for_text("Saved: 2 legs change aircraft (D-A → D-B)");
     assert_eq!(asked(&server, "SELECT count(*) FROM schedule_violations"), "0");
 }
 
@@ -146,12 +148,16 @@ fn rules_are_edited_from_the_airports_page() {
     let (server, client) = empty();
     server.psql(&schedule()).expect_success();
     let rules = client.open("/data/airports").link("find=MUC");
-    let page = client
-        .submit_form(&rules, "do=insert&airport=muc&aircraft_type=320&minimum_ground_time=90");
-    page.shows(&["Saved: rule for 320 at MUC added"]);
+    let form = "do=insert&airport=muc&aircraft_type=320&minimum_ground_time=90";
+    let save = |form: &str| {
+        client.submit_form(
+            &rules,
+            &format!("{}&{form}", client.submit_form(&rules, form).confirmation()),
+        )
+    };
+    save(form).shows(&["Saved: rule for 320 at MUC added"]);
     assert_eq!(asked(&server, "SELECT required_by FROM ground_time_violations"), "aircraft_type");
-    client
-        .submit_form(&rules, "do=update&key=MUC+320&revision=1&minimum_ground_time=0:50")
+    save("do=update&key=MUC+320&revision=1&minimum_ground_time=0:50")
         .shows(&["minimum ground time set to 0:50"]);
     client.open("/data/airports/delete?key=MUC").shows(&["1 ground time rule would be deleted"]);
     let delete = "/data/ground_time_rules/delete?key=MUC+320";

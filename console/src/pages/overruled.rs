@@ -1,0 +1,175 @@
+//! Finds the planners' edits that a change would overrule: fields that differ from the imported schedule, and that the
+//! change sets again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use maud::{Markup, html};
+use rotabase_database::session::Session;
+use rotabase_database::session::inspection::Side;
+use rotabase_queries::error::SqlError;
+use serde_json::Value;
+
+use super::action::Sql;
+use super::summary::{Difference, flight, leg_verbs, text};
+use super::{array, counted, listing, time, values};
+use crate::sessions::inspected;
+
+/// The fields that planners edit and that files specify.
+const FIELDS: [&str; 7] = [
+    "departure_airport",
+    "arrival_airport",
+    "departure_time",
+    "arrival_time",
+    "service_type",
+    "aircraft_type",
+    "operating_carrier",
+];
+
+/// An overruled edit of a leg.
+pub(super) struct Edit {
+    pub(super) by: String,
+    /// The edited columns that the change sets again.
+    pub(super) fields: Vec<String>,
+}
+
+/// The overruled edits by the id of the leg.
+pub(super) type Authors = BTreeMap<String, Edit>;
+
+/// Returns the authors of the edits that `rows` overrule in the open transaction's base. A role that cannot read the
+/// filed legs or their history gets none.
+pub(super) async fn authors(
+    session: &mut Session,
+    rows: &[Difference],
+) -> Result<Authors, SqlError> {
+    const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('filed_legs', 'SELECT') AND has_table_privilege('leg_history', 'SELECT')";
+    const HISTORY: &str = "SELECT leg_id, changed_by, change FROM leg_history
+        WHERE leg_id = ANY ($1::uuid[]) AND change IS NOT NULL ORDER BY changed_at";
+    let is_changed = |row: &&Difference| {
+        row.table == "legs" && !row.before.is_null() && FIELDS.iter().any(|it| row.differs(it))
+    };
+    let legs: BTreeMap<&str, &Difference> =
+        rows.iter().filter(is_changed).map(|it| (it.key.as_str(), it)).collect();
+    if legs.is_empty() || inspected(session, Side::Before, MAY_READ, &[]).await?.is_empty() {
+        return Ok(Authors::new());
+    }
+    let edited = FIELDS
+        .map(|it| format!("CASE WHEN l.{it} IS DISTINCT FROM f.{it} THEN '{it}' END"))
+        .join(", ");
+    let sql = format!(
+        "SELECT l.id, concat_ws(' ', {edited}) FROM filed_legs f JOIN legs l ON l.id = f.leg_id
+        WHERE f.carrier = $1 AND l.id = ANY ($2::uuid[])"
+    );
+    let mut overruled: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for carrier in legs.values().map(|it| text(&it.before, "carrier")).collect::<BTreeSet<_>>() {
+        let parameters = [Some(carrier.to_owned()), array(legs.keys().copied())];
+        for [id, fields] in
+            inspected(session, Side::Before, &sql, &parameters).await?.into_iter().map(values)
+        {
+            let is_set = |field: &&str| legs.get(id.as_str()).is_some_and(|it| it.differs(field));
+            let fields: Vec<String> =
+                fields.split_whitespace().filter(is_set).map(str::to_owned).collect();
+            if !fields.is_empty() {
+                overruled.insert(id, fields);
+            }
+        }
+    }
+    let mut authors = Authors::new();
+    let ids = [array(overruled.keys().map(String::as_str))];
+    for [id, by, change] in
+        inspected(session, Side::Before, HISTORY, &ids).await?.into_iter().map(values)
+    {
+        let change: Value = serde_json::from_str(&change).unwrap_or_default();
+        let fields =
+            overruled.get(&id).filter(|fields| fields.iter().any(|it| change.get(it).is_some()));
+        if let Some(fields) = fields.cloned() {
+            authors.insert(id, Edit { by, fields });
+        }
+    }
+    Ok(authors)
+}
+
+impl Edit {
+    /// Returns the statement that restores the edit in a leg that `row` updates, and keeps the other changes.
+    pub(super) fn restoring(&self, row: &Difference) -> Sql {
+        let has = |prefix: &str| self.fields.iter().any(|it| it.starts_with(prefix));
+        // An import unassigns a leg whose new times do not fit its rotation.
+        let dependent = [
+            ("departure_utc_offset", has("departure")),
+            ("arrival_utc_offset", has("arrival")),
+            ("rotation_id", has("departure") || has("arrival")),
+        ];
+        let dependent =
+            dependent.into_iter().filter(|(name, is_needed)| *is_needed && row.differs(name));
+        let fields: Vec<&str> =
+            self.fields.iter().map(String::as_str).chain(dependent.map(|it| it.0)).collect();
+        let value = |field: &&str| match &row.before[*field] {
+            Value::Null => None,
+            value => Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned)),
+        };
+        let set: Vec<String> =
+            fields.iter().zip(2..).map(|(field, number)| format!("{field} = ${number}")).collect();
+        let parameters = [Some(row.key.clone())].into_iter().chain(fields.iter().map(value));
+        (format!("UPDATE legs SET {} WHERE id = $1", set.join(", ")), parameters.collect())
+    }
+}
+
+/// The maximum number of events of a transaction whose overruled edits are listed, and of listed series.
+const EVENTS_MAX: usize = 100_000;
+const SERIES_MAX: usize = 100;
+
+/// The days of origin of the overruled edits, by flight, change and author.
+#[derive(Debug, Default)]
+pub(super) struct Overruled(BTreeMap<[String; 3], BTreeSet<String>>);
+
+/// Returns the edits that the session's open transaction overrules. The notice of a larger import only counts them.
+pub(super) async fn of_transaction(session: &mut Session) -> Result<Overruled, SqlError> {
+    let rows = session.changed_rows(EVENTS_MAX).await?.unwrap_or_default();
+    let rows: Vec<Difference> = rows
+        .iter()
+        .filter(|it| it.key.table() == "legs" && it.before.is_some())
+        .map(Difference::of_entry)
+        .collect();
+    let (authors, mut found) = (authors(session, &rows).await?, Overruled::default());
+    for (row, author) in rows.iter().filter_map(|row| Some((row, authors.get(&row.key)?))) {
+        let leg = &row.before;
+        let name = format!(
+            "{} {}–{}",
+            flight(leg),
+            text(leg, "departure_airport"),
+            text(leg, "arrival_airport")
+        );
+        found
+            .0
+            .entry([name, leg_verbs(row).join(", "), author.by.clone()])
+            .or_default()
+            .insert(text(leg, "day_of_origin").to_owned());
+    }
+    Ok(found)
+}
+
+impl Overruled {
+    pub(super) fn render(&self) -> Markup {
+        let number = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
+        let table = html! {
+            table.rows.overruled {
+                thead { tr { th { "Flight" } th { "The file's change" } th { "Edited by" } th { "Period" } th.number { "Legs" } } }
+                tbody {
+                    @for ([flight, change, author], days) in self.0.iter().take(SERIES_MAX) {
+                        tr {
+                            td { b { (flight) } } td { (change) } td { (author) }
+                            td.tight { @if let Some((first, last)) = days.first().zip(days.last()) { (time::period(first, last)) } }
+                            td.number { (days.len()) }
+                        }
+                    }
+                }
+            }
+        };
+        html! {
+            @if !self.0.is_empty() {
+                h3 { "The file overrules planners' edits of " (counted(number(self.0.values().map(BTreeSet::len).sum()), "leg")) }
+                (listing::frame("Overruled edits", &table))
+                @if self.0.len() > SERIES_MAX { p.quiet { "and " (counted(number(self.0.len() - SERIES_MAX), "more row")) } }
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! The menu that starts and opens scenarios, and the banner that identifies the open one. Both are on every page.
+
+use maud::{Markup, html};
+
+use crate::logins::AuthenticatedRequest;
+use crate::pages::{read, values};
+use crate::scope::{in_plan, in_scenario};
+
+/// The maximum number of scenarios in the menu.
+const LISTED_MAX: usize = 8;
+
+/// The scenarios that a role can open.
+#[derive(Default)]
+pub(in crate::pages) struct Selector {
+    open: Option<String>,
+    /// The names and comments, most recently changed first. `None` if the role cannot read them.
+    all: Option<Vec<[String; 2]>>,
+    /// The name proposed for a new scenario, if the role can create one.
+    proposed: Option<String>,
+}
+
+impl Selector {
+    /// Reads the scenarios. Errors are ignored, because the page's body reports its own.
+    pub(in crate::pages) async fn read(visit: &AuthenticatedRequest) -> Self {
+        const ALL: &str = "SELECT name, comment FROM scenarios ORDER BY changed_at DESC";
+        const MAY_CREATE: &str =
+            "SELECT 1 WHERE has_table_privilege('scenarios', 'INSERT') AND NOT pg_is_in_recovery()";
+        let (open, plan) = (visit.scenario.clone(), visit.within(None));
+        let Ok([all, may_create]) =
+            read(&plan, [(ALL, Vec::new()), (MAY_CREATE, Vec::new())]).await
+        else {
+            return Self { open, ..Self::default() };
+        };
+        let all: Vec<[String; 2]> = all.into_iter().map(values).collect();
+        let is_free = |name: &String| all.iter().all(|[other, _]| other != name);
+        let proposed = (1..=all.len() + 1).map(|number| format!("what-if-{number}")).find(is_free);
+        Self { open, proposed: proposed.filter(|_| !may_create.is_empty()), all: Some(all) }
+    }
+
+    pub(in crate::pages) fn is_open(&self) -> bool {
+        self.open.is_some()
+    }
+
+    /// Renders the menu of the page at `path`.
+    pub(in crate::pages) fn menu(&self, path: &str) -> Markup {
+        html! {
+            @if let Some(all) = &self.all {
+                details #scenarios {
+                    summary title="Start or open a scenario" { @if self.is_open() { "Switch scenario" } @else { "Scenarios" } }
+                    div {
+                        (self.form(path))
+                        ul {
+                            @if self.is_open() { li { a href=(in_plan(path)) { b { "The plan" } } } }
+                            @for [name, _] in all.iter().take(LISTED_MAX) {
+                                li { a href=(in_scenario(name, path)) aria-current=[(self.open.as_ref() == Some(name)).then_some("true")] { (name) } }
+                            }
+                            @if !all.is_empty() { li { a href="/scenarios" { "All scenarios…" } } }
+                            @else { li.quiet { "A scenario tries changes without affecting the plan." } }
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Renders the form that starts a scenario and opens `path` in it.
+    fn form(&self, path: &str) -> Markup {
+        html! {
+            @if let Some(name) = &self.proposed {
+                form method="post" action="/scenarios" {
+                    input type="hidden" name="next" value=(path);
+                    input name="name" value=(name) required maxlength="63" aria-label="Name of the new scenario" autocomplete="off";
+                    input name="comment" maxlength="200" placeholder="Purpose (optional)" aria-label="Purpose" autocomplete="off";
+                    button.main type="submit" { "Start scenario" }
+                }
+            }
+        }
+    }
+
+    /// Renders the banner of the page at `path`, unless it shows the plan.
+    pub(in crate::pages) fn banner(&self, path: &str) -> Markup {
+        let Some(name) = &self.open else { return html! {} };
+        let found = self.all.as_ref().map(|all| all.iter().find(|[other, _]| other == name));
+        html! {
+            div #scenario role="region" aria-label="Scenario" {
+                span { "Scenario " b { (name) } }
+                span.purpose {
+                    @match found {
+                        Some(None) => "does not exist.",
+                        Some(Some([_, comment])) if !comment.is_empty() => (comment),
+                        _ => "Changes here do not affect the plan.",
+                    }
+                }
+                @if matches!(found, Some(Some(_))) && path != "/changes" { a.button href="/changes" { "Review and merge" } }
+                a.button href=(in_plan(path)) { "Back to the plan" }
+            }
+        }
+    }
+}

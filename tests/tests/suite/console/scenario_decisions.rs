@@ -1,0 +1,149 @@
+//! Tests that decisions and statements on the pages of a scenario neither lose changes nor reach the plan.
+
+use rotabase_tests::server::Server;
+use rotabase_tests::ssim::{self, Record};
+
+use super::forms::{Page, shuttle};
+use super::scenarios::asked_in;
+use super::{Client, asked};
+
+const CONFLICTS: &str = "SELECT count(conflict) FROM scenario_changes('s')";
+
+/// Returns the statement that imports XY1 on three Mondays.
+fn import(arrival: u32, aircraft_type: &str) -> String {
+    let period = ("02NOV26", "16NOV26", "1      ");
+    let record = Record {
+        flight: 1,
+        variation: 1,
+        sequence: 1,
+        period,
+        airports: ("FRA", "MUC"),
+        minutes: (480, arrival),
+        aircraft_type,
+    };
+    format!("COPY ssim FROM STDIN;\n{}\\.\n", ssim::file("XY", "02NOV26", "16NOV26", &[record]))
+}
+
+fn asm(text: &str) -> String {
+    format!("COPY schedule_messages FROM STDIN;\nASM\nUTC\n{text}\n\\.\n")
+}
+
+/// Presses the first button called `name` in the list of the scenario's changes.
+fn decide(client: &Client, name: &str) -> Page {
+    let page = client.get("/scenario:s/changes").body;
+    let (_, rest) = page.split_once(&format!("name=\"{name}\" value=\"")).expect("the button");
+    client.submit_form(
+        "/scenario:s/scenario/decide",
+        &format!("{name}={}", rest.split('"').next().unwrap()),
+    )
+}
+
+fn with_import() -> (Server, Client) {
+    let (server, client) = shuttle();
+    asked(&server, &format!("CALL create_scenario('s'); {}", import(540, "320")));
+    (server, client)
+}
+
+#[test]
+fn keeping_a_file_over_an_ad_hoc_message_files_each_leg_once() {
+    let (server, client) = with_import();
+    asked_in(&server, "s", &import(545, "320"));
+    asked(&server, &asm("EQT\nXY001/09NOV26\nJ E95 Y70"));
+    client.open("/scenario:s/changes").shows(&["The plan has also changed the filing of XY1."]);
+    decide(&client, "keep").shows(&["Saved in the scenario: the imported schedule."]);
+    asked(&server, &format!("CALL merge_scenario('s'); {}", asm("CNL\nXY001/16NOV26")));
+    let days = "SELECT day_of_origin, arrival_time::time, aircraft_type FROM legs WHERE carrier = 'XY' ORDER BY 1";
+    assert_eq!(asked(&server, days), "2026-11-02|08:05:00|320\n2026-11-09|08:05:00|E95");
+    assert_eq!(asked(&server, "SELECT count(*) FROM filed_legs"), "2");
+}
+
+#[test]
+fn keeping_an_edit_keeps_the_other_changes_of_the_file() {
+    let (server, client) = with_import();
+    asked(
+        &server,
+        "UPDATE legs SET aircraft_type = 'E90' WHERE carrier = 'XY' AND day_of_origin = '2026-11-09'",
+    );
+    asked_in(&server, "s", &import(555, "AT7"));
+    decide(&client, "drop").lacks("overrules");
+    let legs = "SELECT string_agg(arrival_time::time || ' ' || aircraft_type, ', ' ORDER BY day_of_origin) FROM legs WHERE carrier = 'XY'";
+    assert_eq!(asked_in(&server, "s", legs), "08:15:00 AT7, 08:15:00 E90, 08:15:00 AT7");
+}
+
+#[test]
+fn the_scenario_prevails_over_rows_that_are_in_the_way_or_missing() {
+    const FIRST: &str = "WHERE flight_number = 100 AND day_of_origin = '2026-11-02'";
+    const SPARE: &str = "rotation_id = (SELECT id FROM rotations WHERE name = 'Spare')";
+    const PERIOD: &str = "INSERT INTO maintenance_periods (registration, starts_at, ends_at) VALUES ('D-BBBB', '2026-11-02', '2026-11-03')";
+    const DELETE: &str = "DELETE FROM rotations WHERE name = 'Spare'";
+    let assign = format!("UPDATE legs SET {SPARE} {FIRST}");
+    let shift = |column: &str, by: &str| {
+        format!("UPDATE legs SET {column} = {column} + '{by} min' {FIRST}")
+    };
+    for (in_scenario, in_plan, check, expected) in [
+        (&*assign, DELETE, "SELECT count(*) FROM rotations WHERE legs = 1", "1"),
+        (
+            DELETE,
+            &assign,
+            "SELECT count(*), (SELECT count(*) FROM open_legs) FROM rotations",
+            "1|1",
+        ),
+        (
+            "DELETE FROM airplanes WHERE registration = 'D-BBBB'",
+            PERIOD,
+            "SELECT count(*) FROM maintenance_periods",
+            "0",
+        ),
+        (
+            &shift("departure_time", "40"),
+            &shift("arrival_time", "-40"),
+            "SELECT min(arrival_time - departure_time) FROM legs",
+            "00:20:00",
+        ),
+    ] {
+        let (server, client) = shuttle();
+        asked(&server, "CALL create_scenario('s'); INSERT INTO rotations (name) VALUES ('Spare')");
+        asked_in(&server, "s", in_scenario);
+        asked(&server, in_plan);
+        assert_eq!(asked(&server, CONFLICTS), "1", "{in_scenario}");
+        decide(&client, "keep").shows(&["Merge into the plan"]);
+        asked(&server, "CALL merge_scenario('s')");
+        assert_eq!(asked(&server, check), expected, "{in_scenario}");
+    }
+}
+
+#[test]
+fn an_edit_of_a_row_in_conflict_warns_that_it_replaces_the_entry() {
+    let (server, client) = with_import();
+    asked_in(&server, "s", "UPDATE legs SET service_type = 'C' WHERE carrier = 'XY'");
+    asked(&server, "UPDATE legs SET service_type = 'G' WHERE carrier = 'XY'");
+    let run = || {
+        client.submit_form(
+            "/scenario:s/sql",
+            "write=on&sql=UPDATE legs SET leg_sequence = leg_sequence %2B 1 WHERE carrier = 'XY'",
+        )
+    };
+    run().shows(&["Warning: the edit replaces the scenario's earlier changes to 3 rows"]);
+    run().lacks("Warning");
+}
+
+#[test]
+fn the_sql_page_writes_where_its_banner_says() {
+    const REFUSED: &str = "rotabase.scenario cannot be changed on this page";
+    let (server, client) = with_import();
+    let run = |base: &str, sql: &str| {
+        client.submit_form(&format!("{base}/sql"), &format!("write=on&sql={sql}"))
+    };
+    run("", "SET rotabase.scenario = 's'").shows(&[REFUSED]);
+    run("", "SET rotabase.note = 'x'").shows(&["The setting has had no effect"]);
+    for leave in ["RESET rotabase.scenario", "SELECT set_config('rotabase.scenario', '', true)"] {
+        run("/scenario:s", &format!("{leave}; DELETE FROM legs")).shows(&[REFUSED]);
+    }
+    run("/scenario:s", "RESET ALL; DELETE FROM legs WHERE carrier = 'XY'").shows(&["DELETE 3"]);
+    assert_eq!(
+        asked(&server, "SELECT count(*), (SELECT changes FROM scenarios) FROM legs"),
+        "31|3"
+    );
+    // The pooled session returns to the plan.
+    run("", "DELETE FROM legs WHERE carrier = 'XY'").shows(&["DELETE 3"]);
+}

@@ -1,0 +1,233 @@
+//! Tests of the board's edits of series and round trips.
+
+use rotabase_tests::browser::{Browser, key};
+use rotabase_tests::server::Server;
+
+use super::editing::{enter_values, flight};
+use super::forms::shuttle;
+use super::previews::{first_leg, open_with, preview, save_as_previewed, select, small_schedule};
+use super::{BOARD, asked, enter, look};
+
+const VIEW: &str = "from=2026-11-02T00:00";
+
+/// Each flight's departures and aircraft, with the number of legs.
+const TIMES: &str =
+    "SELECT flight_number, to_char(departure_time, 'HH24:MI'), registration, count(*)
+    FROM legs LEFT JOIN airplane_rotations USING (rotation_id) GROUP BY 1, 2, 3 ORDER BY 1, 2, 3";
+
+/// Opens the board of the shuttle after running `more`. Both aircraft have the same type.
+fn board_with(more: &str) -> (Server, Browser) {
+    let (server, _) = shuttle();
+    asked(&server, &format!("UPDATE airplanes SET aircraft_type = '320'; {more}"));
+    let browser = enter(&server);
+    look(&server, &browser, VIEW);
+    (server, browser)
+}
+
+/// Chooses the rest of the series in the open dialog, and waits for its last day.
+fn choose_series(browser: &Browser) {
+    browser.click("dialog[open] [value=series]");
+    browser.wait("document.querySelector('dialog[open] [name=period_to]').value");
+}
+
+/// Selects the round trip of a flight's first leg.
+fn select_trip(server: &Server, browser: &Browser, flight: u32) {
+    select(server, browser, flight);
+    browser.keys("w");
+    browser.wait(&format!("{BOARD}.picked.size === 2"));
+}
+
+#[test]
+fn a_series_has_only_the_legs_with_the_same_timing() {
+    let (server, browser) = board_with(
+        "UPDATE legs SET departure_time = departure_time + '7:15', arrival_time = arrival_time + '7:15'
+         WHERE extract(isodow FROM day_of_origin) > 5",
+    );
+    select(&server, &browser, 101);
+    open_with(&browser, "t");
+    browser.keys("0805");
+    choose_series(&browser);
+    browser.press("Daily");
+    preview(&browser, "10 legs retimed (largest shift +5 min)");
+    browser.click("dialog[open] [name=other_times]");
+    browser.wait_for_text("Include 2 legs with other times");
+    preview(&browser, "12 legs retimed (largest shift −7:10)");
+    browser.click("dialog[open] [name=other_times]");
+    assert_eq!(save_as_previewed(&server, &browser, "10 legs retimed"), [10, 0, 0]);
+    assert!(asked(&server, TIMES).ends_with("101|08:05|D-AAAA|10\n101|15:15|D-AAAA|4"));
+}
+
+#[test]
+fn a_round_trip_is_retimed_assigned_unassigned_copied_and_cancelled_for_a_period() {
+    let (server, browser) = board_with("");
+    let changes = asked(&server, "SELECT count(*) + 5 FROM changes");
+    let mondays = |shortcut: &str| {
+        open_with(&browser, shortcut);
+        choose_series(&browser);
+        for day in 2..=7 {
+            browser.click(&format!("dialog[open] [name=day{day}]"));
+        }
+    };
+    select_trip(&server, &browser, 100);
+    mondays("t");
+    enter_values(&browser, &[("time", "0630")]);
+    assert_eq!(
+        save_as_previewed(&server, &browser, "4 legs retimed (largest shift +30 min)"),
+        [4, 0, 0]
+    );
+    mondays("m");
+    enter_values(&browser, &[("aircraft", "D-BBBB")]);
+    assert_eq!(
+        save_as_previewed(&server, &browser, "4 legs change aircraft (D-AAAA → D-BBBB)"),
+        [4, 0, 0]
+    );
+    assert_eq!(
+        asked(&server, TIMES),
+        "100|06:00|D-AAAA|12\n100|06:30|D-BBBB|2\n101|08:00|D-AAAA|12\n101|08:30|D-BBBB|2"
+    );
+
+    open_with(&browser, "c");
+    browser.click("dialog[open] [value=series]");
+    enter_values(
+        &browser,
+        &[("period_from", "2026-11-16"), ("period_to", "2026-11-30"), ("aircraft", "any aircraft")],
+    );
+    assert_eq!(save_as_previewed(&server, &browser, "6 legs added"), [6, 0, 0]);
+    assert_eq!(asked(&server, "SELECT count(*) FROM open_legs"), "0");
+
+    look(&server, &browser, VIEW);
+    select_trip(&server, &browser, 101);
+    browser.chord(&[key::SHIFT], 'O');
+    assert_eq!(save_as_previewed(&server, &browser, "10 left unassigned"), [10, 0, 0]);
+    open_with(&browser, "\u{E017}");
+    choose_series(&browser);
+    assert_eq!(save_as_previewed(&server, &browser, "10 legs cancelled"), [10, 0, 0]);
+    assert_eq!(asked(&server, TIMES), "100|06:00|D-AAAA|12\n101|08:00|D-AAAA|12");
+    assert_eq!(asked(&server, "SELECT count(*) FROM changes"), changes);
+}
+
+#[test]
+fn a_series_retime_lists_all_overlaps_and_offers_three_ways_to_make_room() {
+    let (server, browser) = board_with(
+        "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
+         SELECT rotation_id, carrier, flight_number + 100, day_of_origin, departure_airport, arrival_airport,
+            departure_time + '4 hours', arrival_time + '4 hours', aircraft_type FROM legs WHERE extract(isodow FROM day_of_origin) = 3",
+    );
+    for (choice, headline, expected) in [
+        (
+            "unassign",
+            "4 left unassigned",
+            "100|08:00|D-AAAA|12\n100|08:00||2\n101|10:00|D-AAAA|12\n101|10:00||2\n200|10:00|D-AAAA|2",
+        ),
+        (
+            "delay",
+            "32 legs retimed",
+            "100|08:00|D-AAAA|14\n101|10:00|D-AAAA|14\n200|11:45|D-AAAA|2",
+        ),
+        (
+            "refit",
+            "4 change aircraft",
+            "100|08:00|D-AAAA|12\n100|08:00|D-BBBB|2\n101|10:00|D-AAAA|12\n101|10:00|D-BBBB|2\n200|10:00|D-AAAA|2",
+        ),
+    ] {
+        look(&server, &browser, VIEW);
+        select_trip(&server, &browser, 100);
+        open_with(&browser, "t");
+        browser.keys("+2h");
+        choose_series(&browser);
+        preview(&browser, "Legs would overlap on 2 dates");
+        let listed = browser.run("return document.querySelector('.overlaps tbody').innerText");
+        assert_eq!(
+            listed,
+            "Wed 4 Nov\tRB101\t10:00\tRB200 FRA–MUC\nWed 11 Nov\tRB101\t10:00\tRB200 FRA–MUC"
+        );
+        browser.click(&format!("dialog[open] [name=overlaps][value={choice}]"));
+        assert_eq!(save_as_previewed(&server, &browser, headline)[1], 0, "{choice}");
+        assert!(asked(&server, TIMES).starts_with(expected), "{choice}: {}", asked(&server, TIMES));
+        super::previews::await_saving(&browser, || browser.press("Undo"));
+    }
+}
+
+#[test]
+fn a_return_flight_follows_its_leg_after_the_minimum_ground_time() {
+    let (server, browser) = board_with("DELETE FROM legs WHERE flight_number = 101");
+    select(&server, &browser, 100);
+    open_with(&browser, "v");
+    choose_series(&browser);
+    assert_eq!(save_as_previewed(&server, &browser, "14 legs added"), [14, 0, 13]);
+    assert!(flight(&server, 101).starts_with("2026-11-02|MUCFRA|02 07:45|02 08:45|320|J|D-AAAA\n"));
+}
+
+#[test]
+fn an_edit_extends_a_series_and_a_swap_ends_on_its_last_day() {
+    let (server, browser) = board_with(
+        "INSERT INTO rotations (name) VALUES ('Late'); INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Late');
+         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
+         SELECT (SELECT id FROM rotations WHERE name = 'Late'), carrier, flight_number + 100, day_of_origin, departure_airport, arrival_airport,
+            departure_time + '4 hours', arrival_time + '4 hours', aircraft_type FROM legs",
+    );
+    look(
+        &server,
+        &browser,
+        &format!("{VIEW}&leg={}&leg={}", first_leg(&server, 100), first_leg(&server, 200)),
+    );
+    browser.press("Swap aircraft");
+    preview(&browser, "56 legs change aircraft (D-AAAA ↔ D-BBBB)");
+    enter_values(&browser, &[("until", "2026-11-04")]);
+    assert_eq!(save_as_previewed(&server, &browser, "12 legs change aircraft"), [12, 0, 0]);
+    assert!(asked(&server, TIMES).starts_with("100|06:00|D-AAAA|11\n100|06:00|D-BBBB|3\n"));
+
+    look(&server, &browser, VIEW);
+    select(&server, &browser, 100);
+    open_with(&browser, "e");
+    choose_series(&browser);
+    enter_values(&browser, &[("period_to", "2026-11-18")]);
+    browser.wait_for_text("The period extends the series by 3 legs");
+    assert_eq!(save_as_previewed(&server, &browser, "3 legs added"), [3, 0, 0]);
+    assert!(flight(&server, 100).ends_with("2026-11-18|FRAMUC|18 06:00|18 07:00|320|J|"));
+}
+
+#[test]
+fn times_keep_their_meaning_across_midnight_clock_changes_and_new_zones() {
+    let (server, browser) = small_schedule();
+    select(&server, &browser, 401);
+    open_with(&browser, "t");
+    browser.keys("0010");
+    save_as_previewed(&server, &browser, "1 leg retimed (+7:10)");
+    assert_eq!(flight(&server, 401), "2026-10-19|HAMMUC|20 00:10|20 01:30|320|J|");
+
+    // Only the origin changes its clocks before the copy's date.
+    look(&server, &browser, "from=2026-10-19T00:00&times=local");
+    select(&server, &browser, 154);
+    open_with(&browser, "c");
+    enter_values(&browser, &[("date", "2026-11-09")]);
+    save_as_previewed(&server, &browser, "1 leg added");
+    assert!(flight(&server, 154).ends_with("2026-11-09|FRADXB|09 07:00|09 13:00|359|J|"));
+
+    // The leg still has the UTC offset of the former zone.
+    asked(&server, "UPDATE airports SET time_zone = 'Europe/Helsinki' WHERE code = 'HAM'");
+    look(&server, &browser, "from=2026-10-19T00:00&times=local");
+    select(&server, &browser, 301);
+    open_with(&browser, "t");
+    browser.keys("1120");
+    preview(&browser, "1 leg retimed");
+    assert_eq!(
+        browser.run("return document.querySelector('dialog[open] .preview ins').textContent"),
+        "11:20"
+    );
+    save_as_previewed(&server, &browser, "1 leg retimed");
+    assert!(flight(&server, 301).starts_with("2026-10-19|HAMFRA|19 08:20|"));
+}
+
+#[test]
+fn a_reason_applies_to_one_change() {
+    let (server, browser) = board_with("");
+    browser.fill(".reason", "slot");
+    for _ in 0..2 {
+        select(&server, &browser, 101);
+        open_with(&browser, "t");
+        browser.keys("+5");
+        save_as_previewed(&server, &browser, "1 leg retimed");
+    }
+    assert_eq!(asked(&server, "SELECT count(*) FROM changes WHERE note LIKE '%slot%'"), "1");
+}
