@@ -36,6 +36,7 @@ mod footprint;
 mod growth;
 mod history;
 mod host;
+mod latency;
 mod leg_feed;
 mod load;
 mod pgbench;
@@ -67,7 +68,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 25] = [
+const PARTS: [&str; 26] = [
     "footprint",
     "commands",
     "lookup",
@@ -91,6 +92,7 @@ const PARTS: [&str; 25] = [
     "routing",
     "scenarios",
     "feed",
+    "latency",
     "cluster",
     "failover",
 ];
@@ -282,6 +284,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("feed", &mut report) {
         leg_feed::run(options, &mut report);
+    }
+    if options.begin("latency", &mut report) {
+        latency::run(options, &mut report);
     }
     if options.wants_any(&["cluster", "failover"]) {
         cluster::run(options, &mut report);
