@@ -13,7 +13,7 @@ use super::estimate::{
     lookups_cost, scan_lookup,
 };
 use super::lateral::Side;
-use super::{pushdown, shape, transitive};
+use super::{pushdown, shape, simplify, transitive};
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references, walk};
 
@@ -98,6 +98,7 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) 
         references::substitute(&mut condition, &outputs);
         graph.conditions.push(condition);
     }
+    simplify::sort(&mut graph.conditions);
     graph.derive_conditions(budget);
     let (joined, rest) = graph.join(budget);
     let places = positions(&joined.columns);

@@ -5,7 +5,7 @@ use rotabase_values::functions::{ScalarFunction, registry};
 use rotabase_values::{Datum, PgType};
 
 use crate::exec::expression::comparison::{Comparison, comparison};
-use crate::plan::{Call, Expr, references};
+use crate::plan::{Call, Expr, references, walk};
 
 /// A built-in comparison of two operands in the default order of their type.
 #[derive(Clone, Copy)]
@@ -105,6 +105,20 @@ pub(super) fn is_strict(comparison: Comparison) -> bool {
 pub(super) fn is_fixed(expr: &Expr) -> bool {
     matches!(expr, Expr::Literal(..) | Expr::Parameter(..))
         || (!references::uses_row(expr) && references::is_repeatable(expr))
+}
+
+/// Whether a condition only compares columns, constants and parameters, so that it cannot raise an error.
+pub(super) fn never_fails(condition: &Expr) -> bool {
+    let mut is_safe = match condition {
+        Expr::Call(Call { function: operator, .. }) | Expr::Quantified { operator, .. } => {
+            comparison(operator).is_some()
+        }
+        Expr::And(_) | Expr::Or(_) | Expr::Not(_) | Expr::IsNull(_) | Expr::IsNotNull(_) => true,
+        Expr::IsBool { .. } | Expr::IsDistinct { .. } | Expr::InList { .. } => true,
+        _ => references::is_leaf(condition),
+    };
+    walk::parts(condition, &mut |part| is_safe = is_safe && never_fails(part));
+    is_safe
 }
 
 /// Whether a type is `date`, `timestamp` or `timestamptz`.

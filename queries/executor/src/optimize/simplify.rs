@@ -6,10 +6,12 @@ use rotabase_values::compare::any as order_of;
 use rotabase_values::functions::bounds::{COMPARED_INSTANT, DATES_OF_TIME, End, TIMES_OF_DATE};
 use rotabase_values::{Datum, PgType};
 
-use super::predicate::{Compared, Restriction, Test, call, compare, is_fixed, is_temporal, truth};
+use super::predicate::{
+    Compared, Restriction, Test, call, compare, is_fixed, is_temporal, never_fails, truth,
+};
 use crate::exec::expression::comparison::Comparison;
 use crate::plan::equality::same;
-use crate::plan::{Call, Expr, references, walk};
+use crate::plan::{Call, Expr, SubqueryKind, references, size, walk};
 
 /// The most conjuncts of an `OR` branch that are looked for in the other branches.
 const COMMON_FACTORS_MAX: usize = 32;
@@ -21,6 +23,44 @@ pub(super) fn conjuncts(condition: Expr) -> Vec<Expr> {
     if conjuncts.iter().any(|it| matches!(it, Expr::Literal(..))) {
         return vec![truth(false)];
     }
+    conjuncts
+}
+
+/// Sorts conjuncts into an order that does not depend on the written one, because later rules take the first match.
+///
+/// Plain comparisons come first and correlated subqueries last. A conjunct that can fail may be guarded by an earlier
+/// one, as in `n % 2 = 1 AND 100 / n > 1`, so those keep their order. A list with a volatile call is not sorted.
+pub(super) fn sort(conjuncts: &mut [Expr]) {
+    if conjuncts.len() < 2 || !conjuncts.iter().all(references::is_repeatable) {
+        return;
+    }
+    conjuncts.sort_by_cached_key(|it| {
+        let mut is_correlated = false;
+        walk::visit_subqueries(it, &mut |subquery| is_correlated |= subquery.correlated);
+        let class = match it {
+            _ if never_fails(it) => u8::from(Compared::equality(it).is_none()),
+            _ if may_become_join(it) => 3,
+            _ => return (if is_correlated { 4 } else { 2 }, None),
+        };
+        let is_upper = Compared::of(it).map(|it| it.comparison.has_upper_limit());
+        (class, Some((references::columns(it), size::of_expression(it), is_upper)))
+    });
+}
+
+/// Whether a conjunct is an `IN`, or a correlated `EXISTS` or `NOT EXISTS`.
+fn may_become_join(conjunct: &Expr) -> bool {
+    let is_exists = |it: &Expr| matches!(it, Expr::Subquery(it) if it.correlated && matches!(it.kind, SubqueryKind::Exists));
+    match conjunct {
+        Expr::Not(input) => is_exists(input),
+        Expr::Subquery(it) if let SubqueryKind::Quantified { all, .. } = it.kind => !all,
+        _ => is_exists(conjunct),
+    }
+}
+
+/// Like [`conjuncts`], and [sorts](sort) them.
+pub(super) fn sorted_conjuncts(condition: Expr) -> Vec<Expr> {
+    let mut conjuncts = conjuncts(condition);
+    sort(&mut conjuncts);
     conjuncts
 }
 

@@ -21,12 +21,12 @@ const UNNESTED_CONDITIONS_MAX: usize = 64;
 pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(shape::take(input), budget));
     if let PlanNode::Join { on, .. } = &mut plan.node {
-        *on = on.take().map(simplify::conjuncts).and_then(walk::conjunction);
+        *on = on.take().map(simplify::sorted_conjuncts).and_then(walk::conjunction);
     }
     let PlanNode::Filter { input, predicate } = plan.node else { return plan };
     let mut input = *input;
     let (mut kept, mut unnested) = (Vec::new(), 0);
-    for condition in simplify::conjuncts(predicate) {
+    for condition in simplify::sorted_conjuncts(predicate) {
         if unnested == UNNESTED_CONDITIONS_MAX || budget.is_interrupted() {
             kept.push(condition);
             continue;
@@ -71,7 +71,7 @@ fn joined(
     let columns = Arc::clone(&input.columns);
     drop(condition);
     let (right, on) =
-        (unnest(right, budget), on.map(simplify::conjuncts).and_then(walk::conjunction));
+        (unnest(right, budget), on.map(simplify::sorted_conjuncts).and_then(walk::conjunction));
     let node =
         PlanNode::Join { left: Box::new(input), right: Box::new(right), kind, on, lateral: false };
     Ok(Plan { node, columns })
@@ -163,7 +163,7 @@ fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Ex
     match plan.node {
         PlanNode::Filter { input, predicate } => {
             let (below, mut conditions, picked) = split(*input, budget)?;
-            conditions.extend(substituted(simplify::conjuncts(predicate), &picked, budget)?);
+            conditions.extend(substituted(simplify::sorted_conjuncts(predicate), &picked, budget)?);
             let (correlated, own): (Vec<Expr>, Vec<Expr>) =
                 conditions.into_iter().partition(references::uses_enclosing_row);
             Some((shape::filter(below, own), correlated, picked))

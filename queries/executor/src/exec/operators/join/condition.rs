@@ -8,7 +8,7 @@ use crate::exec::expression::comparable;
 use crate::exec::expression::comparison::{Comparison, comparison, datetime_comparison};
 use crate::exec::position::Scale;
 use crate::plan::equality::same;
-use crate::plan::{Call, Expr, references, walk};
+use crate::plan::{Call, Expr, references, size, walk};
 
 /// The maximum number of `OR` operands that each get their own index.
 const ALTERNATIVES_MAX: usize = 8;
@@ -110,9 +110,26 @@ impl Search {
 }
 
 impl RangeKey {
+    /// Whether the key has a lower bound, and whether it has an upper bound.
+    fn ends(&self) -> [bool; 2] {
+        [Comparison::has_lower_limit, Comparison::has_upper_limit]
+            .map(|has_limit| self.bounds.iter().any(|bound| has_limit(bound.comparison)))
+    }
+
     fn is_closed(&self) -> bool {
-        self.bounds.iter().any(|bound| bound.comparison.has_lower_limit())
-            && self.bounds.iter().any(|bound| bound.comparison.has_upper_limit())
+        self.ends() == [true; 2]
+    }
+
+    /// Sorts the keys that probably exclude most rows first. Open bounds on times tend to form a window together,
+    /// whereas one on an id or a text only removes mirrored pairs. The other fields break ties.
+    fn rank(&self) -> impl Ord + use<> {
+        let scale = match self.scale {
+            Scale::Utc | Scale::Local => 0,
+            Scale::Exact => 1,
+            Scale::Approximate => 2,
+        };
+        let columns = references::columns(&self.right);
+        (!self.is_closed(), scale, columns, size::of_expression(&self.right), self.ends())
     }
 }
 
@@ -185,7 +202,7 @@ impl Sides {
         self.oriented(first, second).map(|(left, right, _)| (left, right))
     }
 
-    /// Chooses the range keys. A key that is bounded at both ends comes first.
+    /// Chooses the range keys by their [rank](RangeKey::rank), whatever the order of the conjuncts.
     fn ranges(self, conjuncts: &[(Expr, Role)]) -> Vec<RangeKey> {
         let mut keys: Vec<RangeKey> = Vec::new();
         for (number, (conjunct, _)) in conjuncts.iter().enumerate() {
@@ -199,10 +216,15 @@ impl Sides {
                 _ => {}
             }
         }
-        keys.sort_by_key(|key| !key.is_closed());
+        keys.sort_by_cached_key(RangeKey::rank);
+        // Two open keys enclose a window only if they are bounded at opposite ends.
+        if let [first, others @ ..] = &mut *keys {
+            others.sort_by_key(|key| !first.is_closed() && key.ends() == first.ends());
+        }
         keys.truncate(2);
         if let Some(second) = keys.get_mut(1) {
             second.bounds.retain(|bound| bound.comparison != Comparison::Equal);
+            second.bounds.sort_by_key(|bound| bound.comparison.has_upper_limit());
             second.bounds.truncate(1);
         }
         keys.retain(|key| !key.bounds.is_empty());
