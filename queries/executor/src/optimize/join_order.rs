@@ -13,7 +13,7 @@ use super::estimate::{
     lookups_cost, scan_lookup,
 };
 use super::lateral::Side;
-use super::{pushdown, shape, simplify, transitive};
+use super::{pushdown, sargable, shape, simplify, transitive};
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references, walk};
 
@@ -22,6 +22,9 @@ const ALL_STARTS_INPUTS_MAX: usize = 6;
 
 /// The most inputs whose costs are compared at each step. They are the smallest connected ones.
 const CANDIDATES_MAX: usize = 4;
+
+/// The most inputs for which one `OR` yields conditions.
+const OR_INPUTS_MAX: usize = 16;
 
 /// The work of estimating one step, in the nodes that a brief [`PlanningBudget`] counts.
 const STEP_WORK: usize = 32;
@@ -185,6 +188,14 @@ impl Graph {
 
     /// Adds the restrictions that follow from the predicates and from those within the inputs.
     fn derive_conditions(&mut self, budget: &PlanningBudget) {
+        let mut of_inputs = Vec::new();
+        for condition in self.conditions.iter().filter(|it| matches!(it, Expr::Or(_))) {
+            for input in self.needs(condition).into_iter().take(OR_INPUTS_MAX) {
+                let is_own = |column: usize| self.input_of(column) == input;
+                of_inputs.extend(sargable::of_join_input(condition, &is_own, budget));
+            }
+        }
+        self.conditions.append(&mut of_inputs);
         let known = || {
             let inputs = self.inputs.iter().zip(&self.starts);
             inputs.flat_map(|(input, start)| transitive::restrictions_of(input, *start)).collect()

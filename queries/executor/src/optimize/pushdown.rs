@@ -362,6 +362,14 @@ fn push_ordered_join(
             kept.push(condition);
         }
     }
+    // An `OR` over both inputs restricts each input whose rows must satisfy it.
+    if matches!(kind, Inner | Left | Semi | Anti) {
+        for condition in if matches!(kind, Left | Anti) { &above } else { &kept } {
+            left_conditions.extend(sargable::of_join_input(condition, &of_left, budget));
+        }
+        let derived = kept.iter().flat_map(|it| sargable::of_join_input(it, &of_right, budget));
+        right_conditions.extend(derived);
+    }
     let left = Box::new(push(*left, left_conditions, budget));
     // Only matching right rows affect the result, so they inherit the restrictions of the left input.
     if matches!(kind, Left | Semi | Anti) && !lateral {

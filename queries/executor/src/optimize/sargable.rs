@@ -10,11 +10,12 @@ use rotabase_values::compare::any as order_of;
 use rotabase_values::functions::bounds::{End, NEAREST_INTEGER, NEAREST_INTEGERS};
 use rotabase_values::{Datum, PgType};
 
-use super::copying::may_repeat_in_key;
+use super::copying::{may_copy, may_repeat_in_key};
 use super::monotone::Link;
+use super::nulls::is_of;
 use super::predicate::{
     Compared, Restriction, Test, bounded, call, cast, compare, ends, is_fixed, is_temporal,
-    operator,
+    never_fails, operator,
 };
 use super::simplify;
 use crate::budget::PlanningBudget;
@@ -53,9 +54,10 @@ pub(super) fn complete(conditions: Vec<Expr>, budget: &PlanningBudget) -> Vec<Ex
                 completed.push(implied);
             }
         }
-        // A restriction can reach a scan along several paths.
-        if Restriction::of(&condition).is_none() || !completed.iter().any(|it| same(it, &condition))
-        {
+        // A derived condition can reach a scan along several paths.
+        let may_be_derived =
+            matches!(condition, Expr::Or(_)) || Restriction::of(&condition).is_some();
+        if !may_be_derived || !completed.iter().any(|it| same(it, &condition)) {
             completed.push(condition);
         }
     }
@@ -229,7 +231,7 @@ fn of_branches(branches: &[Expr]) -> Vec<Expr> {
             let is_safe = |it: &Expr| position == 0 || !may_fail_on_data(it);
             found.extend(restrictions([conjunct]).into_iter().filter(is_safe));
         }
-        found.retain(|it| !is_guarded || cannot_fail(it));
+        found.retain(|it| !is_guarded || never_fails(it));
         if found.is_empty() {
             return Vec::new();
         }
@@ -268,12 +270,39 @@ fn of_branches(branches: &[Expr]) -> Vec<Expr> {
     implied
 }
 
-/// Whether a condition is a restriction whose values need no computation.
-fn cannot_fail(condition: &Expr) -> bool {
-    Restriction::of(condition).is_some_and(|it| match it.test {
-        Test::Compared(_, value) | Test::AnyOf(value) => references::is_leaf(value),
-        Test::OneOf(values) => values.iter().all(references::is_leaf),
-    })
+/// Returns the conditions on one input of a join that follow from an `OR` over several inputs. `is_own` selects the
+/// columns of that input. `(a.x = 1 AND b.y = 2) OR (a.y = 2 AND b.x = 1)` yields `a.x = 1 OR a.y = 2`.
+pub(super) fn of_join_input(
+    condition: &Expr,
+    is_own: &dyn Fn(usize) -> bool,
+    budget: &PlanningBudget,
+) -> Vec<Expr> {
+    if !matches!(condition, Expr::Or(_)) || is_of(condition, is_own) {
+        return Vec::new();
+    }
+    let derived = own_part(condition, is_own).filter(|it| may_copy(it, budget));
+    derived.map(simplify::conjuncts).unwrap_or_default()
+}
+
+/// Weakens a condition to the tests of the columns that `is_own` selects. The result is also evaluated for rows without
+/// a join partner and lacks the guards among the other tests, so it omits everything that can fail on data.
+fn own_part(condition: &Expr, is_own: &dyn Fn(usize) -> bool) -> Option<Expr> {
+    match condition {
+        Expr::Or(branches) => {
+            branches.iter().map(|it| own_part(it, is_own)).collect::<Option<_>>().map(Expr::Or)
+        }
+        Expr::And(conjuncts) => {
+            let is_guarded = conjuncts.iter().any(|it| !references::uses_row(it));
+            let parts = conjuncts.iter().filter_map(|it| own_part(it, is_own));
+            walk::conjunction(parts.filter(|it| !is_guarded || never_fails(it)).collect())
+        }
+        _ if !is_of(condition, is_own) => None,
+        _ if never_fails(condition) => Some(condition.clone()),
+        _ => {
+            let found = restrictions([condition]).into_iter();
+            walk::conjunction(found.filter(|it| !may_fail_on_data(it)).collect())
+        }
+    }
 }
 
 /// Whether the values of a restriction can fail because of the data that they read: they have a subquery, or apply
