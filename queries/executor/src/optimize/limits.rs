@@ -5,15 +5,19 @@ use std::sync::Arc;
 use rotabase_values::functions::bounds::ROWS_CONSUMED;
 
 use super::estimate::row_count;
+use super::lateral::LOOKUP_NODES_MAX;
 use super::predicate::call;
-use super::shape;
-use crate::plan::{Expr, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, references, walk};
+use super::{constants, ordered_join, shape};
+use crate::budget::PlanningBudget;
+use crate::plan::{
+    Expr, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, references, size, walk,
+};
 
 /// How many joins and unions one limit is pushed through.
 const PUSH_DEPTH_MAX: usize = 32;
 
 /// Applies the rewrite to every limit of a plan, including those of its subqueries.
-pub(super) fn push_down(plan: &mut Plan) {
+pub(super) fn push_down(plan: &mut Plan, budget: &PlanningBudget) {
     walk::each_plan_mut(plan, &mut |plan| {
         // A scan can return its first rows in order only if the sort is directly above it.
         if let PlanNode::Limit { input, ties: Some(_), .. } = &mut plan.node {
@@ -23,27 +27,37 @@ pub(super) fn push_down(plan: &mut Plan) {
         else {
             return;
         };
-        if let Some(ConsumedRows { count, .. }) = ConsumedRows::of(limit, offset.as_ref()) {
-            limit_sort(input, &count, PUSH_DEPTH_MAX);
+        if let Some(rows) = ConsumedRows::of(limit, offset.as_ref()) {
+            limit_sort(input, &rows, PUSH_DEPTH_MAX, budget);
         }
     });
 }
 
-/// Rewrites a plan of which at most `count` rows are read, if it is a sort.
-fn limit_sort(plan: &mut Plan, count: &Expr, depth: usize) {
+/// Rewrites a plan of which only the first `rows` are read, if it is a sort.
+fn limit_sort(plan: &mut Plan, rows: &ConsumedRows, depth: usize, budget: &PlanningBudget) {
     postpone_projection(plan);
     let (input, keys) = match &mut plan.node {
-        PlanNode::Project { input, .. } => return limit_sort(input, count, depth),
+        PlanNode::Project { input, .. } => return limit_sort(input, rows, depth, budget),
+        PlanNode::Distinct { input, on: Some(_) } => return postpone_projection(input),
         PlanNode::Sort { input, keys } if depth > 0 => (input, keys),
         _ => return,
     };
+    if matches!(
+        input.node,
+        PlanNode::Join { .. } | PlanNode::Filter { .. } | PlanNode::Project { .. }
+    ) && let Some(branches) = split_union(input, keys, budget)
+        && branches.iter().any(|it| gains_from_order(it, keys, rows.estimate, budget))
+    {
+        let [left, right] = branches.map(Box::new);
+        input.node =
+            PlanNode::SetOperation { kind: SetOperationKind::Union, all: true, left, right };
+    }
     let columns = keys.iter().map(|key| references::column_at(&key.expression, 0));
     let Some(columns) = columns.collect::<Option<Vec<_>>>() else { return };
     let keep_first_rows = |input: &mut Plan| {
-        let mut sorted =
-            shape::wrap(shape::take(input), |input| PlanNode::Sort { input, keys: keys.clone() });
-        limit_sort(&mut sorted, count, depth - 1);
-        *input = shape::limit(sorted, count.clone());
+        let mut sorted = sorted(shape::take(input), keys);
+        limit_sort(&mut sorted, rows, depth - 1, budget);
+        *input = shape::limit(sorted, rows.count.clone());
     };
     match &mut input.node {
         // Each left row yields at least one row, so the first rows of the join come from the first left rows.
@@ -60,6 +74,68 @@ fn limit_sort(plan: &mut Plan, count: &Expr, depth: usize) {
         }
         _ => {}
     }
+}
+
+/// Sorts a plan by those `keys` that are not constant in it, as the label of a union's branch is.
+fn sorted(plan: Plan, keys: &[SortKey]) -> Plan {
+    let mut sorted = shape::wrap(plan, |input| PlanNode::Sort { input, keys: keys.to_vec() });
+    constants::drop_sort_keys(&mut sorted);
+    sorted
+}
+
+/// If the first key comes from a `UNION ALL` in `plan`, returns a copy of the plan for each branch of the union.
+/// Together, the copies return the rows of the plan.
+fn split_union(plan: &mut Plan, keys: &[SortKey], budget: &PlanningBudget) -> Option<[Plan; 2]> {
+    let key = &keys.first()?.expression;
+    union_of(plan, key)?;
+    let nodes = size::of_plan(plan);
+    if nodes > LOOKUP_NODES_MAX
+        || !references::is_repeatable_plan(plan)
+        || !budget.allows_copy(nodes * 2)
+    {
+        return None;
+    }
+    let with_branch = |is_left: bool| {
+        let mut copy = plan.clone();
+        let union = union_of(&mut copy, key)?;
+        let PlanNode::SetOperation { left, right, .. } = shape::take(union).node else {
+            return None;
+        };
+        *union = *if is_left { left } else { right };
+        Some(copy)
+    };
+    Some([with_branch(true)?, with_branch(false)?])
+}
+
+/// Returns the `UNION ALL` that supplies the column `key`, if the nodes above it process each of its rows separately.
+fn union_of<'p>(plan: &'p mut Plan, key: &Expr) -> Option<&'p mut Plan> {
+    let (column, ty) = references::column_at(key, 0)?;
+    if matches!(plan.node, PlanNode::SetOperation { kind: SetOperationKind::Union, all: true, .. })
+    {
+        return Some(plan);
+    }
+    match &mut plan.node {
+        PlanNode::Project { input, expressions } => union_of(input, &expressions[column]),
+        PlanNode::Filter { input, .. } => union_of(input, key),
+        PlanNode::Join { left, right, kind, .. } => {
+            match (column.checked_sub(left.columns.len()), kind) {
+                (Some(at), JoinKind::Inner) => union_of(right, &Expr::Column(at, ty)),
+                (Some(_), _) | (None, JoinKind::Right | JoinKind::Full) => None,
+                (None, _) => union_of(left, key),
+            }
+        }
+        _ => None,
+    }
+}
+
+/// Whether the first `wanted` rows of a plan, or of one branch of its union, are cheaper to read in order than to sort.
+fn gains_from_order(plan: &Plan, keys: &[SortKey], wanted: f64, budget: &PlanningBudget) -> bool {
+    if let Some(branches) = split_union(&mut plan.clone(), keys, budget) {
+        return branches.iter().any(|it| gains_from_order(it, keys, wanted, budget));
+    }
+    let mut sorted = sorted(plan.clone(), keys);
+    postpone_projection(&mut sorted);
+    ordered_join::pays_off(&mut sorted, wanted, budget)
 }
 
 /// Exchanges a sort with the projection below it, if the projection passes the keys through and is not volatile.

@@ -1,12 +1,13 @@
 //! The query optimiser. It rewrites a plan from the binder into an equivalent plan that is cheaper to execute.
 //!
 //! 1. [`grouping`] lowers `GROUPING(..)` to a lookup by grouping set number.
-//! 2. [`unnest`] simplifies conditions ([`simplify`]), and turns `EXISTS` and `IN` predicates into semi and anti joins.
+//! 2. [`unnest`] simplifies and sorts conditions ([`simplify`]), and turns `EXISTS` and `IN` predicates into semi and
+//!    anti joins.
 //! 3. [`ctes`] inlines common table expressions.
 //! 4. [`pushdown`] moves predicates through projections, joins and set operations into scans, and turns outer joins
 //!    into inner joins where a predicate allows it. On the way, it derives further conditions ([`transitive`],
 //!    [`sargable`]) and orders inner joins ([`join_order`]).
-//! 5. [`prune`] removes unused columns and left joins.
+//! 5. [`prune`] removes unused columns and left joins, and [`constants`] removes constant sort keys.
 //! 6. [`limits`] and [`eager`] move limits and aggregations below joins. [`first_rows`] reduces the input of groupings
 //!    and windows of which only the first rows are returned.
 //! 7. [`join_method`] chooses between hash joins and lookups.
@@ -19,6 +20,7 @@
 //! A rewrite that duplicates expressions checks with [`copying`] first, which bounds the growth of the plan.
 
 mod access;
+mod constants;
 mod copying;
 mod ctes;
 mod ctid;
@@ -81,14 +83,15 @@ fn apply_rules(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     let mut plan = rewrite(plan, budget);
     // Most statements have no join, limit or window.
     let (mut joins, mut has_limit, mut has_window) = (0, false, false);
-    walk::each_plan(&plan, &mut |plan| {
+    walk::each_plan_mut(&mut plan, &mut |plan| {
+        constants::drop_sort_keys(plan);
         joins += usize::from(matches!(plan.node, PlanNode::Join { .. }));
         has_limit |= matches!(plan.node, PlanNode::Limit { .. });
         has_window |= matches!(plan.node, PlanNode::Window { .. });
     });
     budget.note_work(joins * JOIN_WORK);
     if has_limit && !budget.is_interrupted() {
-        limits::push_down(&mut plan);
+        limits::push_down(&mut plan, budget);
     }
     if (has_limit || has_window) && !budget.is_interrupted() {
         first_rows::reduce_inputs(&mut plan, budget);

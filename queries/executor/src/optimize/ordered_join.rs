@@ -46,6 +46,14 @@ pub(super) fn limit_by_leading_keys(plan: &mut Plan, budget: &PlanningBudget) {
     }
 }
 
+/// Whether the first `wanted` rows of a sort would be read in the order of all its keys or of the leading ones.
+pub(super) fn pays_off(plan: &mut Plan, wanted: f64, budget: &PlanningBudget) -> bool {
+    sort_below_projections(plan).is_some_and(|sort| {
+        in_order(sort, wanted, budget).is_some()
+            || in_order_of_leading_keys(sort, wanted, budget).is_some()
+    })
+}
+
 fn sort_below_projections(plan: &mut Plan) -> Option<&mut Plan> {
     if matches!(plan.node, PlanNode::Sort { .. }) {
         return Some(plan);

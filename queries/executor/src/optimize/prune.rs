@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::{shape, unique};
 use crate::plan::{
-    Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, SortKey,
-    references, walk,
+    Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, references,
+    walk,
 };
 
 /// Maps each column of a plan to its position after pruning, or to `None` if it was removed.
@@ -244,7 +244,6 @@ fn passing(
         let places = identity(columns.len());
         return (Plan { node, columns }, places);
     }
-    drop_constant_keys(&mut node);
     let (plan, places) = with_input(node, input, needed, columns);
     let columns = match &plan.node {
         PlanNode::Filter { input, .. }
@@ -254,15 +253,6 @@ fn passing(
         _ => Arc::clone(&plan.columns),
     };
     (Plan { node: plan.node, columns }, places)
-}
-
-/// Removes constant sort keys, which do not affect the order.
-fn drop_constant_keys(node: &mut PlanNode) {
-    if let PlanNode::Sort { keys, .. } = node {
-        keys.retain(|key: &SortKey| {
-            !matches!(key.expression, Expr::Literal(..) | Expr::Parameter(..))
-        });
-    }
 }
 
 fn aggregate(

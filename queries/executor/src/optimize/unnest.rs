@@ -10,7 +10,7 @@ use rotabase_values::PgType;
 
 use crate::budget::PlanningBudget;
 use crate::optimize::copying::Replacements;
-use crate::optimize::{shape, simplify};
+use crate::optimize::{constants, shape, simplify};
 use crate::plan::{Call, Expr, JoinKind, Plan, PlanNode, Subquery, SubqueryKind, references, walk};
 
 /// The most conditions of one filter that become joins. Each makes the plan one level deeper.
@@ -20,6 +20,7 @@ const UNNESTED_CONDITIONS_MAX: usize = 64;
 /// when those are rewritten.
 pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(shape::take(input), budget));
+    walk::expressions_mut(&mut plan.node, &mut constants::fold_cases);
     if let PlanNode::Join { on, .. } = &mut plan.node {
         *on = on.take().map(simplify::sorted_conjuncts).and_then(walk::conjunction);
     }
