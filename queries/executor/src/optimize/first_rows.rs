@@ -6,6 +6,9 @@
 //! - A grouping under `ORDER BY .. LIMIT` finds the first distinct values of the leading sort keys, and looks up the
 //!   rows of each value.
 //! - A window under `ORDER BY .. LIMIT` on its partition keys reads up to the end of the last needed partition.
+//! - `DISTINCT` under `ORDER BY .. LIMIT` reads up to its last row. Without an order, it first tries a few rows.
+//! - A window without partitions under a `LIMIT` in its own order reads those rows, with their peers and the rows that
+//!   `lead` or a frame looks ahead to.
 //! - A window under an upper bound on `row_number` or `rank` reads that number of rows, with the peers of the last one.
 //!
 //! The original operators, sorts and filters stay in the plan and run on the reduced input.
@@ -13,31 +16,38 @@
 use std::sync::Arc;
 
 use rotabase_values::functions::WindowKind;
-use rotabase_values::functions::bounds::End;
+use rotabase_values::functions::bounds::{End, ROWS_CONSUMED};
 use rotabase_values::{Datum, PgType};
 
 use super::estimate::{self, Estimate, OuterRows, values};
 use super::lateral::LOOKUP_NODES_MAX;
 use super::limits::ConsumedRows;
-use super::predicate::{Compared, cast, compare, ends};
+use super::predicate::{Compared, call, cast, compare, ends};
 use super::{ordered_join, pushdown, shape};
 use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::Comparison;
 use crate::exec::search::Search;
+use crate::plan::equality::same;
 use crate::plan::{
-    Expr, FrameBound, JoinKind, Plan, PlanNode, SortKey, WindowCall, WindowCallee, references,
-    size, walk,
+    Expr, FrameBound, FrameUnit, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, WindowCall,
+    WindowCallee, references, size, walk,
 };
 
 /// The least factor by which the input of a grouping must shrink. The remaining rows are read twice and one at a time,
 /// whereas the whole input would be aggregated on columns.
 const GROUPING_REDUCTION_MIN: f64 = 64.0;
 
-/// The least factor by which the input of a window must shrink.
-const WINDOW_REDUCTION_MIN: f64 = 16.0;
+/// The least factor by which the input of a window or of `DISTINCT` must shrink.
+const REDUCTION_MIN: f64 = 16.0;
 
 /// The lookups of a grouping must be this many times cheaper than grouping the whole input.
 const GAIN_MIN: f64 = 4.0;
+
+/// The number of rows in which an unsorted `DISTINCT` looks for its first results, before it groups all rows on columns.
+const TRIED_ROWS: i32 = 8192;
+
+/// The most leading keys of a window by which its input is read in order.
+const WINDOW_KEYS_MAX: usize = 3;
 
 /// The first rows of an order.
 struct FirstRows {
@@ -63,16 +73,23 @@ pub(super) fn reduce_inputs(plan: &mut Plan, budget: &PlanningBudget) {
     });
 }
 
-/// If `plan` limits a sorted grouping or window, returns the input of that operator and its replacement.
+/// If `plan` limits a grouping or a window, returns that operator or its input, and the replacement.
 fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p mut Plan, Plan)> {
-    let PlanNode::Limit { input, limit: Some(limit), offset, .. } = &mut plan.node else {
+    let PlanNode::Limit { input, limit: Some(limit), offset, ties } = &mut plan.node else {
         return None;
     };
-    let (sort, _) = below_projections(input, Vec::new())?;
-    let PlanNode::Sort { input, keys } = &mut sort.node else { return None };
-    let (operator, keys) = below_projections(input, keys.clone())?;
-    let keys = keys_of_input(operator, &keys);
-    if keys.is_empty()
+    let (mut operator, mut keys) = below_projections(input, Vec::new())?;
+    // Whether the limit may return any rows among those that tie on `keys`.
+    let mut ignores_ties = ties.is_none();
+    if matches!(operator.node, PlanNode::Sort { .. }) {
+        let PlanNode::Sort { input, keys: all } = &mut operator.node else { return None };
+        (operator, keys) = below_projections(input, all.clone())?;
+        ignores_ties &= keys.len() == all.len();
+    }
+    if !matches!(
+        operator.node,
+        PlanNode::Window { .. } | PlanNode::Aggregate { .. } | PlanNode::Distinct { on: None, .. }
+    ) || (keys.is_empty() && !ignores_ties)
         || matches!(limit, Expr::Literal(Datum::Null, _))
         || !references::is_repeatable_plan(operator)
     {
@@ -80,7 +97,17 @@ fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p m
     }
     let ConsumedRows { count, estimate: wanted } = ConsumedRows::of(limit, offset.as_ref())?;
     let first = FirstRows { keys, count, wanted };
+    let replacement = match &operator.node {
+        PlanNode::Window { .. } => first.of_running_window(operator, ignores_ties, budget),
+        PlanNode::Distinct { input, .. } if ignores_ties => first.of_distinct(input, budget),
+        _ => None,
+    };
+    if let Some(replacement) = replacement {
+        return Some((operator, replacement));
+    }
+    let first = FirstRows { keys: keys_of_input(operator, &first.keys), ..first };
     match &mut operator.node {
+        _ if first.keys.is_empty() => None,
         PlanNode::Window { input, .. } => {
             first.with_ties(input, budget).map(|reduced| (&mut **input, reduced))
         }
@@ -102,9 +129,13 @@ fn keys_of_input(operator: &Plan, keys: &[SortKey]) -> Vec<SortKey> {
             let partitions_by = |call: &WindowCall, key: &SortKey| {
                 call.partition.iter().any(|it| is_same_column(it, &key.expression))
             };
+            // Without a sort, any complete partitions will do.
+            let any_order =
+                calls.iter().flat_map(|it| &it.partition).take(1).cloned().map(ascending);
+            let keys = if keys.is_empty() { any_order.collect() } else { keys.to_vec() };
             let shared =
-                keys.iter().take_while(|key| calls.iter().all(|it| partitions_by(it, key)));
-            return shared.cloned().collect();
+                keys.into_iter().take_while(|key| calls.iter().all(|it| partitions_by(it, key)));
+            return shared.collect();
         }
         _ => return Vec::new(),
     };
@@ -127,17 +158,14 @@ fn below_rank_bound<'p>(
     }
     let PlanNode::Window { input, calls } = &mut window.node else { return None };
     let keys = calls.first()?.order.clone();
-    if keys.is_empty() || !calls.iter().all(|call| needs_no_later_rows(call, &keys)) {
+    if keys.is_empty() || !calls.iter().all(|call| rows_ahead(call, &keys) == Some(0)) {
         return None;
     }
-    let is_rank = |expr: &Expr| {
-        let call = column(expr).and_then(|it| calls.get(it.checked_sub(input.columns.len())?));
-        matches!(call.map(|it| it.function), Some(WindowCallee::Window(function))
-            if matches!(function.kind, WindowKind::RowNumber | WindowKind::Rank))
-    };
     let comparisons = walk::conjuncts_of(predicate).into_iter().filter_map(Compared::of);
     let bound = comparisons.flat_map(Compared::both_ways).find(|it| {
-        is_rank(it.left) && ends(it.comparison).contains(&End::Upper) && is_integer(it.right)
+        is_rank(it.left, input, calls)
+            && ends(it.comparison).contains(&End::Upper)
+            && is_integer(it.right)
     })?;
     // No rank satisfies a null or negative bound. `LIMIT` would ignore the former and reject the latter.
     let inputs = vec![cast(bound.right.clone(), PgType::Int8)?, shape::bigint(0)];
@@ -146,25 +174,64 @@ fn below_rank_bound<'p>(
     first.with_ties(input, budget).map(|reduced| (&mut **input, reduced))
 }
 
-/// Whether a call has one partition in the order of `keys`, and depends on no row after the peers of the current one.
-fn needs_no_later_rows(call: &WindowCall, keys: &[SortKey]) -> bool {
-    let is_same = |(left, right): (&SortKey, &SortKey)| {
-        is_same_column(&left.expression, &right.expression)
+/// Whether an expression over the rows of a window is the result of `row_number` or `rank`.
+fn is_rank(expr: &Expr, input: &Plan, calls: &[WindowCall]) -> bool {
+    let call = column(expr).and_then(|it| calls.get(it.checked_sub(input.columns.len())?));
+    matches!(call.map(|it| it.function), Some(WindowCallee::Window(function))
+        if matches!(function.kind, WindowKind::RowNumber | WindowKind::Rank))
+}
+
+/// If a call has one partition in the order of `keys`, returns how many rows it reads beyond the current one and its
+/// peers. Returns `None` if that number is unknown.
+fn rows_ahead(call: &WindowCall, keys: &[SortKey]) -> Option<i64> {
+    if !call.partition.is_empty()
+        || call.order.len() != keys.len()
+        || shared_keys(&call.order, keys) < keys.len()
+    {
+        return None;
+    }
+    let offset = || call.arguments.get(1).map_or(Some(1), whole_number);
+    if let WindowCallee::Window(function) = call.function {
+        match function.kind {
+            WindowKind::RowNumber | WindowKind::Rank | WindowKind::DenseRank => return Some(0),
+            WindowKind::Lag => return offset().map(|it| it.saturating_neg().max(0)),
+            WindowKind::Lead => return offset().map(|it| it.max(0)),
+            WindowKind::PercentRank | WindowKind::CumeDist | WindowKind::Ntile => return None,
+            WindowKind::FirstValue | WindowKind::LastValue | WindowKind::NthValue => {}
+        }
+    }
+    let counts_rows = call.frame.unit == FrameUnit::Rows;
+    match &call.frame.end {
+        // Without an order, all rows are peers.
+        FrameBound::CurrentRow | FrameBound::Preceding(_) if counts_rows || !keys.is_empty() => {
+            Some(0)
+        }
+        FrameBound::Following(rows) if counts_rows => whole_number(rows),
+        _ => None,
+    }
+}
+
+/// Returns the value of an integer constant.
+fn whole_number(expr: &Expr) -> Option<i64> {
+    match expr {
+        Expr::Literal(Datum::Int4(number), _) => Some(i64::from(*number)),
+        Expr::Literal(Datum::Int8(number), _) => Some(*number),
+        Expr::Call(cast) if cast.function.name == "int8" => whole_number(cast.arguments.first()?),
+        _ => None,
+    }
+}
+
+/// Returns the number of leading keys that two orders have in common.
+fn shared_keys(left: &[SortKey], right: &[SortKey]) -> usize {
+    let is_same = |(left, right): &(&SortKey, &SortKey)| {
+        same(&left.expression, &right.expression)
             && (left.descending, left.nulls_first) == (right.descending, right.nulls_first)
     };
-    let looks_back = match call.function {
-        WindowCallee::Window(function) => match function.kind {
-            WindowKind::RowNumber | WindowKind::Rank | WindowKind::DenseRank => true,
-            // An explicit offset can be negative.
-            WindowKind::Lag => call.arguments.len() == 1,
-            _ => false,
-        },
-        WindowCallee::Aggregate(_) => matches!(call.frame.end, FrameBound::CurrentRow),
-    };
-    looks_back
-        && call.partition.is_empty()
-        && call.order.len() == keys.len()
-        && call.order.iter().zip(keys).all(is_same)
+    left.iter().zip(right).take_while(is_same).count()
+}
+
+fn ascending(expression: Expr) -> SortKey {
+    SortKey { expression, descending: false, nulls_first: false }
 }
 
 /// Whether an expression is an integer constant or parameter, whose evaluation cannot fail.
@@ -174,6 +241,76 @@ fn is_integer(expr: &Expr) -> bool {
 }
 
 impl FirstRows {
+    /// Returns a replacement for a window without partitions, if the keys agree with its order.
+    fn of_running_window(
+        &self,
+        window: &Plan,
+        ignores_ties: bool,
+        budget: &PlanningBudget,
+    ) -> Option<Plan> {
+        let PlanNode::Window { input, calls } = &window.node else { return None };
+        let order = &calls.first()?.order;
+        let ahead = calls.iter().try_fold(0, |most, it| Some(rows_ahead(it, order)?.max(most)))?;
+        // The numbers of leading keys of the sort and of the window that define the same order.
+        let (of_sort, of_window) = match self.keys.first() {
+            None => (0, order.len()),
+            Some(key) if !key.descending && is_rank(&key.expression, input, calls) => {
+                (1, order.len())
+            }
+            Some(_) => (shared_keys(&self.keys, order), shared_keys(&self.keys, order)),
+        };
+        let takes_first_rows = ignores_ties && of_sort == self.keys.len();
+        if ahead > 0 && !takes_first_rows {
+            return None;
+        }
+        let count = call(&ROWS_CONSUMED, vec![self.count.clone(), shape::bigint(ahead)]);
+        let reduced = if order.is_empty() {
+            takes_first_rows.then(|| shape::limit((**input).clone(), count))?
+        } else {
+            let wanted = self.wanted + estimate::row_count(&shape::bigint(ahead));
+            // In a join, one scan may supply only the leading keys.
+            (1..=of_window.min(WINDOW_KEYS_MAX)).rev().find_map(|keys| {
+                let keys = order[..keys].to_vec();
+                Self { keys, count: count.clone(), wanted }.with_ties(input, budget)
+            })?
+        };
+        let node = PlanNode::Window { input: Box::new(reduced), calls: calls.clone() };
+        let window = Plan { node, columns: Arc::clone(&window.columns) };
+        // The rows that are only looked ahead to have wrong results. The window returns them last.
+        Some(if ahead > 0 { shape::limit(window, self.count.clone()) } else { window })
+    }
+
+    /// Returns a plan that starts with the first distinct rows of `input`, if those are found among few rows.
+    fn of_distinct(&self, input: &Plan, budget: &PlanningBudget) -> Option<Plan> {
+        if !may_reorder(input, budget) {
+            return None;
+        }
+        let (all, columns) = (estimate::of(input, OuterRows::NONE), shape::columns_of(input));
+        let groups = estimate::distinct_values(all.clone(), &columns).rows;
+        let distinct = |plan, on| shape::wrap(plan, |input| PlanNode::Distinct { input, on });
+        if self.keys.is_empty() {
+            // The second branch runs only if the first one lacks enough distinct rows.
+            let left = Box::new(shape::limit(input.clone(), shape::bigint(TRIED_ROWS.into())));
+            let both = shape::wrap(distinct(input.clone(), None), |right| PlanNode::SetOperation {
+                kind: SetOperationKind::Union,
+                all: true,
+                left,
+                right,
+            });
+            let is_likely =
+                self.wanted < groups.min(all.rows / REDUCTION_MIN).min(TRIED_ROWS.into());
+            return is_likely.then(|| distinct(both, None));
+        }
+        if self.wanted * REDUCTION_MIN > groups {
+            return None;
+        }
+        let is_key = |it: &Expr| self.keys.iter().any(|key| is_same_column(&key.expression, it));
+        let others = columns.iter().filter(|it| !is_key(it)).cloned().map(ascending);
+        let keys: Vec<SortKey> = self.keys.iter().cloned().chain(others).collect();
+        let ordered = in_order(input, &keys, self.wanted * all.rows / groups, budget)?;
+        Some(shape::limit(distinct(ordered, Some(columns)), self.count.clone()))
+    }
+
     /// Returns the first rows of `input` and the rows that tie with the last one, if those are few.
     fn with_ties(self, input: &Plan, budget: &PlanningBudget) -> Option<Plan> {
         if !may_reorder(input, budget) {
@@ -181,7 +318,7 @@ impl FirstRows {
         }
         let all = estimate::of(input, OuterRows::NONE);
         let rows = self.wanted + all.rows / self.groups(&all).rows.max(1.0);
-        if rows * WINDOW_REDUCTION_MIN > all.rows {
+        if rows * REDUCTION_MIN > all.rows {
             return None;
         }
         let ordered = in_order(input, &self.keys, rows, budget)?;

@@ -40,6 +40,10 @@ fn wanted_of_input(node: &PlanNode, wanted: Option<f64>) -> Option<f64> {
             Some(estimate::row_count(limit) + offset.as_ref().map_or(0.0, estimate::row_count))
         }
         PlanNode::Project { .. } | PlanNode::Join { kind: JoinKind::Left, .. } => wanted,
+        PlanNode::Distinct { input, on: Some(keys) } => wanted.map(|wanted| {
+            let all = estimate::of(input, OuterRows::NONE);
+            wanted * all.rows / estimate::distinct_values(all, keys).rows
+        }),
         _ => None,
     }
 }

@@ -91,12 +91,14 @@ impl Distinct {
 
 impl Operator for Distinct {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
+        let mut requested = env.rows;
         loop {
             env.check()?;
             let batch = match &mut self.part {
                 Some(part) => part.reader.next(&env)?,
-                None => self.input.next(env)?,
+                None => self.input.next(env.with_row_hint(requested))?,
             };
+            requested = requested.saturating_mul(2);
             let Some(batch) = batch else {
                 if self.advance()? {
                     continue;
