@@ -168,7 +168,9 @@ impl Session {
         let (bound, parameters) = match instantiate(&self.access, &prepared.statement) {
             Some((bound, values)) => (Cow::Owned(bound), values),
             None => {
-                (bound_form(&self.access, &self.running, &prepared.statement).await?, parameters)
+                let bound =
+                    bound_form(&self.access, &self.running, &prepared.statement, &parameters);
+                (bound.await?, parameters)
             }
         };
         self.run(&bound, parameters, in_sequence).await

@@ -159,7 +159,7 @@ impl Session {
         let values: Result<Vec<Datum>> = if is_quick { work() } else { blocking(work).await };
         let values = values.map_err(|error| statement.explain(error))?;
         statement.carry_time_over();
-        let bound = bound_form(&self.access, &self.running, &prepared.statement).await?;
+        let bound = bound_form(&self.access, &self.running, &prepared.statement, &values).await?;
         Ok((bound.into_owned(), values))
     }
 

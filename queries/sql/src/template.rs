@@ -120,8 +120,8 @@ impl Template {
     }
 }
 
-/// Replaces the parameters in the plan of a template's statement with their values, so that the optimiser sees the
-/// literals of the original text. A template without slots has no values, and keeps its parameters.
+/// Replaces the parameters in the plan of a query or a plain write with their values, so that the optimiser sees them
+/// as literals. Parameters without a value remain.
 pub fn fill_slots(bound: &mut Bound, values: &[Datum]) {
     let plan = match bound {
         Bound::Query(query) => &mut query.plan,
@@ -157,6 +157,43 @@ pub fn suits_all_values(plan: &Plan) -> bool {
         _ => {}
     });
     only_keys || is_exact_range(plan) || is_unindexed_scan(plan)
+}
+
+/// Returns whether parameters decide if reading rows in order pays off: they set the limit of a join, grouping or window,
+/// or select a `CASE` branch under a limit. `optimised` is the plan for unknown values.
+pub fn order_depends_on_values(bound: &Plan, optimised: &Plan) -> bool {
+    let has_parameter = |expr: &Expr| {
+        let mut found = false;
+        walk::visit(expr, 0, &mut |expr, _| found |= matches!(expr, Expr::Parameter(..)));
+        found
+    };
+    let is_switch = |it: &(Expr, Expr)| has_parameter(&it.0) && !references::uses_row(&it.0);
+    let (mut has_limit, mut has_count, mut has_choice, mut has_switch) =
+        (false, false, false, false);
+    walk::each_plan(bound, &mut |plan| match &plan.node {
+        PlanNode::Limit { limit: Some(limit), offset, .. } => {
+            has_limit = true;
+            has_count |= has_parameter(limit) || offset.iter().any(has_parameter);
+        }
+        PlanNode::Project { expressions, .. } => {
+            let switches = |it: &Expr| matches!(it, Expr::Case { branches, .. } if branches.iter().any(is_switch));
+            has_switch |= expressions.iter().any(switches);
+        }
+        PlanNode::Join { .. } | PlanNode::Window { .. } | PlanNode::Distinct { .. } => {
+            has_choice = true
+        }
+        PlanNode::Aggregate { group, .. } => has_choice |= !group.is_empty(),
+        node => has_choice |= has_subquery(node),
+    });
+    has_limit
+        && ((has_switch && has_sort(optimised))
+            || (has_count && has_choice && !suits_all_values(optimised)))
+}
+
+fn has_sort(plan: &Plan) -> bool {
+    let mut found = false;
+    walk::each_plan(plan, &mut |it| found |= matches!(it.node, PlanNode::Sort { .. }));
+    found
 }
 
 fn has_subquery(node: &PlanNode) -> bool {

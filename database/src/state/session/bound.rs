@@ -81,13 +81,7 @@ impl PlannedTemplate {
         if self.is_generic || values.is_empty() {
             return Ok(Arc::clone(&self.bound));
         }
-        let mut bound = self.bound.bound.clone();
-        sql::fill_slots(&mut bound, values);
-        let mut planned = self.bound.with_bound(bound, budget)?;
-        if let (Some(rows), Some(shared)) = (&mut planned.rows, &self.bound.rows) {
-            rows.pace = Arc::clone(&shared.pace);
-        }
-        Ok(Arc::new(planned))
+        self.bound.with_values(values, budget)
     }
 }
 
@@ -101,6 +95,8 @@ pub(crate) struct BoundStatement {
     pub(crate) rows: Option<Planned>,
     /// Whether it contains locking queries, which run before the rest of it.
     pub(crate) has_locking_queries: bool,
+    /// Whether each execution should be planned [for its values](Self::with_values).
+    pub(crate) depends_on_values: bool,
     /// The time that the optimiser took.
     pub(crate) planning_microseconds: i64,
     /// Whether it was too large to be planned on the connection's task.
@@ -206,12 +202,19 @@ impl BoundStatement {
         let planning_microseconds = now().saturating_sub(started);
         let with = Arc::new(BoundWith::new(settings, generation, declared));
         let has_locking_queries = bound.has_locking_queries();
+        let depends_on_values = !bound.parameters().is_empty()
+            && !has_locking_queries
+            && budget.is_brief()
+            && plan_of(&bound)
+                .zip(rows.as_ref())
+                .is_some_and(|(plan, rows)| sql::order_depends_on_values(plan, &rows.plan));
         let (privileges, is_large) = (Arc::new(privileges), !budget.is_brief());
         Ok(Self {
             bound,
             privileges,
             rows,
             has_locking_queries,
+            depends_on_values,
             planning_microseconds,
             is_large,
             with,
@@ -241,6 +244,7 @@ impl BoundStatement {
         Ok(Self {
             rows: plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?,
             has_locking_queries: bound.has_locking_queries(),
+            depends_on_values: false,
             bound,
             privileges: Arc::clone(&self.privileges),
             planning_microseconds: self.planning_microseconds,
@@ -248,6 +252,21 @@ impl BoundStatement {
             with: Arc::clone(&self.with),
             _memory: budget.take_memory(),
         })
+    }
+
+    /// Plans the statement for one execution, with the values of its parameters as constants.
+    pub(crate) fn with_values(
+        &self,
+        values: &[Datum],
+        budget: &PlanningBudget,
+    ) -> Result<Arc<Self>> {
+        let mut bound = self.bound.clone();
+        sql::fill_slots(&mut bound, values);
+        let mut planned = self.with_bound(bound, budget)?;
+        if let (Some(rows), Some(shared)) = (&mut planned.rows, &self.rows) {
+            rows.pace = Arc::clone(&shared.pace);
+        }
+        Ok(Arc::new(planned))
     }
 
     /// Returns whether binding the same text with these inputs would produce this statement.

@@ -12,7 +12,7 @@ use rotabase_queries::catalog::Catalog;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::sql::{self, Bound, Statement};
-use rotabase_queries::types::PgType;
+use rotabase_queries::types::{Datum, PgType};
 
 use super::bind::planning_thread::{before_statement, briefly, in_background};
 use super::bind::templates::remember_verbatim;
@@ -81,7 +81,7 @@ pub(crate) async fn bind_prepared(
 }
 
 /// Returns the bound form of a prepared statement, and rebinds it first if the catalog or the relevant settings have
-/// changed.
+/// changed. If the best plan depends on the parameters, the statement is planned for their `values`.
 ///
 /// The result is borrowed where possible. Sessions share the `Arc`, so cloning it would contend for the cache line of
 /// its reference count.
@@ -89,15 +89,23 @@ pub(crate) async fn bound_form<'p>(
     access: &Access,
     running: &Arc<CancelState>,
     prepared: &'p SessionStatement,
+    values: &[Datum],
 ) -> Result<Cow<'p, Arc<BoundStatement>>> {
-    if let Some(bound) = current_form(access, prepared) {
-        return Ok(bound);
-    }
-    let bound = match &prepared.bound {
-        Some(before) => Box::pin(bind_again(access, running, prepared, before)).await,
-        None => bind(access, running, &prepared.statement, &prepared.declared).await,
+    let bound = match (current_form(access, prepared), &prepared.bound) {
+        (Some(bound), _) => bound,
+        (None, Some(before)) => {
+            Cow::Owned(Box::pin(bind_again(access, running, prepared, before)).await?)
+        }
+        (None, None) => {
+            Cow::Owned(bind(access, running, &prepared.statement, &prepared.declared).await?)
+        }
     };
-    bound.map(Cow::Owned)
+    if bound.depends_on_values
+        && let Some(planned) = briefly(|budget| bound.with_values(values, budget))
+    {
+        return planned.map(Cow::Owned);
+    }
+    Ok(bound)
 }
 
 /// Returns the bound form of a prepared statement, or `None` if it is unbound or stale.
