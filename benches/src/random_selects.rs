@@ -1,11 +1,12 @@
 //! Runs random SELECT statements on a large schedule in both systems, and compares their results and times.
 //!
 //! The target is that no statement takes more than three times PostgreSQL's time plus 5 ms. Statements that miss it are
-//! listed with their seeds. A different result fails the benchmark.
+//! listed with their seeds. Each statement also runs in equivalent [forms](Form), none of which may take more than
+//! three times the fastest one plus 5 ms. A different result fails the benchmark.
 
 use std::ops::Range;
 
-use rotabase_tests::random_select::{SAMPLE_QUERY, SampleLeg, random_large_select};
+use rotabase_tests::random_select::{Form, SAMPLE_QUERY, SampleLeg, random_large_select};
 
 use crate::Options;
 use crate::connection::{Connection, Response};
@@ -51,8 +52,9 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     pair.rotabase.query(&format!("SET statement_timeout = {ROTABASE_TIMEOUT_MS}"));
     pair.postgres.query(&format!("SET statement_timeout = {POSTGRES_TIMEOUT_MS}"));
     let (mut ours, mut theirs, mut slow, mut skipped) = (Vec::new(), Vec::new(), 0, 0);
+    let mut uneven = 0;
     for seed in options.seeds.clone() {
-        let sql = random_large_select(seed, &sample);
+        let sql = random_large_select(seed, &sample, Form::Plain);
         match compare(&pair, &sql, options.rounds) {
             Comparison::Timed { rotabase, postgres } => {
                 if rotabase > FACTOR * postgres + ALLOWANCE_MS {
@@ -60,6 +62,12 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
                     let times = format!("{rotabase:.1} ms against {postgres:.1} ms: {sql}");
                     report.note(&format!("slow random statement, seed {seed}"), &times);
                 }
+                uneven += u64::from(has_slow_form(
+                    &pair.rotabase,
+                    (seed, &sample),
+                    options.rounds,
+                    report,
+                ));
                 ours.push(rotabase);
                 theirs.push(postgres);
             }
@@ -79,6 +87,57 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
         vec![number(slow)],
         None,
     );
+    let title = "  with a form above 3 times the fastest one plus 5 ms";
+    report.cost(title, "statements", vec![number(uneven)], None);
+}
+
+/// Times the distinct forms of a statement, and reports those that are slow or return other rows than the first one.
+fn has_slow_form(
+    rotabase: &Connection,
+    (seed, sample): (u64, &[SampleLeg]),
+    rounds: usize,
+    report: &mut Report,
+) -> bool {
+    let (mut times, mut expected): (Vec<(String, f64)>, _) = (Vec::new(), None);
+    for form in [Form::Plain, Form::Conditions, Form::Joins, Form::Constants] {
+        let sql = random_large_select(seed, sample, form);
+        if times.iter().any(|(other, _)| *other == sql) {
+            continue;
+        }
+        let problem = match (rotabase.timed(&[&sql]), &expected) {
+            (Ok((found, _)), Some(expected)) => difference(&found[0], expected),
+            (Ok((found, _)), None) => {
+                expected = found.into_iter().next();
+                None
+            }
+            (Err(error), _) => Some(error).filter(|it| !it.starts_with(TIMED_OUT)),
+        };
+        if let Some(problem) = problem {
+            report.fail(format!("seed {seed}, form {form:?}: {problem}: {sql}"));
+            continue;
+        }
+        let runs = (0..rounds.max(1)).map(|_| time(rotabase, &sql, ROTABASE_TIMEOUT_MS));
+        let fastest = runs.fold(f64::MAX, f64::min);
+        times.push((sql, fastest));
+    }
+    let fastest = times.iter().map(|(_, time)| *time).fold(f64::MAX, f64::min);
+    times.retain(|(_, time)| *time > FACTOR * fastest + ALLOWANCE_MS);
+    for (sql, time) in &times {
+        report.note(
+            &format!("slow form, seed {seed}"),
+            &format!("{time:.1} ms against {fastest:.1} ms: {sql}"),
+        );
+    }
+    !times.is_empty()
+}
+
+/// Returns the time of a statement in milliseconds, or `timeout` if it reached that.
+fn time(connection: &Connection, sql: &str, timeout: u32) -> f64 {
+    match connection.timed(&[sql]) {
+        Ok((_, milliseconds)) => milliseconds,
+        Err(error) if error.starts_with(TIMED_OUT) => timeout.into(),
+        Err(error) => panic!("{error}"),
+    }
 }
 
 fn sample(connection: &Connection) -> Vec<SampleLeg> {
@@ -111,13 +170,12 @@ fn compare(pair: &SystemPair, sql: &str, rounds: usize) -> Comparison {
         (Err(error), _) => return Comparison::Different(format!("Rotabase failed with {error}")),
         (_, Err(error)) => return Comparison::Different(format!("PostgreSQL failed with {error}")),
     }
-    let time = |connection: &Connection, timeout: u32| match connection.timed(&[sql]) {
-        Ok((_, milliseconds)) => milliseconds,
-        Err(error) if error.starts_with(TIMED_OUT) => timeout.into(),
-        Err(error) => panic!("{error}"),
+    let round = |_| {
+        (
+            time(&pair.rotabase, sql, ROTABASE_TIMEOUT_MS),
+            time(&pair.postgres, sql, POSTGRES_TIMEOUT_MS),
+        )
     };
-    let round =
-        |_| (time(&pair.rotabase, ROTABASE_TIMEOUT_MS), time(&pair.postgres, POSTGRES_TIMEOUT_MS));
     let (ours, theirs): (Vec<f64>, Vec<f64>) = (0..rounds.max(1)).map(round).unzip();
     Comparison::Timed { rotabase: median(&ours), postgres: median(&theirs) }
 }
@@ -127,5 +185,5 @@ fn difference(found: &Response, expected: &Response) -> Option<String> {
     let rows = found.rows.len().max(expected.rows.len());
     let row = (0..rows).find(|row| found.rows.get(*row) != expected.rows.get(*row))?;
     let (found, expected) = (found.rows.get(row), expected.rows.get(row));
-    Some(format!("row {} is {found:?}, but {expected:?} in PostgreSQL", row + 1))
+    Some(format!("row {} is {found:?} instead of {expected:?}", row + 1))
 }

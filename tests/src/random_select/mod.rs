@@ -17,7 +17,7 @@ use std::fmt::Write as _;
 
 use source::Source;
 
-pub use large::{SAMPLE_QUERY, SampleLeg, random_large_select};
+pub use large::{Form, SAMPLE_QUERY, SampleLeg, random_large_select};
 
 /// Generates the SELECT statement for a seed.
 pub fn random_select(seed: u64) -> String {
@@ -46,6 +46,7 @@ struct Generator {
     aliases: usize,
     /// The legs from which literals are drawn, starting with the anchor. Empty for a small schedule.
     sample: Vec<SampleLeg>,
+    form: Form,
 }
 
 /// A query that is usable in FROM or in a set operation.
@@ -57,7 +58,7 @@ struct Query {
 impl Generator {
     fn new(seed: u64) -> Self {
         let state = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ 0x5EED;
-        Self { state, aliases: 0, sample: Vec::new() }
+        Self { state, aliases: 0, sample: Vec::new(), form: Form::Plain }
     }
 
     /// The next number of `SplitMix64`.

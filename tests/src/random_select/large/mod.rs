@@ -4,6 +4,7 @@
 //! a restricted set of legs, and a result that may be large has a LIMIT. The statements use only the columns in
 //! [`tables`].
 
+mod form;
 mod relation;
 mod restriction;
 mod sample;
@@ -16,13 +17,14 @@ use std::fmt::Write as _;
 use super::Generator;
 use restriction::Size;
 
+pub use form::Form;
 pub use sample::{SAMPLE_QUERY, SampleLeg};
 
 /// Generates the SELECT statement for a seed, with literals from `sample`, the rows of [`SAMPLE_QUERY`].
-pub fn random_large_select(seed: u64, sample: &[SampleLeg]) -> String {
+pub fn random_large_select(seed: u64, sample: &[SampleLeg], form: Form) -> String {
     assert!(!sample.is_empty(), "the sample has no legs");
     let mut generator = Generator::new(seed);
-    generator.sample = sample.to_vec();
+    (generator.sample, generator.form) = (sample.to_vec(), form);
     let anchor = generator.below(sample.len());
     generator.sample.swap(0, anchor);
     generator.large_statement()
@@ -49,11 +51,9 @@ impl Generator {
             16 => self.report_of_report(),
             _ => self.per_parent(),
         };
-        let mut text = select.text;
         // The order is total, so that a LIMIT selects the same rows on both servers.
         let direction = *self.pick(&["", "", " DESC"]);
-        let order: Vec<String> = (1..=select.width).map(|it| format!("{it}{direction}")).collect();
-        write!(text, " ORDER BY {}", order.join(", ")).expect("writing to a string succeeds");
+        let mut text = self.ordered(&select.text, select.width, direction);
         if !select.is_small || self.once_in(3) {
             let limit = *self.pick(&[1, 10, 20, 50, 100, 500]);
             let offset = *self.pick(&["", "", "", "", " OFFSET 100"]);

@@ -1,9 +1,8 @@
 //! Generates FROM and WHERE: a restricted set of legs, joined with small tables or with related legs.
 
-use std::fmt::Write as _;
-
 use super::super::Generator;
 use super::super::source::Source;
+use super::form::{Form, conjuncts};
 use super::restriction::Size;
 use super::tables::{AIRPLANES, AIRPORTS, LEGS, ROTATIONS};
 
@@ -30,23 +29,25 @@ impl Relation {
     }
 }
 
+/// The kind of a join, its right table with the alias, and its condition.
+type Join = (&'static str, String, String);
+
 impl Generator {
     /// Generates a relation that starts from about `size` legs.
     pub(super) fn relation(&mut self, size: Size) -> Relation {
         let legs = self.source(LEGS);
         let l = legs.alias.clone();
         let mut relation = Relation { text: format!("legs {l}"), sources: vec![legs], size };
-        let mut conditions = vec![self.restriction(&l, size)];
+        let (mut conditions, mut joins) = (conjuncts(&self.restriction(&l, size)), Vec::new());
         if size == Size::Hundreds && self.once_in(3) {
             let other = self.source(LEGS);
             let (kind, on) = (self.join_kind(), self.related_legs(&l, &other.alias));
-            write!(relation.text, " {kind} legs {} ON {on}", other.alias)
-                .expect("writing to a string succeeds");
+            joins.push((kind, format!("legs {}", other.alias), on));
             relation.sources.push(other);
             relation.size = Size::Any;
         }
         for _ in 0..*self.pick(&[0, 0, 0, 1, 1, 2]) {
-            self.join_small_table(&mut relation);
+            joins.push(self.join_small_table(&mut relation));
         }
         match self.below(10) {
             0 | 1 => conditions.push(self.residual(&l)),
@@ -55,9 +56,17 @@ impl Generator {
             _ => {}
         }
         conditions.retain(|it| it != "true");
+        let is_reversed = self.form == Form::Joins && joins.iter().all(|it| it.0 == "JOIN");
+        for (kind, table, on) in joins {
+            if is_reversed {
+                relation.text = format!("{table}, {}", relation.text);
+                conditions.push(on);
+            } else {
+                relation.text = format!("{} {kind} {table} ON {on}", relation.text);
+            }
+        }
         if !conditions.is_empty() {
-            write!(relation.text, " WHERE {}", conditions.join(" AND "))
-                .expect("writing to a string succeeds");
+            relation.text = format!("{} WHERE {}", relation.text, self.conjunction(conditions));
         }
         relation
     }
@@ -66,7 +75,7 @@ impl Generator {
         if self.once_in(3) { "LEFT JOIN" } else { "JOIN" }
     }
 
-    fn join_small_table(&mut self, relation: &mut Relation) {
+    fn join_small_table(&mut self, relation: &mut Relation) -> Join {
         let (table, columns, key, reference) = *self.pick(&[
             ("airports", AIRPORTS, "code", "departure_airport"),
             ("airports", AIRPORTS, "code", "arrival_airport"),
@@ -75,9 +84,9 @@ impl Generator {
         ]);
         let (source, kind, l) = (self.source(columns), self.join_kind(), relation.legs());
         let alias = &source.alias;
-        write!(relation.text, " {kind} {table} {alias} ON {alias}.{key} = {l}.{reference}")
-            .expect("writing to a string succeeds");
+        let join = (kind, format!("{table} {alias}"), format!("{alias}.{key} = {l}.{reference}"));
         relation.sources.push(source);
+        join
     }
 
     /// Generates a condition that relates each leg `a` to at most a few hundred legs `b`.
@@ -89,7 +98,7 @@ impl Generator {
                 "{b}.departure_time >= {a}.arrival_time AND {b}.departure_time < {a}.arrival_time + interval '{hours} hours'"
             )
         };
-        match self.below(8) {
+        let condition = match self.below(9) {
             0 => format!("{onward} AND {}", after(2)),
             1 => format!(
                 "{onward} AND {b}.departure_time BETWEEN {a}.arrival_time + interval '45 minutes' AND {a}.arrival_time + interval '90 minutes'"
@@ -107,7 +116,11 @@ impl Generator {
             6 => format!(
                 "{b}.arrival_airport = {a}.departure_airport AND {b}.arrival_time BETWEEN {a}.departure_time - interval '1 hour' AND {a}.departure_time"
             ),
+            7 => format!(
+                "{a}.id < {b}.id AND {b}.departure_airport = {a}.departure_airport AND {b}.departure_time < {a}.arrival_time AND {a}.departure_time < {b}.arrival_time"
+            ),
             _ => format!("{b}.departure_time = {a}.departure_time AND {b}.id <> {a}.id"),
-        }
+        };
+        self.conjunction(conjuncts(&condition))
     }
 }
