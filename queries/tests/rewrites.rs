@@ -228,6 +228,43 @@ fn restrictions_cross_joins() {
 }
 
 #[test]
+fn the_order_of_conditions_does_not_change_a_plan() {
+    let mut conditions =
+        ["a.n < b.n", "a.t < b.u", "b.t < a.u", "a.n IN (1, 2, 3)", "a.n IN (2, 3)"];
+    let from = "WITH w AS MATERIALIZED (SELECT *, t + '2 hours' u FROM times) SELECT a.n, b.n FROM w a, w b";
+    let plan = |all: &[&str]| {
+        compare(&catalog(), &format!("{from} WHERE {}", all.join(" AND ")), &common::context()).1
+    };
+    let first = plan(&conditions);
+    assert!(first.contains("Join Filter: (a.n < b.n)"), "{first}");
+    conditions.reverse();
+    assert_eq!(plan(&conditions), first);
+}
+
+#[test]
+fn an_or_over_a_join_restricts_each_input_that_must_satisfy_it() {
+    let or = "((i.id = 3 AND k.kind = 3) OR (k.name = 'kind 2' AND i.parent = 3))";
+    let (of_items, of_kinds) = ("(i.id = 3) OR (i.parent = 3)", "(k.kind = 3) OR (k.name = ");
+    let from = "SELECT * FROM items i";
+    check(&[
+        (&format!("{from}, kinds k WHERE {or}"), &[of_items, of_kinds]),
+        (&format!("{from} LEFT JOIN kinds k ON {or}"), &[&format!("!{of_items}"), of_kinds]),
+        (
+            &format!(
+                "{from} LEFT JOIN kinds k USING (kind) WHERE (i.id = 1 AND k.name IS NULL) OR (i.id = 2 AND k.kind = 2)"
+            ),
+            &["!Seq Scan on items"],
+        ),
+        (
+            &format!(
+                "{from}, kinds k WHERE (k.kind - i.id = 2000 AND 1 / i.id = 1) OR (k.kind = 2 AND i.id = 5)"
+            ),
+            &[],
+        ),
+    ]);
+}
+
+#[test]
 fn ctes_are_inlined_as_in_postgresql() {
     check(&[
         ("WITH x AS (TABLE items) SELECT * FROM x WHERE id = 5", &["Index Cond", "!CTE"]),

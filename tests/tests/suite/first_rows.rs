@@ -15,7 +15,13 @@ const FILL: &str = "
           FROM generate_series(0, 3999) AS n) AS flown";
 
 /// Queries that need few legs. `@` is replaced by the table.
-const REDUCED: [&str; 6] = [
+const REDUCED: [&str; 12] = [
+    "SELECT id, row_number() OVER (ORDER BY departure_time, id) n FROM @ l ORDER BY n LIMIT 5 OFFSET 2",
+    "SELECT id, sum(flight_number) OVER (ORDER BY departure_time) FROM @ l ORDER BY departure_time, id DESC LIMIT 6",
+    "SELECT lead(id, 2) OVER w, count(*) OVER (w ROWS 3 PRECEDING) FROM @ l WINDOW w AS (ORDER BY id) LIMIT 5",
+    "SELECT row_number() OVER () FROM @ l LIMIT 5",
+    "SELECT DISTINCT rotation_id FROM @ l ORDER BY 1 LIMIT 2",
+    "SELECT count(*) FROM (SELECT DISTINCT flight_number FROM @ l LIMIT 5) x",
     "SELECT l.id, count(r.name) FROM @ l LEFT JOIN rotations r ON r.id = l.rotation_id
      GROUP BY l.id ORDER BY l.id LIMIT 5 OFFSET 2",
     "SELECT carrier, flight_number, suffix, departure_airport, day_of_origin, count(*) FROM @ l
@@ -29,7 +35,10 @@ const REDUCED: [&str; 6] = [
 ];
 
 /// Queries whose results a careless reduction would change.
-const OTHERS: [&str; 16] = [
+const OTHERS: [&str; 19] = [
+    "SELECT count(*) OVER (), ntile(9) OVER () FROM @ l LIMIT 2",
+    "SELECT lead(departure_time, 4) OVER (ORDER BY departure_time) FROM @ l ORDER BY departure_time, id LIMIT 3",
+    "SELECT row_number() OVER (ORDER BY id) n FROM @ l ORDER BY n DESC LIMIT 2",
     "SELECT departure_time, count(*) FROM @ l WHERE departure_time > '2026-01-03' GROUP BY 1 ORDER BY 1 LIMIT 3",
     "SELECT departure_time, flight_number, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1, 3, 2 DESC LIMIT 6",
     "SELECT departure_time, count(*) FROM @ l GROUP BY 1 HAVING min(flight_number) > 20 ORDER BY 1 LIMIT 2",
@@ -67,7 +76,8 @@ async fn first_groups_and_partitions_are_complete_and_read_few_rows() {
     client.run(FILL).await;
     client.run("SET timezone = 'UTC'; SELECT count(aircraft_type) FROM legs").await;
     assert_results(&client).await;
-    for query in REDUCED {
+    client.run("PREPARE page AS SELECT arrival_time, count(*) FROM legs GROUP BY 1 ORDER BY 1 LIMIT $1").await;
+    for query in REDUCED.iter().chain(&["EXECUTE page(2)"]) {
         let plan = client.rows(&format!("EXPLAIN ANALYZE {}", query.replace('@', "legs"))).await;
         let rows = plan.iter().filter_map(|line| {
             let (_, actual) = line.split_once("(actual")?.1.split_once("rows=")?;
