@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use std::sync::OnceLock;
 
 use super::key::Key;
-use super::packed::Changes;
+use super::packed_loader::OwnView;
 use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
 
 /// The location of a value in the value buffer.
@@ -19,8 +18,7 @@ type Change = Option<Span>;
 pub struct Pending {
     changes: BTreeMap<Key, Change>,
     values: Vec<u8>,
-    /// The changes to `legs` in packed form, if a scan has needed them since the last modification.
-    packed_legs: OnceLock<Changes>,
+    packed_legs: OwnView,
 }
 
 /// The changes that [`Pending::merge`] replaced.
@@ -46,9 +44,14 @@ impl Pending {
         self.values.len() + self.changes.len() * CHANGE_BYTES
     }
 
-    /// Returns the cache for the changes to `legs` in packed form.
-    pub(crate) fn packed_legs(&self) -> &OnceLock<Changes> {
+    /// Returns the packed form of `legs` with these changes.
+    pub(crate) fn packed_legs(&self) -> &OwnView {
         &self.packed_legs
+    }
+
+    /// Prepares these changes for other underlying rows.
+    pub(crate) fn detach(&mut self) {
+        self.packed_legs = OwnView::default();
     }
 
     /// Returns the number of changes.
@@ -61,7 +64,7 @@ impl Pending {
     }
 
     pub(crate) fn clear(&mut self) {
-        self.packed_legs.take();
+        self.detach();
         self.changes.clear();
         self.values.clear();
     }
@@ -83,7 +86,7 @@ impl Pending {
     }
 
     pub(crate) fn put(&mut self, key: Key, value: &[u8]) {
-        self.packed_legs.take();
+        self.packed_legs.note(&key, self.changes.len());
         match self.changes.entry(key).or_default() {
             // Counters and versions are updated repeatedly, so overwrite the value in place.
             Some(span) if span.len() == value.len() => {
@@ -94,7 +97,7 @@ impl Pending {
     }
 
     pub(crate) fn delete(&mut self, key: Key) {
-        self.packed_legs.take();
+        self.packed_legs.note(&key, self.changes.len());
         self.changes.insert(key, None);
     }
 
@@ -108,15 +111,15 @@ impl Pending {
 
     /// Drops the change of a row, so that the underlying row is visible again.
     pub(crate) fn forget(&mut self, key: &[u8]) {
-        self.packed_legs.take();
+        self.packed_legs.note(key, self.changes.len());
         self.changes.remove(key);
     }
 
     /// Applies later changes. Overwrites no value, so that [`Self::restore`] can return to the earlier state.
     pub(crate) fn merge(&mut self, later: &Self) -> Replaced {
-        self.packed_legs.take();
         let values = self.values.len();
         let replace = |(key, value): (&Key, Option<&[u8]>)| {
+            self.packed_legs.note(key, self.changes.len());
             let change = value.map(|value| append(&mut self.values, value));
             (key.clone(), self.changes.insert(key.clone(), change))
         };
@@ -125,8 +128,8 @@ impl Pending {
 
     /// Reverts the latest [`Self::merge`] that is still in effect. There must be no other change since.
     pub(crate) fn restore(&mut self, replaced: Replaced) {
-        self.packed_legs.take();
         for (key, change) in replaced.changes {
+            self.packed_legs.note(&key, self.changes.len());
             match change {
                 Some(change) => self.changes.insert(key, change),
                 None => self.changes.remove(&key),

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use rotabase_values::error::Result;
 
 use super::write_numbers::WriteSpan;
-use crate::packed::{Changes, Segment, View};
+use crate::packed::{Segment, View};
 
 /// The fewest bytes that a packed leg takes. A table that would not fit even then is not loaded.
 const ROW_BYTES_MIN: usize = 32;
@@ -178,7 +178,7 @@ impl PackedCache {
             keys.dedup();
             let view = match base {
                 None => View::new(loader.all()?, self.bytes_max),
-                Some(base) => base.with_changes(&Changes::new(&keys, loader.some(&keys)?)),
+                Some(base) => base.with_changes(&keys, loader.some(&keys)?),
             };
             let is_fragmented = turn.is_some() && view.segments() >= SEGMENTS_MAX;
             let rows_max = if is_fragmented { u32::MAX } else { INLINE_MERGE_ROWS_MAX };

@@ -1,16 +1,18 @@
 //! Loads the stored legs into [packed](crate::packed) segments, and provides the view of a snapshot.
 
+use std::collections::BTreeSet;
 use std::marker::PhantomData;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rayon::prelude::*;
 use rotabase_values::Datum;
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 
 use super::key::{Key, table};
-use super::packed::{Changes, KEY, SEGMENT_ROWS, Segment, View};
+use super::packed::{KEY, SEGMENT_ROWS, Segment, View};
 use super::packed_cache::{Loader, Origin};
 use super::row::corrupted;
 use super::rows::{self, Direction, Range, ReadRows};
@@ -26,9 +28,6 @@ const LOAD_PIECES: usize = 64;
 /// The minimum number of rows that are loaded on the reader threads.
 const PARALLEL_LOAD_ROWS_MIN: usize = 2 * SEGMENT_ROWS;
 
-/// The number of already packed changes that can be applied to a view in the time of one row read.
-const PACKED_CHANGES_PER_ROW: usize = 32;
-
 /// Decodes the columns of stored legs.
 pub trait LegDecoder: Default + 'static {
     /// Returns the representation of each column, starting with the key. It is `None` for a column that is not stored.
@@ -36,6 +35,35 @@ pub trait LegDecoder: Default + 'static {
 
     /// Decodes one column of a stored row.
     fn value(&mut self, column: usize, key: &[u8], value: &[u8]) -> rows::Result<Datum>;
+}
+
+/// The packed legs of a snapshot with in-memory changes, from the first scan that needs them.
+#[derive(Debug, Default)]
+pub(crate) struct OwnView(Mutex<Option<LaggingView>>);
+
+/// A view, and the keys of the legs that have changed since it was built.
+#[derive(Clone, Debug)]
+struct LaggingView {
+    view: Arc<View>,
+    changed: BTreeSet<u128>,
+}
+
+impl Clone for OwnView {
+    fn clone(&self) -> Self {
+        Self(Mutex::new(self.0.lock().clone()))
+    }
+}
+
+impl OwnView {
+    /// Records a change to the row at `key`. Drops the view if it lags by more legs than the snapshot has `changes`, as
+    /// after a large rollback.
+    pub(crate) fn note(&mut self, key: &[u8], changes: usize) {
+        let own = self.0.get_mut();
+        if let Some(lagging) = own {
+            lagging.changed.extend(leg_number(key));
+            own.take_if(|it| it.changed.len() > changes);
+        }
+    }
 }
 
 /// Reads the legs from a store snapshot.
@@ -99,6 +127,18 @@ impl<'a, T: LegDecoder> StoreLoader<'a, T> {
         Ok(Segment::concat(loaded?.into_iter().flatten().collect()))
     }
 
+    /// Reads the legs of `rows` that exist among the ascending `ids`, which must not be empty.
+    fn load_keys(&self, rows: &(impl ReadRows + Sync), ids: &[u128]) -> Result<Segment> {
+        let chunks: Vec<&[u128]> = ids.chunks(SEGMENT_ROWS).collect();
+        self.load(&chunks, ids.len(), &|ids| {
+            self.check()?;
+            let keys: Vec<Key> = ids.iter().map(|id| key(*id)).collect();
+            let mut builder = SegmentBuilder::<T>::new(keys.len());
+            rows.walk(&keys, &mut |at, value| builder.push(&keys[at], value))?;
+            Ok(vec![builder.finish()])
+        })
+    }
+
     /// Reads a key range into at least one segment.
     fn load_piece(&self, piece: Piece) -> Result<Vec<Segment>> {
         let mut segments = Vec::new();
@@ -135,14 +175,7 @@ impl<T: LegDecoder> Loader for StoreLoader<'_, T> {
     }
 
     fn some(&self, ids: &[u128]) -> Result<Segment> {
-        let chunks: Vec<&[u128]> = ids.chunks(SEGMENT_ROWS).collect();
-        self.load(&chunks, ids.len(), &|ids| {
-            self.check()?;
-            let keys: Vec<Key> = ids.iter().map(|id| key(*id)).collect();
-            let mut builder = SegmentBuilder::<T>::new(keys.len());
-            self.stored.walk(&keys, &mut |at, value| builder.push(&keys[at], value))?;
-            Ok(vec![builder.finish()])
-        })
+        self.load_keys(self.stored, ids)
     }
 
     fn check(&self) -> Result<()> {
@@ -159,29 +192,37 @@ pub fn view<T: LegDecoder>(
     cancel: &Cancel,
 ) -> Result<Option<Arc<View>>> {
     let Some(stored) = snapshot.stored() else { return Ok(None) };
-    let all = range(Piece { from: 0, to: None });
-    let packed = snapshot.pending().packed_legs();
-    let is_too_much = match packed.get() {
-        Some(changes) => changes.len() / PACKED_CHANGES_PER_ROW > effort,
-        None => effort < usize::MAX && snapshot.own(&all).nth(effort).is_some(),
+    let own = &snapshot.pending().packed_legs().0;
+    let kept = match &*own.lock() {
+        Some(it) if it.changed.len() > effort => return Ok(None),
+        Some(it) => Some((Arc::clone(&it.view), it.changed.iter().copied().collect(), true)),
+        None => None,
     };
-    if is_too_much {
-        return Ok(None);
-    }
-    let Some(view) = stored_view::<T>(stored, rows, effort, cancel)? else { return Ok(None) };
-    if packed.get().is_none() && snapshot.own(&all).next().is_some() {
-        let (mut keys, mut builder) = (Vec::new(), SegmentBuilder::<T>::new(0));
-        for (key, value) in snapshot.own(&all) {
-            cancel.check()?;
-            keys.push(number(key)?);
-            value.map(|value| builder.push(key, value)).transpose()?;
+    let (base, keys, may_keep): (_, Vec<u128>, _) = if let Some(kept) = kept {
+        kept
+    } else {
+        let all = range(Piece { from: 0, to: None });
+        if effort < usize::MAX && snapshot.own(&all).nth(effort).is_some() {
+            return Ok(None);
         }
-        packed.get_or_init(|| Changes::new(&keys, builder.finish()));
+        let Some((view, origin)) = stored_view::<T>(stored, rows, effort, cancel)? else {
+            return Ok(None);
+        };
+        let keys = snapshot.own(&all).map(|(key, _)| number(key)).collect::<rows::Result<_>>()?;
+        (view, keys, origin != Origin::Oversized)
+    };
+    if keys.is_empty() {
+        return Ok(Some(base));
     }
-    Ok(Some(match packed.get() {
-        Some(changes) => Arc::new(view.with_changes(changes)),
-        None => view,
-    }))
+    let changed = StoreLoader::<T>::new(stored, rows, cancel).load_keys(snapshot, &keys)?;
+    let view = base.with_changes(&keys, changed);
+    // The limit keeps the work and memory of a merge in proportion to the snapshot's own changes.
+    let rows_max = u32::try_from(snapshot.pending().len()).unwrap_or(u32::MAX).saturating_mul(2);
+    let view = Arc::new(view.merged(rows_max).unwrap_or(view));
+    if may_keep {
+        *own.lock() = Some(LaggingView { view: Arc::clone(&view), changed: BTreeSet::new() });
+    }
+    Ok(Some(view))
 }
 
 /// Like [`view`], without the snapshot's in-memory changes.
@@ -190,10 +231,10 @@ fn stored_view<T: LegDecoder>(
     rows: u64,
     effort: usize,
     cancel: &Cancel,
-) -> Result<Option<Arc<View>>> {
+) -> Result<Option<(Arc<View>, Origin)>> {
     let unshared = &stored.caches().legs;
     if let Some(view) = unshared.get() {
-        return Ok(Some(Arc::clone(view)));
+        return Ok(Some((Arc::clone(view), Origin::Unshared)));
     }
     let loader = StoreLoader::<T>::new(stored, rows, cancel);
     let found = stored.packed_legs().view(&loader, effort);
@@ -207,7 +248,7 @@ fn stored_view<T: LegDecoder>(
         Origin::Unshared => drop(unshared.set(Arc::clone(&view))),
         Origin::Cached | Origin::Updated | Origin::Oversized => {}
     }
-    Ok(Some(view))
+    Ok(Some((view, origin)))
 }
 
 /// Records that an index scan has read `read` legs from the store, and updates the cache once that pays off.

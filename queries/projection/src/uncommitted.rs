@@ -180,6 +180,7 @@ impl Snapshot {
             }
         }
         let mut pending = std::mem::take(self.pending_mut());
+        pending.detach();
         for key in agreeing {
             seen.forget(key);
             pending.forget(key);

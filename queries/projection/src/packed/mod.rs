@@ -25,5 +25,4 @@ pub use filter::{Predicate, Test};
 pub use order::{Order, OrderKey};
 pub use search::{Matches, Query, Sweep};
 pub use segment::{KEY, SEGMENT_ROWS, Segment};
-pub(crate) use view::Changes;
 pub use view::View;

@@ -150,7 +150,7 @@ proptest! {
         for (changes, merged_rows, query, step) in steps {
             let keys: Vec<u128> = changes.keys().copied().collect();
             let present: Model = changes.iter().filter_map(|(id, row)| Some((*id, (*row)?))).collect();
-            let changed = view.with_changes(&super::Changes::new(&keys, segment(&present)));
+            let changed = view.with_changes(&keys, segment(&present));
             view = Arc::new(changed.merged(merged_rows).unwrap_or(changed));
             model.retain(|id, _| !changes.contains_key(id));
             model.extend(present);

@@ -32,25 +32,6 @@ pub struct View {
     pub(super) index_capacity: usize,
 }
 
-/// Inserted, updated and deleted rows.
-#[derive(Clone, Debug)]
-pub(crate) struct Changes {
-    keys: Arc<[u128]>,
-    rows: Arc<Segment>,
-}
-
-impl Changes {
-    /// Describes changes to the rows with the ascending `keys`. A key that `rows` lacks is deleted.
-    pub(crate) fn new(keys: &[u128], rows: Segment) -> Self {
-        Self { keys: keys.into(), rows: Arc::new(rows) }
-    }
-
-    /// Returns the number of changed rows.
-    pub(crate) fn len(&self) -> usize {
-        self.keys.len()
-    }
-}
-
 /// A segment as a view sees it.
 #[derive(Clone, Debug)]
 pub(super) struct Part {
@@ -105,19 +86,19 @@ impl View {
         Self { parts, bytes_max, index_capacity }
     }
 
-    /// Returns this view with `changes` applied.
-    pub(crate) fn with_changes(&self, changes: &Changes) -> Self {
+    /// Returns this view with `rows` in place of the rows with the ascending `keys`. A key that `rows` lacks is deleted.
+    pub(crate) fn with_changes(&self, keys: &[u128], rows: Segment) -> Self {
         let mut parts = self.parts.clone();
         for Part { segment, deleted, .. } in &mut parts {
             let (stored, mut row) = (segment.keys(), 0);
-            for key in &*changes.keys {
+            for key in keys {
                 row += gallop(&stored[row..], |it| it < key);
                 if stored.get(row) == Some(key) && !deleted.contains(number(row)) {
                     Arc::make_mut(deleted).insert(number(row), segment);
                 }
             }
         }
-        parts.push(Part { segment: Arc::clone(&changes.rows), deleted: Arc::default(), first: 0 });
+        parts.push(Part::new(rows));
         Self::of(parts, self.bytes_max)
     }
 
