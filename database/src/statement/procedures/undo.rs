@@ -35,11 +35,9 @@ pub(super) async fn undo(
     let ids = changes.clone();
     let compute = Arc::new(move |snapshot: &_, cancel: &rotabase_queries::exec::Cancel| {
         let stopped = || cancel.check().is_err();
+        refuse_repairs(snapshot, &ids)?;
         match undo::undo(snapshot, &ids, &stopped)? {
-            Ok(undoing) => {
-                refuse_repairs(snapshot, &ids)?;
-                Ok(undoing.commands)
-            }
+            Ok(undoing) => Ok(undoing.commands),
             Err(obstacle) => {
                 let statements = undo::reversing_statements(snapshot, &ids, &stopped)?;
                 privileges.check(&statements)?;

@@ -96,7 +96,7 @@ pub fn undo(
         }
         let done = subject_changes(snapshot, change, stopped)?;
         let unknown: Vec<Subject> =
-            done.keys().filter(|subject| !works.contains_key(subject)).copied().collect();
+            done.iter().map(|it| it.0).filter(|subject| !works.contains_key(subject)).collect();
         for (subject, now) in state::now(snapshot, &unknown)? {
             works.insert(subject, SubjectUndo { back: now.clone(), now });
         }

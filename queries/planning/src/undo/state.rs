@@ -1,15 +1,10 @@
 //! The state of a subject in the form that undo compares, built from its history or from the current projections.
 
-use std::collections::BTreeMap;
-
-use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Children, Filing, LegId, RotationId};
 use rotabase_projection::history::Subject;
-use rotabase_projection::history::state::{
-    AirplaneWithRotations, AirportWithRules, HistoricalState, NamedRotation, newest,
-};
+use rotabase_projection::history::state::{HistoricalState, NamedRotation, newest};
 use rotabase_projection::rows::Result;
-use rotabase_projection::{AirplaneRow, AirportRow, LegOwner, Snapshot};
+use rotabase_projection::{AirplaneRow, AirportRow, Snapshot};
 
 use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
 
@@ -39,45 +34,6 @@ impl State {
                     .map(|(owner, _, leg)| Box::new(PlacedLeg::of(&leg, owner.rotation()))),
             ),
             HistoricalState::Filing(filing) => Self::Filing(filing),
-        }
-    }
-
-    /// Converts back to a history state, to which further events can be applied.
-    pub(crate) fn then(&self, subject: Subject) -> HistoricalState {
-        match (self, subject) {
-            (Self::Airport(Some(it)), Subject::Airport(code)) => {
-                let row = AirportRow {
-                    code,
-                    minimum_ground_time: it.minimum_ground_time,
-                    time_zone: it.time_zone,
-                    revision: it.revision,
-                };
-                HistoricalState::Airport(Some(AirportWithRules { row, rules: it.rules.clone() }))
-            }
-            (Self::Airplane(Some(it)), Subject::Airplane(registration)) => {
-                let row = AirplaneRow {
-                    registration,
-                    aircraft_type: it.aircraft_type,
-                    minimum_ground_time: it.minimum_ground_time,
-                    revision: it.revision,
-                };
-                let rotations = it.rotations.iter().copied().collect();
-                HistoricalState::Airplane(
-                    registration,
-                    Some(AirplaneWithRotations { row, rotations, periods: it.periods.clone() }),
-                )
-            }
-            (Self::Rotation(Some(it)), _) => HistoricalState::Rotation(Some(NamedRotation {
-                name: it.name.clone(),
-                revision: it.revision,
-            })),
-            (Self::Leg(Some(placed)), _) => {
-                let flight = LegOwner::Flight(placed.leg.designator.flight);
-                let owner = placed.rotation.map_or(flight, LegOwner::Rotation);
-                HistoricalState::Leg(BTreeMap::from([(owner, (Timestamp::default(), placed.leg))]))
-            }
-            (Self::Filing(filing), _) => HistoricalState::Filing(filing.clone()),
-            _ => HistoricalState::unknown(subject),
         }
     }
 }

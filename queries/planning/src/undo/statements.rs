@@ -22,7 +22,7 @@ pub fn reversing_statements(
     for id in ids {
         let Some(change) = snapshot.change(*id)? else { continue };
         let done = subject_changes(snapshot, &change, stopped)?;
-        for done in done.values().filter(|done| done.left != done.found) {
+        for (_, done) in done.iter().filter(|(_, done)| done.left != done.found) {
             let (is_row_same, children) = match (&done.left, &done.found) {
                 (State::Airport(Some(from)), State::Airport(Some(to))) => (
                     from.revision == to.revision && from.has_columns_of(to),

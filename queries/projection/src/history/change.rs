@@ -147,15 +147,6 @@ impl Snapshot {
 
     /// Visits the log entries that contain a change's events, in log order per shard. The entries may also contain
     /// events of other changes.
-    pub fn visit_change(
-        &self,
-        change: &HistoryChange,
-        visit: &mut dyn FnMut(&CommittedEntry) -> Result<()>,
-    ) -> Result<()> {
-        self.try_visit_change(change, visit)
-    }
-
-    /// Like [`Snapshot::visit_change`], for a visitor with its own error type.
     pub fn try_visit_change<E: From<StoreError>>(
         &self,
         change: &HistoryChange,

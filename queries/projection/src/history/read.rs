@@ -9,9 +9,10 @@ use rotabase_engine::entry::{CommittedEntry, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Event, Schedule};
+use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, Schedule};
 
-use super::super::row::corrupted;
+use super::super::key::Key;
+use super::super::row::{corrupted, undecoded};
 use super::super::rows::{Direction, Range, ReadRows, Result};
 use super::state::{HistoricalState, until};
 use super::{EventPlace, Row, Subject};
@@ -34,14 +35,14 @@ impl Record {
     pub(crate) fn of(committed: &CommittedEntry, ordinal: usize) -> Result<Self> {
         let entry = &committed.entry;
         let stored = entry.events.get(ordinal).ok_or_else(missing_event)?;
-        let undecoded = |error: DecodeError| StoreError::Corrupted(error.to_string());
+        let malformed = |error: DecodeError| StoreError::Corrupted(error.to_string());
         let metadata = entry.metadata.get(usize::from(stored.metadata)).cloned();
         Ok(Self {
             timestamp: entry.timestamp,
-            aggregate: Schedule::decode_id(stored.aggregate).map_err(undecoded)?,
+            aggregate: Schedule::decode_id(stored.aggregate).map_err(malformed)?,
             version: stored.version,
             event_type: stored.kind.event_type,
-            event: Schedule::decode_event(stored.kind, stored.payload).map_err(undecoded)?,
+            event: Schedule::decode_event(stored.kind, stored.payload).map_err(malformed)?,
             metadata: metadata.unwrap_or_default(),
         })
     }
@@ -82,6 +83,30 @@ pub fn states(
     at: Timestamp,
     stopped: &dyn Fn() -> bool,
 ) -> Result<Option<BTreeMap<Subject, HistoricalState>>> {
+    replay(rows, feed, subjects.map(|subject| (subject, until(subject, at))), stopped)
+}
+
+/// Like [`states`], but returns the state of each subject directly before one of its events.
+pub fn states_before(
+    rows: &impl ReadRows,
+    feed: &dyn Feed,
+    events: impl Iterator<Item = (Subject, EventPlace)>,
+    stopped: &dyn Fn() -> bool,
+) -> Result<Option<BTreeMap<Subject, HistoricalState>>> {
+    let range = |subject: Subject, place: EventPlace| Range {
+        from: subject.key(),
+        to: Some(place.key(subject)),
+    };
+    replay(rows, feed, events.map(|(subject, place)| (subject, range(subject, place))), stopped)
+}
+
+/// Applies the events in a range of each subject's history.
+fn replay(
+    rows: &impl ReadRows,
+    feed: &dyn Feed,
+    histories: impl Iterator<Item = (Subject, Range)>,
+    stopped: &dyn Fn() -> bool,
+) -> Result<Option<BTreeMap<Subject, HistoricalState>>> {
     let mut states = BTreeMap::new();
     let mut gathered: Vec<Row> = Vec::new();
     let apply = |states: &mut BTreeMap<Subject, HistoricalState>, gathered: &mut Vec<Row>| {
@@ -93,8 +118,7 @@ pub fn states(
         gathered.clear();
         Ok::<_, StoreError>(())
     };
-    for subject in subjects {
-        let mut range = until(subject, at);
+    for (subject, mut range) in histories {
         states.insert(subject, HistoricalState::unknown(subject));
         if matches!(subject, Subject::Rotation(_)) {
             gathered.append(&mut own_rows(rows, &range)?);
@@ -113,6 +137,78 @@ pub fn states(
     }
     apply(&mut states, &mut gathered)?;
     Ok(Some(states))
+}
+
+/// An event that changed or removed a leg.
+#[derive(Clone, Copy, Debug)]
+pub struct LegEvent {
+    pub leg: LegId,
+    /// The aggregate that held the leg and emitted the event.
+    pub owner: AggregateId,
+    pub place: EventPlace,
+}
+
+/// Returns each leg as it was directly before an event, or `None` if `stopped` returns true. `events` must ascend by leg.
+///
+/// Events contain whole legs, so this reads only the owner's previous event instead of replaying the leg's history.
+pub fn legs_before(
+    rows: &impl ReadRows,
+    feed: &dyn Feed,
+    events: &[LegEvent],
+    stopped: &dyn Fn() -> bool,
+) -> Result<Option<Vec<Option<Leg>>>> {
+    let mut legs = vec![None; events.len()];
+    // The index of each event whose predecessor is still unknown, and a location after that predecessor.
+    let mut open: Vec<(usize, EventPlace)> = events.iter().map(|it| it.place).enumerate().collect();
+    while !open.is_empty() {
+        let mut previous = Vec::with_capacity(open.len());
+        for batch in open.chunks(TOGETHER_MAX) {
+            if stopped() {
+                return Ok(None);
+            }
+            let key = |(at, _): &(usize, _)| Subject::Leg(events[*at].leg).key();
+            let mut latest = vec![None; batch.len()];
+            rows.walk_prefixes(
+                &batch.iter().map(key).collect::<Vec<Key>>(),
+                &mut |slot, key, value| {
+                    let ((at, limit), place) = (batch[slot], Row::decode(key, value)?.first);
+                    if place < limit && place.shard == limit.shard {
+                        latest[slot] = Some((at, place));
+                    }
+                    Ok(())
+                },
+            )?;
+            previous.extend(latest.into_iter().flatten());
+        }
+        previous.sort_unstable_by_key(|(_, place)| (place.shard, place.position));
+        open.clear();
+        let entry_of = |(_, place): &(usize, EventPlace)| (place.shard, place.position.index());
+        for of_entry in previous.chunk_by(|a, b| entry_of(a) == entry_of(b)) {
+            if stopped() {
+                return Ok(None);
+            }
+            let (shard, index) = entry_of(&of_entry[0]);
+            let committed = feed.entry(shard, index)?.ok_or_else(missing_event)?;
+            let malformed = |error| undecoded(&committed, &error);
+            for &(at, place) in of_entry {
+                let stored = committed
+                    .entry
+                    .events
+                    .get(place.position.ordinal())
+                    .ok_or_else(missing_event)?;
+                if Schedule::decode_id(stored.aggregate).map_err(malformed)? == events[at].owner {
+                    let event =
+                        Schedule::decode_event(stored.kind, stored.payload).map_err(malformed)?;
+                    legs[at] = event.leg().copied();
+                } else {
+                    // A move can log the removal from the former owner after the addition.
+                    open.push((at, place));
+                }
+            }
+        }
+        open.sort_unstable_by_key(|(at, _)| *at);
+    }
+    Ok(Some(legs))
 }
 
 /// Returns the history rows of a rotation's own events, excluding those of its legs. There are few of them.

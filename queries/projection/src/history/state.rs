@@ -71,15 +71,20 @@ impl HistoricalState {
 
     /// Applies the next event of the subject.
     pub fn apply(&mut self, record: &Record) {
+        self.apply_event(&record.aggregate, record.timestamp, &record.event);
+    }
+
+    /// Like [`Self::apply`], without the event's metadata.
+    pub fn apply_event(&mut self, aggregate: &AggregateId, timestamp: Timestamp, event: &Event) {
         match self {
-            Self::Airport(airport) => change_airport(airport, record),
+            Self::Airport(airport) => change_airport(airport, aggregate, event),
             Self::Airplane(registration, airplane) => {
-                change_airplane(airplane, *registration, record);
+                change_airplane(airplane, *registration, event);
             }
-            Self::Rotation(rotation) => change_rotation(rotation, record),
-            Self::Leg(claims) => claim(claims, &record.aggregate, record.timestamp, &record.event),
+            Self::Rotation(rotation) => change_rotation(rotation, event),
+            Self::Leg(claims) => claim(claims, aggregate, timestamp, event),
             Self::Filing(filing) => {
-                if let Event::FlightFiled(filed) = &record.event {
+                if let Event::FlightFiled(filed) = event {
                     *filing = filed.clone();
                 }
             }
@@ -121,8 +126,8 @@ pub fn newest(claims: &Claims) -> Option<(LegOwner, Timestamp, Leg)> {
 }
 
 /// Applies an event to an airport's state.
-fn change_airport(airport: &mut Option<AirportWithRules>, record: &Record) {
-    match (&record.event, airport.as_mut(), &record.aggregate) {
+fn change_airport(airport: &mut Option<AirportWithRules>, aggregate: &AggregateId, event: &Event) {
+    match (event, airport.as_mut(), aggregate) {
         (Event::AirportRegistered { minimum_ground_time }, _, AggregateId::Airport(code)) => {
             let row = AirportRow::registered(*code, *minimum_ground_time);
             *airport = Some(AirportWithRules { row, rules: Children::default() });
@@ -140,9 +145,9 @@ fn change_airport(airport: &mut Option<AirportWithRules>, record: &Record) {
 fn change_airplane(
     airplane: &mut Option<AirplaneWithRotations>,
     registration: Registration,
-    record: &Record,
+    event: &Event,
 ) {
-    match (&record.event, airplane.as_mut()) {
+    match (event, airplane.as_mut()) {
         (Event::AirplaneRegistered { aircraft_type, minimum_ground_time }, _) => {
             let row = AirplaneRow {
                 registration,
@@ -173,8 +178,8 @@ fn change_airplane(
 }
 
 /// Applies an event to a rotation's name and revision.
-fn change_rotation(rotation: &mut Option<NamedRotation>, record: &Record) {
-    match (&record.event, rotation.as_mut()) {
+fn change_rotation(rotation: &mut Option<NamedRotation>, event: &Event) {
+    match (event, rotation.as_mut()) {
         (Event::RotationCreated { name }, _) => {
             *rotation = Some(NamedRotation { name: name.clone(), revision: 1 });
         }
