@@ -11,6 +11,7 @@ use rotabase_values::Datum;
 use rotabase_values::context::Cancel;
 
 use super::key::{Key, table};
+use super::overlay::Pending;
 use super::packed::Sweep;
 use super::packed_cache::{LOG_KEYS_MAX, PACKED_BYTES_DEFAULT};
 use super::packed_loader::{LegDecoder, view};
@@ -171,6 +172,40 @@ fn a_packed_view_takes_at_most_the_allowed_effort() {
     assert_eq!(packed(&snapshot(&store), 255, 1), None);
     assert_eq!(packed(&snapshot(&store), 255, 2).as_ref(), Some(&model));
     assert_eq!(packed(&snapshot(&store), 255, 0).as_ref(), Some(&model));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+
+    #[test]
+    fn an_edit_or_rollback_repacks_only_its_own_rows(
+        edits in prop::collection::vec((changes(), any::<bool>()), 1..40),
+    ) {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::open(directory.path(), 1, &DbOptions::default()).unwrap();
+        let mut model = Model::new();
+        let rows: Vec<(u8, Option<i32>)> = (0..=255).map(|it| (it, Some(i32::from(it)))).collect();
+        write(&store, &rows, &mut model);
+        let large: Vec<_> = (0..100).map(|it| (it, Some(-1))).collect();
+        let (mut snapshot, mut effort) = (snapshot(&store), usize::MAX);
+        for (edit, is_rolled_back) in [(large, false)].into_iter().chain(edits) {
+            let (mut later, before) = (Pending::default(), model.clone());
+            for (number, value) in &edit {
+                later.set(key(*number), value.map(|it| Key::default().int4(it)).as_deref());
+            }
+            let replaced = snapshot.pending_mut().merge(&later);
+            apply(&edit, &mut model);
+            prop_assert_eq!(packed(&snapshot, 256, effort.max(edit.len())), Some(model.clone()));
+            effort = 0;
+            if is_rolled_back {
+                snapshot.pending_mut().restore(replaced);
+                model = before;
+                prop_assert_eq!(packed(&snapshot, 256, edit.len()), Some(model.clone()));
+            }
+        }
+        let view = view::<Numbers>(&snapshot, 256, 0, &Cancel::default()).unwrap().unwrap();
+        prop_assert!(view.segments() <= 4, "{} segments", view.segments());
+    }
 }
 
 #[test]

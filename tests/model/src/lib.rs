@@ -409,6 +409,7 @@ struct Logs {
     entries: BTreeMap<ShardId, Vec<CommittedEntry>>,
     last: BTreeMap<ShardId, u64>,
     generation: u64,
+    reads: usize,
 }
 
 impl MemoryFeed {
@@ -425,6 +426,11 @@ impl MemoryFeed {
 
     pub fn as_feed(self: &Arc<Self>) -> Arc<dyn Feed> {
         self.clone()
+    }
+
+    /// Returns the number of reads so far.
+    pub fn reads(&self) -> usize {
+        self.logs.lock().reads
     }
 
     pub fn shard_of(&self, aggregate: &AggregateId) -> ShardId {
@@ -517,7 +523,8 @@ impl Feed for MemoryFeed {
         after: LogIndex,
         out: &mut Vec<CommittedEntry>,
     ) -> Result<LogIndex, StoreError> {
-        let logs = self.logs.lock();
+        let mut logs = self.logs.lock();
+        logs.reads += 1;
         let entries = logs.entries.get(&shard).map_or(&[][..], Vec::as_slice);
         let new = &entries[entries.partition_point(|entry| entry.index <= after)..];
         let given = &new[..new.len().min(self.read_max)];

@@ -10,8 +10,10 @@ use rotabase_engine::schedule::{
     AggregateId, Children, Command, DayOfOrigin, FiledLegs, Filing, Leg, LegId,
 };
 use rotabase_model::{
-    MemoryFeed, Model, actions, airport, leg_id, leg_of, registration, rotation, transaction_of,
+    Action, MemoryFeed, Model, actions, airport, leg_id, leg_of, registration, rotation,
+    transaction_of,
 };
+use rotabase_projection::history::read::states;
 use rotabase_projection::{ProjectionOptions, Projections, Stepped};
 use tempfile::TempDir;
 
@@ -136,6 +138,22 @@ proptest! {
     }
 
     #[test]
+    fn states_around_a_change_match_the_replayed_histories(actions in actions(20..80)) {
+        let world = World::of(Model::of(&actions));
+        let snapshot = world.follower.projections.snapshot();
+        for statement in world.statements() {
+            let change = snapshot.change(transaction_of(statement)).unwrap().unwrap();
+            for (subject, done) in subject_changes(&snapshot, &change, &|| false).unwrap() {
+                let replayed = [Timestamp(statement.0 - 1), statement].map(|at| {
+                    let all = states(&snapshot, &*world.feed, [subject].into_iter(), at, &|| false);
+                    State::of(all.unwrap().unwrap().remove(&subject).unwrap())
+                });
+                prop_assert_eq!([done.found, done.left], replayed);
+            }
+        }
+    }
+
+    #[test]
     fn an_older_statement_is_undone_or_refused(actions in actions(20..80), which in any::<prop::sample::Index>()) {
         let mut world = World::of(Model::of(&actions));
         let statements = world.statements();
@@ -151,6 +169,20 @@ proptest! {
             prop_assert_eq!(world.shown(), shown);
         }
     }
+}
+
+#[test]
+fn undo_reads_one_earlier_event_of_a_leg() {
+    let schedule =
+        Action::Schedule { leg: 0, flight: 0, day: 0, from: 0, to: 1, departure: 0, minutes: 5 };
+    let delays =
+        (1..30).map(|departure| Action::Reschedule { leg: 0, to: 1, departure, minutes: 5 });
+    let world = World::of(Model::of(&[schedule].into_iter().chain(delays).collect::<Vec<_>>()));
+    let snapshot = world.follower.projections.snapshot();
+    let change = snapshot.change(transaction_of(world.statements()[29])).unwrap().unwrap();
+    let before = world.feed.reads();
+    subject_changes(&snapshot, &change, &|| false).unwrap();
+    assert_eq!(world.feed.reads() - before, 2, "the change and the event before it");
 }
 
 /// Returns a filed leg of flight LH400 with this day of origin and block time.
