@@ -387,6 +387,14 @@ impl ReadRows for StoreSnapshot {
         self.view.layers().walk(keys, read)
     }
 
+    fn walk_prefixes<K: AsRef<[u8]>>(
+        &self,
+        prefixes: &[K],
+        read: &mut PrefixWalker<'_>,
+    ) -> Result<()> {
+        self.view.layers().walk_prefixes(prefixes, read)
+    }
+
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
         self.view.layers().visit(range, direction, visitor)
     }
