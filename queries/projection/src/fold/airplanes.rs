@@ -98,16 +98,17 @@ impl<R: WriteRows> Fold<R> {
         before: Option<MinimumGroundTime>,
         after: Option<MinimumGroundTime>,
     ) -> Result<()> {
-        let others = self.airplanes_of(rotation)?.iter().any(|(other, _)| *other != registration);
+        let mut airplanes = self.airplanes_of(rotation)?;
+        airplanes.retain(|(other, _)| *other != registration);
+        let others = !airplanes.is_empty();
         let key = Key::rotation_airplane(rotation, registration);
         match after {
             Some(minimum) => self.rows.put(key, &Key::default().minimum(minimum)),
             None => self.rows.delete(key),
         }
-        self.airplanes.by_rotation.remove(&rotation);
-        if self.airplanes.are_all {
-            self.read_airplanes(rotation)?;
-        }
+        airplanes.extend(after.map(|minimum| (registration, minimum)));
+        airplanes.sort_unstable_by_key(|(registration, _)| *registration);
+        self.remember_airplanes(rotation, airplanes);
         self.rotation_airplane_changed(rotation, registration, before, after, others)
     }
 

@@ -3,6 +3,7 @@
 
 use rotabase_engine::schedule::{Leg, MinimumGroundTime, Registration, RotationId};
 
+use super::super::assignment::Ends;
 use super::super::count::Count;
 use super::super::key::{Key, table};
 use super::super::neighbours::{Neighbours, neighbours_of};
@@ -131,9 +132,10 @@ impl<R: WriteRows> Fold<R> {
         others: bool,
     ) -> Result<()> {
         let mut legs = Range::prefix(Key::legs_of(rotation));
-        let mut last: Option<RotationLeg> = None;
+        let (mut first, mut last) = (None, None);
         while !legs.is_empty() {
             for next in self.rows.chunk(&mut legs, CHUNK_ROWS_MAX, RotationLeg::decode)? {
+                first.get_or_insert(next);
                 let Some(leg) = last.replace(next) else { continue };
                 let airport = self.minimum_after(&leg)?;
                 let check = |minimum: Option<MinimumGroundTime>| {
@@ -153,6 +155,7 @@ impl<R: WriteRows> Fold<R> {
                 }
             }
         }
+        self.ends_read(rotation, first.zip(last).map(|(first, last)| Ends { first, last }));
         Ok(())
     }
 
@@ -289,7 +292,7 @@ impl<R: WriteRows> Fold<R> {
         Ok(())
     }
 
-    pub(super) fn read_airplanes(&mut self, rotation: RotationId) -> Result<Airplanes> {
+    fn read_airplanes(&mut self, rotation: RotationId) -> Result<Airplanes> {
         let mut airplanes = Airplanes::new();
         self.rows.visit(
             &Range::prefix(Key::airplanes_of(rotation)),
@@ -299,13 +302,18 @@ impl<R: WriteRows> Fold<R> {
                 Ok(std::ops::ControlFlow::Continue(()))
             },
         )?;
+        self.remember_airplanes(rotation, airplanes.clone());
+        Ok(airplanes)
+    }
+
+    /// Caches the airplanes of a rotation, which must be ordered by registration.
+    pub(super) fn remember_airplanes(&mut self, rotation: RotationId, airplanes: Airplanes) {
         let known = &mut self.airplanes;
         if known.by_rotation.len() >= CACHED_ROTATIONS_MAX {
             known.by_rotation.clear();
             known.are_all = false;
         }
-        known.by_rotation.insert(rotation, airplanes.clone());
-        Ok(airplanes)
+        known.by_rotation.insert(rotation, airplanes);
     }
 }
 

@@ -27,7 +27,8 @@ pub(super) struct PendingRecomputation {
     airplanes: BTreeMap<Registration, bool>,
     /// Rotations whose first leg, last leg or set of airplanes changed.
     rotations: BTreeSet<RotationId>,
-    /// The first and last legs of rotations changed by the bulk fold, whose writes cannot be read back.
+    /// The first and last legs of rotations that were read already, or that the bulk fold changed, whose writes cannot
+    /// be read back.
     ends: FxHashMap<RotationId, Option<Ends>>,
 }
 
@@ -57,8 +58,14 @@ impl<R: WriteRows> Fold<R> {
         self.due.rotations.insert(rotation);
     }
 
+    /// Records a rotation's first and last leg, so that [`Fold::settle`] need not read them again.
+    pub(super) fn ends_read(&mut self, rotation: RotationId, ends: Option<Ends>) {
+        self.due.ends.insert(rotation, ends);
+    }
+
     /// Marks a rotation whose first or last leg changed, if it has an airplane.
     pub(super) fn ends_changed(&mut self, rotation: RotationId) -> Result<()> {
+        self.due.ends.remove(&rotation);
         if !self.airplanes_of(rotation)?.is_empty() {
             self.mark_rotation_due(rotation);
         }
