@@ -49,14 +49,14 @@ enum Peers {
 
 /// A time, and the monotonic time at which it was current.
 #[derive(Clone, Copy, Debug)]
-struct Anchor(i64, Instant);
+pub(crate) struct Anchor(pub(crate) i64, pub(crate) Instant);
 
 impl Anchor {
     fn at(time: i64) -> Self {
         Self(time, tokio::time::Instant::now())
     }
 
-    fn extrapolated(self, slowdown: u32) -> i64 {
+    pub(crate) fn extrapolated(self, slowdown: u32) -> i64 {
         let elapsed = (self.1.elapsed() / slowdown).as_micros();
         self.0.saturating_add(i64::try_from(elapsed).unwrap_or(i64::MAX))
     }

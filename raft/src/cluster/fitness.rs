@@ -60,9 +60,9 @@ impl LeaderFitness {
         self.yields.store(true, Ordering::Release);
     }
 
-    /// Records how far the peers' clocks are ahead, and whether their disks are full. If this changes whether the node
-    /// yields, returns the new value.
-    pub(super) fn compare(&self, others: &[(i64, bool)]) -> Option<bool> {
+    /// Records how far the peers' clocks are ahead of the reading `wall`, and whether their disks are full. If this
+    /// changes whether the node yields, returns the new value.
+    pub(super) fn compare(&self, wall: i64, others: &[(i64, bool)]) -> Option<bool> {
         let any = |is_full| others.iter().any(|(_, it)| *it == is_full);
         self.others_have_space.store(any(false), Ordering::Release);
         self.others_are_full.store(any(true), Ordering::Release);
@@ -74,9 +74,9 @@ impl LeaderFitness {
         self.clock.set_has_peers(!ahead.is_empty());
         let agreeing = ahead.iter().filter(|it| !self.clock.differ(**it, 0)).count();
         if agreeing > 0 && (agreeing + 1) * 2 > ahead.len() + 1 {
-            self.clock.confirm(self.clock.wall());
+            self.clock.confirm(wall);
         }
-        let estimate = self.clock.now().saturating_sub(self.clock.wall());
+        let estimate = self.clock.now().saturating_sub(wall);
         let supports_estimate =
             |it: &i64| self.clock.differ(*it, 0) && it.signum() == estimate.signum();
         let is_wrong = opposing.is_some()
@@ -125,12 +125,24 @@ mod tests {
         (wall, fitness)
     }
 
+    fn poll(fitness: &LeaderFitness, others: &[(i64, bool)]) -> Option<bool> {
+        fitness.compare(fitness.clock.wall(), others)
+    }
+
+    #[test]
+    fn peers_do_not_confirm_a_jump_that_follows_their_responses() {
+        let (wall, fitness) = fitness();
+        wall.set(YEAR - HOUR);
+        fitness.compare(YEAR, &[(0, false)]);
+        assert!(fitness.clock.now() >= YEAR);
+    }
+
     #[test]
     fn node_yields_if_a_majority_contradicts_its_clock() {
         let wrong = |others: &[i64]| {
             let (_, fitness) = fitness();
             let others: Vec<_> = others.iter().map(|ahead| (*ahead, false)).collect();
-            fitness.compare(&others).unwrap_or(false)
+            poll(&fitness, &others).unwrap_or(false)
         };
         assert!(!wrong(&[]) && !wrong(&[0, 0]) && !wrong(&[30_000_000, -30_000_000]));
         assert!(wrong(&[YEAR, YEAR + 5]) && wrong(&[-YEAR, -YEAR]));
@@ -148,17 +160,17 @@ mod tests {
             wall.set(microseconds);
             fitness.clock.now()
         };
-        fitness.compare(&[(0, false), (0, false)]);
+        poll(&fitness, &[(0, false), (0, false)]);
         assert_eq!(now(YEAR + 1_000_000), YEAR + 1_000_000);
         assert!(now(3 * YEAR) < YEAR + HOUR, "the clock continues from its previous value");
-        assert_eq!(fitness.compare(&[(-2 * YEAR, false), (-2 * YEAR, true)]), Some(true));
+        assert_eq!(poll(&fitness, &[(-2 * YEAR, false), (-2 * YEAR, true)]), Some(true));
         assert!(fitness.yields() && fitness.others_have_space() && fitness.others_are_full());
         assert!(fitness.offset_microseconds() == 2 * YEAR && now(3 * YEAR) < YEAR + HOUR);
         assert_eq!(now(YEAR + 2_000_000), YEAR + 2_000_000, "it has come right");
-        assert_eq!(fitness.compare(&[(0, false), (0, false)]), Some(false));
+        assert_eq!(poll(&fitness, &[(0, false), (0, false)]), Some(false));
         assert!(!fitness.yields());
         now(3 * YEAR);
-        assert_eq!(fitness.compare(&[(0, false), (0, false)]), None, "it was wrong before");
+        assert_eq!(poll(&fitness, &[(0, false), (0, false)]), None, "it was wrong before");
         assert_eq!(now(3 * YEAR), 3 * YEAR);
     }
 
@@ -166,13 +178,13 @@ mod tests {
     fn one_peer_suffices_against_a_clock_that_jumped_or_is_behind_the_log() {
         for jump in [-HOUR, HOUR] {
             let (wall, fitness) = fitness();
-            fitness.compare(&[(0, false)]);
+            poll(&fitness, &[(0, false)]);
             wall.set(YEAR + jump);
-            assert_eq!(fitness.compare(&[(-jump, false)]), Some(true));
+            assert_eq!(poll(&fitness, &[(-jump, false)]), Some(true));
             assert!(!fitness.clock.differ(fitness.clock.now(), YEAR));
         }
         let (_, fitness) = fitness();
         fitness.clock.follow(YEAR + HOUR);
-        assert_eq!(fitness.compare(&[(2 * HOUR, false)]), Some(true));
+        assert_eq!(poll(&fitness, &[(2 * HOUR, false)]), Some(true));
     }
 }

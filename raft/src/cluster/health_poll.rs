@@ -12,6 +12,7 @@ use super::admin::{AdminRequest, AdminResponse};
 use super::fitness::HealthReport;
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
+use crate::steady_clock::Anchor;
 
 /// The polling interval.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -46,7 +47,7 @@ impl Inner {
                     tracing::warn!(
                         "could not check the clock: no other node has reported its time"
                     );
-                    self.fitness.compare(&[]);
+                    self.fitness.compare(self.fitness.clock().wall(), &[]);
                 }
                 let waits = !has_responses && self.fitness.yields();
                 tokio::time::sleep(if waits { RETRY_AT_START } else { INTERVAL }).await;
@@ -69,14 +70,19 @@ impl Inner {
         if responses.is_empty() && !others.is_empty() {
             return false;
         }
+        // The wall clock can jump while the poll waits for another peer, so all offsets refer to this one reading.
+        let wall = self.fitness.clock().wall();
         let conditions: Conditions = responses
             .into_iter()
-            .filter_map(|(node_id, report)| Some((node_id, report?)))
+            .filter_map(|(node_id, report)| {
+                let (clock, is_full) = report?;
+                Some((node_id, (clock.extrapolated(1).saturating_sub(wall), is_full)))
+            })
             .collect();
         let report: Vec<_> = conditions.values().copied().collect();
         *self.conditions.lock() = conditions;
         let seconds = || self.fitness.offset_microseconds() / 1_000_000;
-        match self.fitness.compare(&report) {
+        match self.fitness.compare(wall, &report) {
             Some(true) => tracing::error!(
                 seconds = seconds(),
                 "the clock offset from the other nodes is too large; this node will not lead any shard until its clock is corrected"
@@ -89,17 +95,16 @@ impl Inner {
         true
     }
 
-    /// Polls one peer for its clock offset and disk state. Returns `None` if the peer does not respond. The inner value
+    /// Polls one peer for its clock reading and disk state. Returns `None` if the peer does not respond. The inner value
     /// is `None` if it rejects the request, as older releases do.
-    async fn ask(&self, node_id: NodeId) -> Option<(NodeId, Option<(i64, bool)>)> {
-        let before = self.fitness.clock().wall();
+    async fn ask(&self, node_id: NodeId) -> Option<(NodeId, Option<(Anchor, bool)>)> {
+        let before = tokio::time::Instant::now();
         let asked = self.network.ask(node_id, pack(&AdminRequest::Condition));
         let response = tokio::time::timeout(POLL_TIMEOUT, asked).await.ok()??;
-        let here = before.midpoint(self.fitness.clock().wall());
+        let here = before + before.elapsed() / 2;
         match unpack::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Condition(condition))) => {
-                let ahead = condition.now_microseconds.saturating_sub(here);
-                Some((node_id, Some((ahead, condition.is_full))))
+                Some((node_id, Some((Anchor(condition.now_microseconds, here), condition.is_full))))
             }
             _ => Some((node_id, None)),
         }
