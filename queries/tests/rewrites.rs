@@ -236,7 +236,7 @@ fn the_order_of_conditions_does_not_change_a_plan() {
         compare(&catalog(), &format!("{from} WHERE {}", all.join(" AND ")), &common::context()).1
     };
     let first = plan(&conditions);
-    assert!(first.contains("Join Filter: (a.n < b.n)"), "{first}");
+    assert!(first.contains("Join Filter: (w_1.n < w.n)"), "{first}");
     conditions.reverse();
     assert_eq!(plan(&conditions), first);
 }

@@ -180,7 +180,7 @@ pub fn order_depends_on_values(bound: &Plan, optimised: &Plan) -> bool {
             has_switch |= expressions.iter().any(switches);
         }
         PlanNode::Join { .. } | PlanNode::Window { .. } | PlanNode::Distinct { .. } => {
-            has_choice = true
+            has_choice = true;
         }
         PlanNode::Aggregate { group, .. } => has_choice |= !group.is_empty(),
         node => has_choice |= has_subquery(node),
