@@ -216,6 +216,7 @@ fn attempt_at<'s>(
             }
         }
         if change.preview {
+            session.warn_as_commit_would();
             made.after = violations_of(session, change).await?;
             session.run_text("ROLLBACK", &[], 0).await?;
             return Ok(made);

@@ -237,7 +237,9 @@ export class Changes {
         const result = change.reverts ? (change.reverts.undone ? 'redone' : 'undone') : `saved ${now()}`;
         const parts = [title, result, ...effects ? outcomeOf(effects) : []];
         if (surprise) parts.push(`not shown in the preview: ${worded(surprise.detail)}`);
-        report(this.board, effects && hasWarnings(effects.counts) ? 'warning' : 'success', parts.join(' · '), [
+        const warnings = answer.notices.filter(it => it.severity === 'WARNING').map(it => it.message);
+        const isWarning = warnings.length > 0 || (effects !== null && hasWarnings(effects.counts));
+        report(this.board, isWarning ? 'warning' : 'success', [...parts, ...warnings].join(' · '), [
             ...answer.change ? [{ name: result === 'undone' ? 'Redo' : 'Undo', run: () => this.onRevert?.(answer.change ?? '') }] : [],
             ...(change.actions ?? []).map(({ name, run }) => ({ name, run: () => run(answer) })),
             ...change.statements.length ? [{ name: 'SQL', run: () => withDialogs(this.board, dialogs => dialogs.showStatements(this.board, change)) }] : [],

@@ -64,6 +64,16 @@ const IS_AS_SEEN = `id = seen.leg AND rotation_id IS NOT DISTINCT FROM seen.rota
     AND departure_time = seen.departure AND arrival_time = seen.arrival`;
 
 /**
+ * Returns the assignments of the columns that a move changes.
+ * @param {Move} move
+ */
+export const assignmentsOf = ({ leg, departure, arrival, rotation }) => [
+    ...rotation === leg.rotation ? [] : [`rotation_id = ${idOrNull(rotation)}`],
+    ...departure === leg.departure ? [] : [`departure_time = ${instant(departure)}`],
+    ...arrival === leg.arrival ? [] : [`arrival_time = ${instant(arrival)}`],
+];
+
+/**
  * Returns the statements that apply the moves.
  * @param {readonly Move[]} moves
  * @returns {Statement[]}
@@ -73,14 +83,7 @@ export function place(moves) {
         || it.rotation !== it.leg.rotation);
     const [first] = changed;
     if (!first) return [];
-    if (changed.length === 1) {
-        const { leg, departure, arrival, rotation } = first;
-        const set = [];
-        if (rotation !== leg.rotation) set.push(`rotation_id = ${idOrNull(rotation)}`);
-        if (departure !== leg.departure) set.push(`departure_time = ${instant(departure)}`);
-        if (arrival !== leg.arrival) set.push(`arrival_time = ${instant(arrival)}`);
-        return [{ sql: `UPDATE legs SET ${set.join(', ')}\n  WHERE ${asSeen(leg)}`, rows: 1 }];
-    }
+    if (changed.length === 1) return [{ sql: `UPDATE legs SET ${assignmentsOf(first).join(', ')}\n  WHERE ${asSeen(first.leg)}`, rows: 1 }];
     return [together(changed) ?? each(changed)];
 }
 

@@ -45,6 +45,9 @@ pub(super) struct LegCounts {
     /// The largest shift of a departure or an arrival, in minutes.
     #[serde(default)]
     pub(super) shift: i64,
+    /// Whether only an arrival has that shift, because the block time changes.
+    #[serde(default)]
+    pub(super) shifts_arrival: bool,
 }
 
 /// A leg in one state. NULL is an empty string.
@@ -219,13 +222,15 @@ impl LegChanges {
                 [before, after].map(|leg| leg.aircraft.first().map(|it| it.registration.as_str()));
             self.aircraft.add(from, to, 1);
         }
-        let shifts = [
-            minutes(&after.departure) - minutes(&before.departure),
-            minutes(&after.arrival) - minutes(&before.arrival),
-        ];
-        self.counts.shift = shifts
-            .into_iter()
-            .fold(self.counts.shift, |most, it| if it.abs() > most.abs() { it } else { most });
+        for (shift, is_arrival) in [
+            (minutes(&after.departure) - minutes(&before.departure), false),
+            (minutes(&after.arrival) - minutes(&before.arrival), true),
+        ] {
+            // A departure wins a tie, so that the result does not depend on the order of the legs.
+            if (shift.abs(), !is_arrival) > (self.counts.shift.abs(), !self.counts.shifts_arrival) {
+                (self.counts.shift, self.counts.shifts_arrival) = (shift, is_arrival);
+            }
+        }
         self.counts.open += usize::from(after.rotation.is_empty() && !before.rotation.is_empty());
         self.counts.retimed += usize::from(is_retimed);
         self.counts.reassigned += usize::from(is_reassigned);

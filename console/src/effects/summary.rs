@@ -68,8 +68,9 @@ fn of_legs(legs: &LegCounts, aircraft: &Reassignments) -> Option<String> {
         (
             legs.retimed,
             format!(
-                "retimed ({}{})",
+                "retimed ({}{}{})",
                 if legs.retimed > 1 { "largest shift " } else { "" },
+                if legs.shifts_arrival { "STA " } else { "" },
                 shift(legs.shift)
             ),
         ),

@@ -6,6 +6,7 @@ use rotabase_engine::schedule::ScenarioEntry;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::planning::scenario::replay::Replay;
 
+use super::Severity;
 use super::client::Session;
 use super::embedded::Reply;
 use crate::state::blocking::blocking;
@@ -31,6 +32,15 @@ impl Session {
         match self.access.transaction.open() {
             Some(open) => open.written_rows(),
             None => WrittenRows::default(),
+        }
+    }
+
+    /// Adds the warning that committing the open transaction would give, for a preview that rolls it back.
+    #[doc(hidden)]
+    pub fn warn_as_commit_would(&mut self) {
+        if let Some(warning) = self.access.transaction.open().and_then(|it| it.replaced_conflicts())
+        {
+            self.access.notices.add(Severity::Warning, warning);
         }
     }
 

@@ -2,7 +2,7 @@
 
 import { make } from '../../board/page.js';
 import { isoDay } from '../../board/time.js';
-import { idOrNull, place, quoted } from '../statements.js';
+import { assignmentsOf, hold, idOrNull, place, quoted } from '../statements.js';
 import { counted, nameOfLeg } from '../words.js';
 import { dateInput, field, fieldRow, readDay, selectInput, textInput } from './fields.js';
 import { Form } from './form.js';
@@ -59,14 +59,14 @@ const offsets = (edited, { stations }) => /** @type {const} */ ([[edited.from, '
 
 /**
  * Describes the edited fields that another user has also changed since the form opened.
- * @param {Leg} initial @param {Leg} current @param {Edited} edited @param {LegFields} fields
+ * @param {readonly (Leg & { initial: Leg })[]} legs @param {Edited} edited @param {LegFields} fields
  */
-function conflictOf(initial, current, edited, fields) {
-    const names = [
+function conflictOf(legs, edited, fields) {
+    const names = [...new Set(legs.flatMap(({ initial, ...current }) => [
         ...namesOf(edited).flatMap(name => (name !== 'sequence' && initial[name] !== current[name] && current[name] !== edited[name] ? [COLUMNS[name][1]] : [])),
         ...fields.hasNewStd && initial.departure !== current.departure ? ['STD'] : [],
         ...!fields.keepsBlockTime && initial.arrival !== current.arrival ? ['STA'] : [],
-    ];
+    ]))];
     return names.length ? { warning: `Another user has changed the ${names.join(' and the ')} since you opened this form. Saving replaces that change.` } : {};
 }
 
@@ -125,9 +125,12 @@ export function openEdit(board, changes, selected, preset) {
         const placed = await overlaps.resolve(moves, fields.isUtc);
         if (typeof placed === 'string') return placed;
         const added = await extension.statements(board, selection.extension, { ...current, ...edited }, values, fields);
-        const statements = [...update(legs, edited, offsets(edited, fields)), ...place(placed.moves), ...placed.after, ...added];
+        // A new date and its times take one statement, because the database warns if they are far apart.
+        const written = edited.day === undefined ? [...update(legs, edited, offsets(edited, fields)), ...place(placed.moves)]
+            : [hold(current), ...update(legs, edited, [...offsets(edited, fields), ...placed.moves.flatMap(assignmentsOf)])];
+        const statements = [...written, ...placed.after, ...added];
         if (!statements.length) return legs.length ? 'Change a field.' : NO_LEGS;
-        return { title: `${selectionName(selected)} edited${selection.days}`, statements, moves: [], ...conflictOf(leg, current, edited, fields) };
+        return { title: `${selectionName(selected)} edited${selection.days}`, statements, moves: [], ...conflictOf([{ ...current, initial: leg }, ...legs], edited, fields) };
     }).open();
 }
 

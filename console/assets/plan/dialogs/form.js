@@ -25,6 +25,9 @@ const RESTS_AFTER = 120;
 /** The interval at which a running preview shows its elapsed time, in milliseconds. */
 const TICKS_EVERY = 1000;
 
+/** @param {string} text */
+const capitalised = text => text.charAt(0).toUpperCase() + text.slice(1);
+
 export class Form {
     #rest = 0;
     #ticking = 0;
@@ -140,7 +143,7 @@ export class Form {
             const mode = this.form.querySelector('[name=time_mode]');
             const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects, mode instanceof HTMLSelectElement ? mode.value === 'utc' : undefined);
             const warnings = answer.notices.filter(it => it.severity === 'WARNING')
-                .map(it => make('p', { class: 'notice' }, `${it.message}. ${it.detail?.split('\n')[0] ?? ''}`));
+                .map(it => make('p', { class: 'notice' }, `${capitalised(it.message)}. ${it.detail?.split('\n')[0] ?? ''}`));
             if (change.warning) warnings.unshift(make('p', { class: 'notice' }, change.warning));
             this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warnings, ...warningsOf(effects), ...details]);
             if (this.#isWanted && !change.warning) this.#submit();
@@ -151,7 +154,7 @@ export class Form {
             const lines = [error.detail, remedies.length ? null : error.hint].flatMap(text => (text ? [make('p', {}, text)] : []));
             // A change's id means nothing to a planner.
             const message = error.message.replace(/^change [0-9a-f-]{36}/, 'this change');
-            this.#show('refused', message.charAt(0).toUpperCase() + message.slice(1), [...lines, ...remedies]);
+            this.#show('refused', capitalised(message), [...lines, ...remedies]);
         }
     }
 

@@ -106,9 +106,9 @@ export class LegFields {
         return this.std.value.trim() !== this.#initial('departure') || (!this.isUtc && codeOf(this.from) !== this.leg.from);
     }
 
-    /** Whether the STA follows the STD, because neither it nor a station was edited. */
+    /** Whether the STA follows the STD, because the user has not edited it. */
     get keepsBlockTime() {
-        return this.#block !== null && codeOf(this.from) === this.leg.from && codeOf(this.to) === this.leg.to;
+        return this.#block !== null;
     }
 
     /**
@@ -140,16 +140,16 @@ export class LegFields {
      * @returns {Promise<Values|string>}
      */
     async read() {
-        if (this.keepsBlockTime) this.#keepBlockTime();
         const flight = readFlight(this.flight);
         const [from, to, type] = [codeOf(this.from), codeOf(this.to), codeOf(this.type)];
-        const [std, sta] = [this.#readStd(), readTime(this.sta.value, this.isUtc)];
         if (!flight) return 'Enter the airline code and the flight number, such as RB154.';
         if (![from, to].every(code => /^[A-Z]{3}$/.test(code))) return 'Enter both stations as three-letter codes.';
+        await this.stations.load([from, to], this.dayOfOrigin());
+        this.#keepBlockTime();
+        const [std, sta] = [this.#readStd(), readTime(this.sta.value, this.isUtc)];
         if (!std || !sta) return `Enter the ${std ? 'STA' : 'STD'} as 09:45. Add +1 for the day after the day of origin.`;
         if (typePrompt(type)) return typePrompt(type);
         if (!/^\d{0,2}$/.test(this.sequence.value.trim())) return 'The legs of a flight are numbered from 1.';
-        await this.stations.load([from, to], this.dayOfOrigin());
         const assumed = [...new Set([from, to])].flatMap(code => {
             const offset = this.stations.of(code);
             return typeof offset === 'number' ? [`UTC${offset > 0 ? '+' : ''}${offset ? duration(offset) : ''} at ${code}`] : [];

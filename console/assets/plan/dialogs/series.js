@@ -17,9 +17,9 @@ import { READ_MAX, readLegs, withIds } from './stored.js';
  */
 /**
  * The current state of the legs that a form changes. `selected` are the legs that the user chose. The legs of one
- * `occurrence` repeat the selection on another day. `days` ends the title of the change. `extension` holds the days of
- * the period on which the first flight would newly operate.
- * @typedef {{ selected: StoredLeg[], legs: (StoredLeg & { occurrence: number })[], days: string, extension: number[] }} Selection
+ * `occurrence` repeat the selection on another day, and `initial` is a leg's state when the form opened. `days` ends the
+ * title of the change. `extension` holds the days of the period on which the first flight would newly operate.
+ * @typedef {{ selected: StoredLeg[], legs: (StoredLeg & { occurrence: number, initial: Leg })[], days: string, extension: number[] }} Selection
  */
 
 /** The maximum number of selected legs, and of days between them, that can be repeated as series. */
@@ -86,6 +86,12 @@ const readFlights = (board, legs) => readLegs(board, legs.map(({ carrier, number
 export class Scope {
     /** Whether the user or a link has chosen the last day, and the days of operation. */
     #isSet = { to: false, days: false };
+    /**
+     * The legs of the flights when the form opened. Their times define the series, so that it keeps a leg that another
+     * user retimes.
+     * @type {Map<string, Leg>}
+     */
+    #initial = new Map();
 
     /**
      * @param {Board} board
@@ -97,6 +103,7 @@ export class Scope {
     constructor(board, day, legs, preset, single = []) {
         this.board = board;
         this.legs = legs;
+        for (const leg of legs) this.#initial.set(leg.id, leg);
         this.#isSet = { to: Boolean(preset), days: Boolean(preset) };
         const one = tick(legs.length > 1 ? 'These legs' : legs.length ? 'One leg' : 'One date', !preset, { type: 'radio', name: 'scope', value: 'leg' });
         const series = tick('Series', Boolean(preset), { type: 'radio', name: 'scope', value: 'series' });
@@ -166,7 +173,8 @@ export class Scope {
         const selected = await readLegs(this.board, withIds(this.legs.map(it => it.id)));
         const [first] = selected;
         if (!first || selected.length < this.legs.length) return this.legs.length > 1 ? 'Some of these legs no longer exist.' : 'This leg no longer exists.';
-        if (!this.isSeries) return { selected, legs: selected.map(it => ({ ...it, occurrence: first.day })), days: ` on ${dayName(first.day)}`, extension: [] };
+        const initial = (/** @type {Leg} */ leg) => this.#initial.get(leg.id) ?? leg;
+        if (!this.isSeries) return { selected, legs: selected.map(it => ({ ...it, occurrence: first.day, initial: initial(it) })), days: ` on ${dayName(first.day)}`, extension: [] };
         const period = await this.period();
         if (typeof period === 'string') return period;
         const flights = await readFlights(this.board, selected);
@@ -174,8 +182,8 @@ export class Scope {
         const days = new Set(daysOf(period));
         const inPeriod = flights.flatMap(leg => {
             const like = selected.filter(it => isSameRoute(it, leg) && days.has(leg.day - it.day + first.day));
-            const same = like.find(it => isSameTiming(it, leg));
-            return like[0] ? [{ ...leg, occurrence: leg.day - (same ?? like[0]).day + first.day, isSame: same !== undefined }] : [];
+            const same = like.find(it => isSameTiming(initial(it), initial(leg)));
+            return like[0] ? [{ ...leg, occurrence: leg.day - (same ?? like[0]).day + first.day, initial: initial(leg), isSame: same !== undefined }] : [];
         });
         const others = inPeriod.filter(it => !it.isSame).length;
         this.others.label.hidden = !others;
@@ -183,7 +191,7 @@ export class Scope {
         const legs = inPeriod.filter(it => it.isSame || this.others.input.checked);
         // A gap within the series is a cancelled date, and not an extension.
         const flown = flights.filter(it => isSameRoute(it, first));
-        const own = flown.filter(it => isSameTiming(it, first)).map(it => it.day);
+        const own = flown.filter(it => isSameTiming(initial(it), initial(first))).map(it => it.day);
         const isOutside = (/** @type {number} */ day) => day < Math.min(...own) || day > Math.max(...own) || own.every(it => weekday(it) !== weekday(day));
         const extension = [...days].filter(day => flown.every(it => it.day !== day) && isOutside(day));
         return { selected, legs, days: `, ${periodName(period)}`, extension };
@@ -195,9 +203,13 @@ export class Scope {
      */
     async #fill(day) {
         const [leg] = this.legs;
-        if (!leg) return;
+        if (!leg || this.choice.disabled) return;
         const shift = day - leg.day;
-        const days = (await readFlights(this.board, [leg])).filter(it => it.day >= leg.day && isSameTiming(it, leg)).map(it => it.day);
+        const flights = await readFlights(this.board, this.legs);
+        // The board's copy of a selected leg can be older than the rest of its series.
+        for (const it of flights) this.#initial.set(it.id, it);
+        const first = this.#initial.get(leg.id) ?? leg;
+        const days = flights.filter(it => it.day >= leg.day && isSameRoute(it, first) && isSameTiming(it, first)).map(it => it.day);
         if (!this.#isSet.to) this.to.value = isoDay(Math.min(Math.max(leg.day, ...days), leg.day + PERIOD_MAX - 1) + shift);
         if (!this.#isSet.days && days.length) this.ticks.days = days.map(it => weekday(it + shift) + 1);
     }

@@ -6,6 +6,7 @@ use rotabase_tests::server::Server;
 use super::editing::{enter_values, flight};
 use super::forms::shuttle;
 use super::previews::{first_leg, open_with, preview, save_as_previewed, select, small_schedule};
+use super::scenarios::asked_in;
 use super::{BOARD, asked, enter, look};
 
 const VIEW: &str = "from=2026-11-02T00:00";
@@ -55,6 +56,78 @@ fn a_series_has_only_the_legs_with_the_same_timing() {
     browser.click("dialog[open] [name=other_times]");
     assert_eq!(save_as_previewed(&server, &browser, "10 legs retimed"), [10, 0, 0]);
     assert!(asked(&server, TIMES).ends_with("101|08:05|D-AAAA|10\n101|15:15|D-AAAA|4"));
+}
+
+#[test]
+fn a_series_keeps_the_legs_that_a_colleague_retimes_while_the_form_is_open() {
+    let (server, browser) = board_with("");
+    select(&server, &browser, 101);
+    open_with(&browser, "e");
+    choose_series(&browser);
+    let retime = |day: &str| {
+        let sql = format!(
+            "UPDATE legs SET departure_time = departure_time + '5 minutes'
+             WHERE flight_number = 101 AND day_of_origin = '{day}'"
+        );
+        asked(&server, &sql);
+    };
+    retime("2026-11-05");
+    enter_values(&browser, &[("std", "08:10")]);
+    preview(&browser, "14 legs retimed");
+    browser.wait_for_text("Another user has changed the STD since you opened this form");
+    retime("2026-11-02");
+    enter_values(&browser, &[("std", "08:00"), ("service_type", "C")]);
+    assert_eq!(save_as_previewed(&server, &browser, "14 legs edited"), [14, 0, 0]);
+    assert!(asked(&server, TIMES).ends_with("101|08:00|D-AAAA|12\n101|08:05|D-AAAA|2"));
+}
+
+#[test]
+fn a_new_destination_or_date_keeps_the_block_time() {
+    const BLOCK: &str = "SELECT DISTINCT arrival_time - departure_time FROM legs";
+    let (server, browser) =
+        board_with("INSERT INTO airports (code, time_zone) VALUES ('DOH', 'Asia/Qatar')");
+    let block = asked(&server, BLOCK);
+    select(&server, &browser, 101);
+    open_with(&browser, "e");
+    enter_values(&browser, &[("time_mode", "local"), ("to", "DOH")]);
+    save_as_previewed(&server, &browser, "1 leg edited");
+    open_with(&browser, "e");
+    enter_values(&browser, &[("date", "2026-11-20")]);
+    preview(&browser, "1 retimed");
+    browser.wait("!document.querySelector('dialog[open] .details .notice')");
+    save_as_previewed(&server, &browser, "1 retimed");
+    assert_eq!(asked(&server, BLOCK), block);
+    let moved =
+        "SELECT day_of_origin, departure_time::date FROM legs WHERE arrival_airport = 'DOH'";
+    assert_eq!(asked(&server, moved), "2026-11-20|2026-11-20");
+
+    look(&server, &browser, VIEW);
+    select(&server, &browser, 100);
+    open_with(&browser, "e");
+    enter_values(&browser, &[("sta", "07:10")]);
+    preview(&browser, "1 leg retimed (STA +10 min)");
+}
+
+#[test]
+fn a_retime_in_a_scenario_warns_that_it_replaces_a_change_in_conflict() {
+    const WARNING: &str = "edit replaces the scenario's earlier changes to 1 row";
+    let shift = |minutes: u32| {
+        format!(
+            "UPDATE legs SET departure_time = departure_time + '{minutes} minutes'
+             WHERE flight_number = 101 AND day_of_origin = '2026-11-02'"
+        )
+    };
+    let (server, browser) = board_with("CALL create_scenario('s')");
+    asked_in(&server, "s", &shift(5));
+    asked(&server, &shift(10));
+    browser.open(&format!("http://127.0.0.1:{}/scenario:s/?{VIEW}", server.http));
+    browser.wait(&format!("{BOARD}.drawn().legs.length"));
+    select(&server, &browser, 101);
+    open_with(&browser, "t");
+    browser.keys("+5");
+    browser.wait_for_text(&format!("The {WARNING}"));
+    browser.press("Save");
+    browser.wait_for_text(&format!("the {WARNING}"));
 }
 
 #[test]
