@@ -75,6 +75,7 @@ pub(super) struct CachedRow {
     /// The key, followed by the value.
     bytes: Arc<[u8]>,
     key_bytes: usize,
+    exists: bool,
 }
 
 impl CachedRow {
@@ -82,9 +83,9 @@ impl CachedRow {
         &self.bytes[..self.key_bytes]
     }
 
-    /// Returns the row's value.
-    pub(super) fn value(&self) -> &[u8] {
-        &self.bytes[self.key_bytes..]
+    /// Returns the row's value, or `None` if the row is known to be absent.
+    pub(super) fn value(&self) -> Option<&[u8]> {
+        self.exists.then(|| &self.bytes[self.key_bytes..])
     }
 }
 
@@ -111,14 +112,17 @@ impl RowCache {
     }
 
     /// Caches a row read from a snapshot that contains all writes up to `shows`, unless a later write has started.
-    pub(super) fn put(&self, key: &[u8], value: &[u8], shows: u64, writes: &WriteCounter) {
-        let is_asked_for = key.first().is_some_and(|table| TABLES.contains(table));
+    pub(super) fn put(&self, key: &[u8], value: Option<&[u8]>, shows: u64, writes: &WriteCounter) {
+        // A count of zero is an absent row. Other absent keys are mostly ids that are about to be written.
+        let tables: &[u8] = if value.is_some() { &TABLES } else { &[table::COUNTS] };
+        let (exists, value) = (value.is_some(), value.unwrap_or_default());
+        let is_asked_for = key.first().is_some_and(|table| tables.contains(table));
         if !is_asked_for || key.len() + value.len() > ROW_BYTES_MAX {
             return;
         }
         self.any.store(true, Ordering::SeqCst);
         let hash = hash(key);
-        let found = CachedRow { bytes: [key, value].concat().into(), key_bytes: key.len() };
+        let found = CachedRow { bytes: [key, value].concat().into(), key_bytes: key.len(), exists };
         let mut part = self.part(hash).lock();
         // Check while the bucket is locked, so that a write that starts later finds the row and invalidates it.
         if writes.is_latest(shows) {
@@ -207,39 +211,49 @@ mod tests {
     use super::*;
 
     fn key(number: u8) -> [u8; 2] {
-        [table::LEGS, number]
+        [table::COUNTS, number]
     }
 
     #[test]
     fn writes_invalidate_cached_rows() {
         let (rows, writes) = (RowCache::default(), WriteCounter::default());
-        rows.put(&key(1), b"one", 0, &writes);
-        rows.put(&key(2), b"two", 0, &writes);
-        assert_eq!(rows.get(&key(1), 0).unwrap().value(), b"one");
+        rows.put(&key(1), Some(b"one"), 0, &writes);
+        rows.put(&key(2), Some(b"two"), 0, &writes);
+        assert_eq!(rows.get(&key(1), 0).unwrap().value().unwrap(), b"one");
         assert_eq!(rows.bytes(), 10);
         rows.begin(&writes.begin(), 1, [&key(1)[..]].into_iter());
         assert!(rows.get(&key(1), 0).is_none());
         assert_eq!(rows.bytes(), 5);
-        assert_eq!(rows.get(&key(2), 1).unwrap().value(), b"two");
+        assert_eq!(rows.get(&key(2), 1).unwrap().value().unwrap(), b"two");
         // A read during the write may see either version of the row, so it must not be cached.
-        rows.put(&key(1), b"one", 0, &writes);
+        rows.put(&key(1), Some(b"one"), 0, &writes);
         assert!(rows.get(&key(1), 1).is_none());
-        rows.put(&key(1), b"uno", 1, &writes);
-        assert_eq!(rows.get(&key(1), 1).unwrap().value(), b"uno");
+        rows.put(&key(1), Some(b"uno"), 1, &writes);
+        assert_eq!(rows.get(&key(1), 1).unwrap().value().unwrap(), b"uno");
         assert!(rows.get(&key(1), 0).is_none(), "an older snapshot shows another row");
         rows.begin(&writes.begin(), INVALIDATED_ROWS_MAX + 1, std::iter::empty());
         assert!(rows.get(&key(1), 1).is_none() && rows.get(&key(2), 2).is_none());
     }
 
     #[test]
+    fn only_the_absence_of_a_count_is_cached() {
+        let (rows, writes) = (RowCache::default(), WriteCounter::default());
+        for key in [key(1), [table::LEGS, 1]] {
+            rows.put(&key, None, 0, &writes);
+        }
+        assert_eq!(rows.get(&key(1), 0).unwrap().value(), None);
+        assert!(rows.get(&[table::LEGS, 1], 0).is_none());
+    }
+
+    #[test]
     fn oversized_rows_and_other_tables_are_not_cached() {
         let (rows, writes) = (RowCache::default(), WriteCounter::default());
-        rows.put(&key(1), &[0; ROW_BYTES_MAX], 0, &writes);
-        rows.put(&[table::DESIGNATORS, 1], b"1", 0, &writes);
+        rows.put(&key(1), Some(&[0; ROW_BYTES_MAX]), 0, &writes);
+        rows.put(&[table::DESIGNATORS, 1], Some(b"1"), 0, &writes);
         assert!(rows.get(&key(1), 0).is_none() && rows.get(&[table::DESIGNATORS, 1], 0).is_none());
         for number in 0..=u8::MAX {
             for other in 0..=u8::MAX {
-                rows.put(&[table::LEGS, number, other], &[number], 0, &writes);
+                rows.put(&[table::LEGS, number, other], Some(&[number]), 0, &writes);
             }
         }
         let there = (0..=u8::MAX).filter(|it| rows.get(&[table::LEGS, 255, *it], 0).is_some());
@@ -293,12 +307,11 @@ mod tests {
                         let (shows, stored) = snapshot.get(&snapshots);
                         match rows.get(&key(number), *shows) {
                             Some(found) => {
-                                prop_assert_eq!(Some(found.value()), stored.get(&number).map(std::slice::from_ref));
+                                prop_assert_eq!(found.value(), stored.get(&number).map(std::slice::from_ref));
                             }
                             None => {
-                                if let Some(value) = stored.get(&number) {
-                                    rows.put(&key(number), &[*value], *shows, &writes);
-                                }
+                                let value = stored.get(&number).map(std::slice::from_ref);
+                                rows.put(&key(number), value, *shows, &writes);
                             }
                         }
                     }

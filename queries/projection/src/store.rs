@@ -293,11 +293,15 @@ fn meta_key(what: u8) -> Key {
     Key::table(table::META).bytes(&[what])
 }
 
-/// Reads the latest rows, bypassing the row cache. Only the writer uses this.
+/// Reads the latest rows, without adding any to the row cache. Only the writer uses this.
 impl ReadRows for Store {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
         self.note(1);
-        self.buffer().latest().get(key, read)
+        // The statement that changed a row has usually just read it. Between writes, every cached row is current.
+        match self.inner.cached_rows.get(key, u64::MAX) {
+            Some(row) => row.value().map(read).transpose(),
+            None => self.buffer().latest().get(key, read),
+        }
     }
 
     fn get_all(&self, keys: &[Key], read: &mut Finder<'_>) -> Result<()> {
@@ -375,12 +379,19 @@ impl ReadRows for StoreSnapshot {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
         let cached_rows = &self.inner.cached_rows;
         if let Some(row) = cached_rows.get(key, self.writes.shows) {
-            return read(row.value()).map(Some);
+            return row.value().map(read).transpose();
         }
-        self.view.layers().get(key, |value| {
-            cached_rows.put(key, value, self.writes.shows, &self.inner.writes);
+        let cache = |value: Option<&[u8]>| {
+            cached_rows.put(key, value, self.writes.shows, &self.inner.writes)
+        };
+        let found = self.view.layers().get(key, |value| {
+            cache(Some(value));
             read(value)
-        })
+        })?;
+        if found.is_none() {
+            cache(None);
+        }
+        Ok(found)
     }
 
     fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
