@@ -17,6 +17,9 @@ use crate::sql::{notice, result};
 /// The maximum number of attempts at a change that fails with serialization failures.
 const ATTEMPTS_MAX: usize = 3;
 
+/// How long a change waits for rows that another session has locked.
+const LOCK_TIMEOUT: &str = "5s";
+
 /// The request body: the statements of a change, and the violations to report.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct ChangeRequest {
@@ -76,6 +79,7 @@ pub(crate) async fn answer(
     let correlation = of_step.unwrap_or_else(|| crate::token(visit.console.shared.random.as_ref()));
     let mut settings = settings();
     settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
+    settings.insert("lock_timeout".to_owned(), LOCK_TIMEOUT.to_owned());
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
     let key = change.key.clone().filter(|_| !change.preview);
     settings.extend(key.map(|key| ("rotabase.idempotency_key".to_owned(), key)));
@@ -147,6 +151,10 @@ async fn make(
                 // The next attempt repeats the notices.
                 session.take_notices();
                 attempt += 1;
+            }
+            Err(error) if error.state == SqlState::LOCK_NOT_AVAILABLE => {
+                return Err(SqlError::new(error.state, "another session has locked these rows")
+                    .with_hint("Try again once its transaction has ended."));
             }
             Err(error) if error.constraint.as_deref() == Some("changes_idempotency_key") => {
                 if session.transaction_status() != b'I' {

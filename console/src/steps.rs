@@ -20,22 +20,31 @@ const ROWS_MAX: usize = 100_000;
 
 /// The latest steps of all roles, oldest first.
 #[derive(Default)]
-pub(crate) struct Steps(Mutex<VecDeque<Step>>);
+pub(crate) struct Steps(Mutex<VecDeque<Arc<Step>>>);
 
-struct Step {
+/// One transaction in a scenario.
+pub(crate) struct Step {
     id: String,
     role: String,
     scenario: String,
-    rows: Arc<[ScenarioEntry]>,
+    pub(crate) rows: Vec<ScenarioEntry>,
+    /// The entries in conflict that the step replaced.
+    replaced: Vec<ScenarioEntry>,
+}
+
+impl Step {
+    fn size(&self) -> usize {
+        self.rows.len() + self.replaced.len()
+    }
 }
 
 impl Steps {
     fn add(&self, step: Step) {
         let mut steps = self.0.lock();
-        steps.push_back(step);
-        let mut rows: usize = steps.iter().map(|it| it.rows.len()).sum();
+        steps.push_back(Arc::new(step));
+        let mut rows: usize = steps.iter().map(|it| it.size()).sum();
         while let Some(oldest) = steps.pop_front_if(|_| rows > ROWS_MAX) {
-            rows -= oldest.rows.len();
+            rows -= oldest.size();
         }
     }
 
@@ -55,6 +64,7 @@ impl AuthenticatedRequest {
     ) -> Result<Option<String>> {
         let rows =
             if self.scenario.is_some() { session.changed_rows(ROWS_MAX).await? } else { None };
+        let replaced = session.replaced_entries();
         if session.transaction_status() != b'I' {
             session.run_text("COMMIT", &[], 0).await?;
         }
@@ -67,7 +77,7 @@ impl AuthenticatedRequest {
             return Ok(None);
         }
         let (id, role) = (correlation.to_owned(), self.login.role.clone());
-        self.console.shared.steps.add(Step { id: id.clone(), role, scenario, rows: rows.into() });
+        self.console.shared.steps.add(Step { id: id.clone(), role, scenario, rows, replaced });
         Ok(Some(id))
     }
 
@@ -93,22 +103,23 @@ impl AuthenticatedRequest {
         Ok(saved.await?.value)
     }
 
-    /// Returns the rows of the role's step `id` in the request's scenario.
-    pub(crate) fn step(&self, id: &str) -> Option<Arc<[ScenarioEntry]>> {
+    /// Returns the role's step `id` in the request's scenario.
+    pub(crate) fn step(&self, id: &str) -> Option<Arc<Step>> {
         let steps = self.console.shared.steps.0.lock();
-        let is_own =
-            |it: &&Step| it.role == self.login.role && Some(&it.scenario) == self.scenario.as_ref();
-        steps.iter().filter(is_own).find(|it| it.id == id).map(|it| Arc::clone(&it.rows))
+        let is_own = |it: &&Arc<Step>| {
+            it.role == self.login.role && Some(&it.scenario) == self.scenario.as_ref()
+        };
+        steps.iter().filter(is_own).find(|it| it.id == id).cloned()
     }
 
     /// Returns the edit that reverts the step `id`.
     pub(crate) fn revert(&self, id: &str) -> Result<Replay> {
-        let rows = self.step(id).ok_or_else(|| {
+        let step = self.step(id).ok_or_else(|| {
             SqlError::new(SqlState::NO_DATA_FOUND, "the step can no longer be reverted")
                 .with_detail("The server keeps only the latest steps, until a merge or a restart.")
                 .with_hint("Drop the change on the Changes page instead.")
         })?;
-        Ok(Replay::Revert(rows.to_vec()))
+        Ok(Replay::Revert { rows: step.rows.clone(), replaced: step.replaced.clone() })
     }
 }
 

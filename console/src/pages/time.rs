@@ -114,10 +114,16 @@ pub(super) fn interval(text: &str) -> String {
     }
 }
 
-/// Formats a signed number of minutes as `+10 min` or `−1:30`.
+/// Formats a signed number of minutes as `+10 min`, `−1:30` or `+7 days 0:20`.
 pub(crate) fn shift(minutes: i64) -> String {
+    const DAY_MINUTES: i64 = 24 * 60;
     let (sign, size) = (if minutes < 0 { '−' } else { '+' }, minutes.saturating_abs());
-    if size < 60 { format!("{sign}{size} min") } else { format!("{sign}{}", duration(size)) }
+    match (size / DAY_MINUTES, size % DAY_MINUTES) {
+        (0, ..60) => format!("{sign}{size} min"),
+        (..2, _) => format!("{sign}{}", duration(size)),
+        (days, 0) => format!("{sign}{days} days"),
+        (days, rest) => format!("{sign}{days} days {}", duration(rest)),
+    }
 }
 
 /// Returns the time of day of a timestamp, as in `06:05`.
@@ -144,6 +150,7 @@ mod tests {
         let intervals = ["01:45:00", "00:00:30", "1 day 01:00:00"];
         assert_eq!(intervals.map(interval), ["1:45", "00:00:30", "1 day 01:00:00"]);
         assert_eq!([10, -90].map(shift), ["+10 min", "−1:30"]);
+        assert_eq!([1440, -2880, 10_100].map(shift), ["+24:00", "−2 days", "+7 days 0:20"]);
     }
 
     #[test]

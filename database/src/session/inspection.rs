@@ -10,6 +10,7 @@ use super::Severity;
 use super::client::Session;
 use super::embedded::Reply;
 use crate::state::blocking::blocking;
+use crate::state::session::open_transaction::OpenTransaction;
 pub use crate::state::session::open_transaction::{Side, WrittenRows};
 use crate::statement::procedures::replay;
 
@@ -35,10 +36,17 @@ impl Session {
         }
     }
 
+    /// Returns the entries in conflict that the open transaction replaces in its scenario.
+    #[doc(hidden)]
+    pub fn replaced_entries(&self) -> Vec<ScenarioEntry> {
+        self.access.transaction.open().map(OpenTransaction::replaced_entries).unwrap_or_default()
+    }
+
     /// Adds the warning that committing the open transaction would give, for a preview that rolls it back.
     #[doc(hidden)]
     pub fn warn_as_commit_would(&mut self) {
-        if let Some(warning) = self.access.transaction.open().and_then(|it| it.replaced_conflicts())
+        if let Some(warning) =
+            self.access.transaction.open().and_then(OpenTransaction::replaced_conflicts)
         {
             self.access.notices.add(Severity::Warning, warning);
         }

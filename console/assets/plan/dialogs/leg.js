@@ -2,7 +2,7 @@
 
 import { flightOf } from '../../board/bar.js';
 import { make } from '../../board/page.js';
-import { dayOf, duration } from '../../board/time.js';
+import { MINUTE, dayOf, duration } from '../../board/time.js';
 import { movedDeparture } from '../moments.js';
 import { field, fieldRow, modeInput, selectInput, textInput } from './fields.js';
 import { Stations, arrivalOf, instantOf, offsetAt, readTime, timeText } from './timing.js';
@@ -84,11 +84,13 @@ export class LegFields {
         this.type = textInput('aircraft_type', leg.type ?? '', { class: 'code', maxlength: '4' });
         this.service = serviceInput(leg.service ?? 'J');
         this.sequence = textInput('leg_sequence', '', { maxlength: '2', placeholder: leg.number ? 'Unchanged' : '1' });
+        this.blockTime = make('b', { 'data-block-time': '' });
         this.hint = make('p', { class: 'hint' });
         this.elements = [
             fieldRow(field('Flight', this.flight), field('From', this.from), field('To', this.to),
                 field('STD', this.std), field('STA', this.sta), field('Times in', this.mode)),
-            fieldRow(field('Aircraft type', this.type), field('Service type', this.service), field('Leg of the flight', this.sequence)),
+            fieldRow(field('Aircraft type', this.type), field('Service type', this.service), field('Leg of the flight', this.sequence),
+                field('Block time', this.blockTime)),
         ];
         this.std.addEventListener('input', () => this.#keepBlockTime());
         this.sta.addEventListener('input', () => {
@@ -155,7 +157,10 @@ export class LegFields {
             return typeof offset === 'number' ? [`UTC${offset > 0 ? '+' : ''}${offset ? duration(offset) : ''} at ${code}`] : [];
         });
         this.hint.textContent = assumed.length && !this.isUtc ? `No time zone is registered, so local time is ${assumed.join(' and ')}.` : '';
-        return { ...flight, from, to, type, service: this.service.value, std, sta, sequence: Number(this.sequence.value) || null };
+        const values = { ...flight, from, to, type, service: this.service.value, std, sta, sequence: Number(this.sequence.value) || null };
+        const { departure, arrival } = this.times(values, this.dayOfOrigin());
+        this.blockTime.textContent = duration((arrival - departure) / MINUTE);
+        return values;
     }
 
     /** @param {'departure'|'arrival'} end */

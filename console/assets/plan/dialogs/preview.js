@@ -36,15 +36,15 @@ export function table(name, headings, rows, total = rows.length) {
  * @param {Effects} effects
  */
 export function warningsOf({ counts, violations, mismatches }) {
-    /** @type {Map<string, { text: string, count: number }>} */
+    /** @type {Map<string, { text: string, count: number, days: Set<string> }>} */
     const groups = new Map();
     for (const { kind, detail } of violations) {
         const key = detail.replaceAll(/\/\d\d[A-Z]{3}\d\d/g, '');
-        const group = groups.get(key) ?? { text: `${signOf(kind)} ${worded(detail)}`, count: 0 };
-        groups.set(key, { ...group, count: group.count + 1 });
+        const group = groups.get(key) ?? { text: `${signOf(kind)} ${worded(detail)}`, count: 0, days: new Set() };
+        groups.set(key, { ...group, count: group.count + 1, days: group.days.add(detail) });
     }
     const named = [...groups.values()].slice(0, NAMED_MAX);
-    const items = named.map(({ text, count }) => make('li', {}, count > 1 ? `${text} (and ${counted(count - 1, 'other day')})` : text));
+    const items = named.map(({ text, days }) => make('li', {}, days.size > 1 ? `${text} (and ${counted(days.size - 1, 'other day')})` : text));
     const rest = sumOf(counts.violations.new) - named.reduce((sum, it) => sum + it.count, 0);
     if (rest > 0) items.push(make('li', {}, `and ${counted(rest, 'more violation')}`));
     const types = mismatches.slice(0, NAMED_MAX);

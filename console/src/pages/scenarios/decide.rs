@@ -100,8 +100,8 @@ async fn edit(
 
 /// Renders the success message for the step `id`, which the user has just saved. Renders nothing for an unknown id.
 pub(in crate::pages) fn saved(visit: &AuthenticatedRequest, id: &str) -> Markup {
-    let Some(rows) = visit.step(id) else { return html! {} };
-    let rows: Vec<Difference> = rows.iter().map(Difference::of_entry).collect();
+    let Some(step) = visit.step(id) else { return html! {} };
+    let rows: Vec<Difference> = step.rows.iter().map(Difference::of_entry).collect();
     let phrases = Some(phrases(&rows, true).join("; ")).filter(|it| !it.is_empty());
     html! {
         form.success role="status" method="post" action="/scenario/decide" {

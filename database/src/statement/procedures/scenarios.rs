@@ -151,6 +151,9 @@ pub(crate) async fn replay(
         return Err(SqlError::unsupported("only a transaction in a scenario can replay entries"));
     };
     let id = scenario.id();
+    if let (Replay::Revert { replaced, .. }, Some(open)) = (&edit, access.transaction.open_mut()) {
+        open.restore_entries(replaced.clone());
+    }
     store(access, statement, move |view, cancel| {
         edit.commands(view, id, &|| cancel.check().is_err())
     })

@@ -171,9 +171,9 @@ impl AppliedScenario {
         valid_commands(plan, &works)
     }
 
-    /// Returns the keys of the entries that are in conflict.
-    pub fn conflicts(&self) -> BTreeSet<RowKey> {
-        self.entries.iter().filter(|it| it.conflict.is_some()).map(|it| it.entry.key).collect()
+    /// Returns the entries that are in conflict.
+    pub fn conflicts(&self) -> Vec<ScenarioEntry> {
+        self.entries.iter().filter(|it| it.conflict.is_some()).map(|it| it.entry.clone()).collect()
     }
 
     /// Returns the revision that the scenario shows for each row that it inserts or updates.
@@ -196,17 +196,20 @@ pub fn compare(
     Ok(keys.iter().map(entry).collect())
 }
 
-/// Returns the events that record the rows `written` of `view` in a scenario of `plan`. Fails with 54000 if the scenario
-/// would have too many entries.
+/// Returns the events that record the rows `written` of `view` in a scenario of `plan`. A row that equals the plan's gets
+/// its entry in `restored`, if any. Fails with 54000 if the scenario would have too many entries.
 pub fn record_edits(
     plan: &Snapshot,
     view: &Snapshot,
     scenario: &ScenarioRow,
     written: &BTreeSet<RowKey>,
+    restored: &[ScenarioEntry],
 ) -> Result<Vec<Event>> {
+    let restored: BTreeMap<_, _> = restored.iter().map(|it| (it.key, it)).collect();
     let (id, mut count, mut events) = (scenario.id(), scenario.entries, Vec::new());
     for entry in compare(plan, view, written)? {
         let (key, entry) = (entry.key, Some(entry).filter(ScenarioEntry::is_change));
+        let entry = entry.or_else(|| restored.get(&key).copied().cloned());
         let stored = if scenario.entries == 0 { None } else { plan.scenario_entry(id, key)? };
         if entry != stored {
             count = count + u64::from(entry.is_some()) - u64::from(stored.is_some());

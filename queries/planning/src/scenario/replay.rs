@@ -16,8 +16,13 @@ use crate::undo::fields::Tolerance;
 /// An edit of the rows that a scenario shows.
 #[derive(Clone, Debug)]
 pub enum Replay {
-    /// Reverts the fields that an earlier transaction changed. Its entries are sorted by key.
-    Revert(Vec<ScenarioEntry>),
+    /// Reverts an earlier transaction.
+    Revert {
+        /// The rows that it changed, sorted by key.
+        rows: Vec<ScenarioEntry>,
+        /// The entries in conflict that it replaced.
+        replaced: Vec<ScenarioEntry>,
+    },
     /// Applies the entries with these relations and keys over the plan's values. Rows in their way yield.
     Prevail(BTreeSet<(String, String)>),
 }
@@ -31,8 +36,8 @@ impl Replay {
         stopped: Stopped<'_>,
     ) -> Result<Vec<CommandRequest>> {
         let (entries, tolerance, message) = match self {
-            Self::Revert(step) => {
-                let reversed = step.iter().cloned().map(|ScenarioEntry { key, before, after }| {
+            Self::Revert { rows, .. } => {
+                let reversed = rows.iter().cloned().map(|ScenarioEntry { key, before, after }| {
                     ScenarioEntry { key, before: after, after: before }
                 });
                 (reversed.collect(), Tolerance::ExpectedOrTarget, "the step cannot be reverted")
@@ -52,7 +57,7 @@ impl Replay {
         if let Some(reason) = applied.entries.iter().find_map(|it| it.conflict.as_ref()) {
             let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
             return Err(match self {
-                Self::Revert(_) => error.with_detail(reason.replace("The plan has", "A later change has")),
+                Self::Revert { .. } => error.with_detail(reason.replace("The plan has", "A later change has")),
                 Self::Prevail(_) => error
                     .with_detail(reason.clone())
                     .with_hint("Add the missing airplane or airport to the scenario, or keep the plan's values."),

@@ -339,3 +339,18 @@ fn resent_change_is_reported_as_saved_although_its_preview_is_outdated() {
     assert_eq!(send("one"), first);
     assert_eq!(send("two"), (json!(null), json!(1)));
 }
+
+#[tokio::test]
+async fn a_change_of_locked_rows_names_the_lock() {
+    let server = Server::start_sharded();
+    server.psql(SCHEDULE).expect_success();
+    let holder = server.connect().await;
+    holder
+        .batch_execute("BEGIN; SELECT 1 FROM legs WHERE flight_number = 155 FOR UPDATE")
+        .await
+        .unwrap();
+    let statements = json!([{ "sql": "DELETE FROM legs WHERE flight_number = 155" }]);
+    let client = Client::with_key(&server, "rotabase");
+    let answer = client.post("/api/change", &json!({ "statements": statements })).json();
+    assert_eq!(answer["message"], "another session has locked these rows");
+}

@@ -160,6 +160,10 @@ fn each_conflict_is_decided_for_the_scenario_or_the_plan() {
     assert_eq!(asked_in(&server, "a/b", LEGS), decided);
     browser.press("Undo");
     browser.wait_for_text("Saved in the scenario: RB5 cancelled");
+    // Undoing a decision brings its conflict back.
+    decide(1, "drop");
+    browser.wait_for_text("Merge into the plan");
+    browser.wait_for_text("4 changed rows");
     browser.click(".entries tr:last-child button[name=drop]");
     browser.wait_for_text("3 changed rows");
     assert_eq!(asked_in(&server, "a/b", LEGS), "1@08:05, 2@12:00, 3@12:30 open, 4@16:10, 6@15:00");

@@ -106,6 +106,7 @@ fn a_new_destination_or_date_keeps_the_block_time() {
     open_with(&browser, "e");
     enter_values(&browser, &[("sta", "07:10")]);
     preview(&browser, "1 leg retimed (STA +10 min)");
+    browser.wait("document.querySelector('dialog[open] [data-block-time]').textContent === '1:10'");
 }
 
 #[test]
@@ -128,6 +129,16 @@ fn a_retime_in_a_scenario_warns_that_it_replaces_a_change_in_conflict() {
     browser.wait_for_text(&format!("The {WARNING}"));
     browser.press("Save");
     browser.wait_for_text(&format!("the {WARNING}"));
+
+    // Undo brings the replaced change back, and Redo replaces it again.
+    let entry = "SELECT (after->>'departure_time')::timestamptz::time, conflict IS NOT NULL FROM scenario_changes('s')";
+    for (button, status, expected) in
+        [("Undo", "undone", "08:05:00|t"), ("Redo", "redone", "08:15:00|f")]
+    {
+        browser.press(button);
+        browser.wait_for_text(status);
+        assert_eq!(asked(&server, entry), expected);
+    }
 }
 
 #[test]

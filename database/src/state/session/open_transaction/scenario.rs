@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Command, Event, RowKey};
+use rotabase_engine::schedule::{AggregateId, Command, Event, RowKey, ScenarioEntry};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Cancel, ReadSet};
 use rotabase_queries::planning::scenario::{AppliedScenario, record_edits};
@@ -29,7 +29,7 @@ pub(crate) enum Scope {
 pub(crate) struct ScenarioBase {
     scenario: ScenarioRow,
     snapshot: Snapshot,
-    conflicts: BTreeSet<RowKey>,
+    conflicts: Vec<ScenarioEntry>,
 }
 
 impl ScenarioBase {
@@ -121,7 +121,8 @@ impl OpenTransaction {
             return Err(SqlError::internal("the transaction is not in a scenario"));
         };
         let (plan, id) = (base.plan(), AggregateId::Scenario(scenario.id()));
-        let events = record_edits(plan, &view, scenario, &self.written_keys())?;
+        let events =
+            record_edits(plan, &view, scenario, &self.written_keys(), &self.view.restored)?;
         let versions = (plan.version(&id)?.0 + 1..).map(Version);
         Ok((
             plan.clone(),
@@ -129,9 +130,23 @@ impl OpenTransaction {
         ))
     }
 
-    /// Returns a warning if the transaction has written rows that were in conflict, because it replaces their entries.
+    /// Returns the entries in conflict that the transaction replaces, because it has written their rows.
+    pub(crate) fn replaced_entries(&self) -> Vec<ScenarioEntry> {
+        if self.view.conflicts.is_empty() {
+            return Vec::new();
+        }
+        let written = self.written_keys();
+        self.view.conflicts.iter().filter(|it| written.contains(&it.key)).cloned().collect()
+    }
+
+    /// Makes the commit store each of `entries` whose row the transaction has reverted to the plan's.
+    pub(crate) fn restore_entries(&mut self, entries: Vec<ScenarioEntry>) {
+        self.view.restored = entries;
+    }
+
+    /// Returns a warning if the transaction [replaces entries](Self::replaced_entries).
     pub(crate) fn replaced_conflicts(&self) -> Option<SqlError> {
-        let count = self.written_keys().intersection(&self.view.conflicts).count();
+        let count = self.replaced_entries().len();
         let rows = if count == 1 { "1 row".to_owned() } else { format!("{count} rows") };
         (count > 0).then(|| {
             SqlError::new(

@@ -1,12 +1,12 @@
 //! The snapshot that a transaction's queries read: a snapshot of the projections with the transaction's own events
 //! applied on top.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Positions, Version};
-use rotabase_engine::schedule::{AggregateId, RowKey};
+use rotabase_engine::schedule::{AggregateId, ScenarioEntry};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot};
 
@@ -35,8 +35,10 @@ pub(super) struct View {
     first: Option<Positions>,
     /// The size of the rows that a scenario adds to the base.
     pub(super) scenario_bytes: usize,
-    /// The rows whose entries in the scenario are in conflict.
-    pub(super) conflicts: BTreeSet<RowKey>,
+    /// The scenario's entries that are in conflict.
+    pub(super) conflicts: Vec<ScenarioEntry>,
+    /// The entries that return to the scenario if the transaction reverts their rows to the plan's.
+    pub(super) restored: Vec<ScenarioEntry>,
 }
 
 /// The base with a prefix of the transaction's events applied.
