@@ -11,7 +11,7 @@ use tempfile::NamedTempFile;
 use super::deployment::{Deployment, Topology};
 use super::usage::Usage;
 use crate::pgbench::{self, Length};
-use crate::process::{cpu_seconds, own_file};
+use crate::process::{cpu_seconds, own_file, settle};
 use crate::report::number;
 
 /// The number of clients of each server that accepts statements.
@@ -101,7 +101,10 @@ impl Workload {
 #[derive(Debug)]
 pub(super) struct Bench {
     pub(super) program: PathBuf,
-    /// The duration of each run.
+    /// The number of statements in a run of INSERTs or UPDATEs. Every run has a fixed cost for connections and checks,
+    /// which a timed run would divide by a number that depends on the host's speed.
+    pub(super) statements: Option<u32>,
+    /// The duration of the other runs.
     pub(super) seconds: u32,
     /// The number of legs per rotation in the write scenario.
     pub(super) plan_legs: u32,
@@ -133,6 +136,9 @@ impl Bench {
         let reference = Deployment::start(&self.program, Topology::Single);
         workload.prepare(&reference);
         workload.prepare(deployment);
+        // The flushes and compactions that follow the preparation are no part of the cost.
+        settle(deployment.first().pid());
+        settle(reference.first().pid());
         let (run, single) = std::thread::scope(|scope| {
             let single = scope.spawn(|| self.run(&reference, workload));
             (self.run(deployment, workload), single.join().expect("the single node's run succeeds"))
@@ -173,10 +179,14 @@ impl Bench {
     /// Runs one pgbench per serving server, all at the same time.
     fn load(&self, deployment: &Deployment, workload: Workload) -> Vec<pgbench::Run> {
         let clients = workload.clients(serving(deployment));
-        let length = if workload == Workload::Plan && deployment.topology != Topology::Single {
-            Length::Transactions(self.plan_legs + 3)
-        } else {
-            Length::Seconds(self.seconds + CONNECT_SECONDS)
+        let length = match (workload, self.statements) {
+            (Workload::Plan, _) if deployment.topology != Topology::Single => {
+                Length::Transactions(self.plan_legs + 3)
+            }
+            (Workload::Plan | Workload::Validate, _) | (_, None) => {
+                Length::Seconds(self.seconds + CONNECT_SECONDS)
+            }
+            (_, Some(total)) => Length::Transactions(total.div_ceil(clients * serving(deployment))),
         };
         // `InsertFewClients` runs after `Insert` on the same rotations, so it needs other departures.
         let first_run =

@@ -29,6 +29,9 @@ const GROUPS: [&str; 8] =
 /// The numbers of read replicas that serve the read workload.
 const REPLICAS: [u32; 3] = [1, 2, 4];
 
+/// The number of INSERTs or UPDATEs whose cost is measured.
+const STATEMENTS: u32 = 80_000;
+
 /// The options of the scaling benchmark.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ScalingOptions {
@@ -64,11 +67,12 @@ impl ScalingOptions {
     }
 }
 
-/// Runs the benchmark with runs of `seconds`, prints its tables and writes its chart.
+/// Runs the benchmark with timed runs of `seconds`, prints its tables and writes its chart.
 pub(crate) fn run(options: &ScalingOptions, seconds: u32, is_quick: bool) -> Result<(), String> {
     let program = options.binary.clone().unwrap_or_else(binary);
     let has_write_nodes = deployment::supports_write_nodes(&program)?;
-    let bench = Bench { program, seconds, plan_legs: if is_quick { 10 } else { 300 } };
+    let statements = (options.cpu_quota.is_none() && !is_quick).then_some(STATEMENTS);
+    let bench = Bench { program, statements, seconds, plan_legs: if is_quick { 10 } else { 300 } };
     let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
     println!("binary: {}", bench.program.display());
     println!("cores: {cores}; load average: {}", disk::load_average());
