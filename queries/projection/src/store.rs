@@ -382,7 +382,7 @@ impl ReadRows for StoreSnapshot {
             return row.value().map(read).transpose();
         }
         let cache = |value: Option<&[u8]>| {
-            cached_rows.put(key, value, self.writes.shows, &self.inner.writes)
+            cached_rows.put(key, value, self.writes.shows, &self.inner.writes);
         };
         let found = self.view.layers().get(key, |value| {
             cache(Some(value));
