@@ -55,7 +55,7 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
     browser.press("Import");
     browser.wait_for_text("The file was imported");
     assert_eq!(asked(server, times), "17|03:15:00");
-    let change = "SELECT changed_by FROM changes WHERE note = 'slots at EVN'";
+    let change = "SELECT changed_by FROM changes WHERE note = 'Import of next.ssim: slots at EVN'";
     assert_eq!(asked(server, change), role(browser));
 
     browser.press("View or undo the change");
