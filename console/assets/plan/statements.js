@@ -79,8 +79,7 @@ export const assignmentsOf = ({ leg, departure, arrival, rotation }) => [
  * @returns {Statement[]}
  */
 export function place(moves) {
-    const changed = moves.filter(it => it.departure !== it.leg.departure || it.arrival !== it.leg.arrival
-        || it.rotation !== it.leg.rotation);
+    const changed = moves.filter(it => assignmentsOf(it).length);
     const [first] = changed;
     if (!first) return [];
     if (changed.length === 1) return [{ sql: `UPDATE legs SET ${assignmentsOf(first).join(', ')}\n  WHERE ${asSeen(first.leg)}`, rows: 1 }];

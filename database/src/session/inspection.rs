@@ -39,7 +39,8 @@ impl Session {
     /// Returns the entries in conflict that the open transaction replaces in its scenario.
     #[doc(hidden)]
     pub fn replaced_entries(&self) -> Vec<ScenarioEntry> {
-        self.access.transaction.open().map(OpenTransaction::replaced_entries).unwrap_or_default()
+        let transaction = self.access.transaction.open().into_iter();
+        transaction.flat_map(OpenTransaction::replaced_entries).cloned().collect()
     }
 
     /// Adds the warning that committing the open transaction would give, for a preview that rolls it back.

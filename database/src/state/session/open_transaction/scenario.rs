@@ -131,12 +131,10 @@ impl OpenTransaction {
     }
 
     /// Returns the entries in conflict that the transaction replaces, because it has written their rows.
-    pub(crate) fn replaced_entries(&self) -> Vec<ScenarioEntry> {
-        if self.view.conflicts.is_empty() {
-            return Vec::new();
-        }
-        let written = self.written_keys();
-        self.view.conflicts.iter().filter(|it| written.contains(&it.key)).cloned().collect()
+    pub(crate) fn replaced_entries(&self) -> impl Iterator<Item = &ScenarioEntry> {
+        let conflicts = &self.view.conflicts;
+        let written = if conflicts.is_empty() { BTreeSet::new() } else { self.written_keys() };
+        conflicts.iter().filter(move |it| written.contains(&it.key))
     }
 
     /// Makes the commit store each of `entries` whose row the transaction has reverted to the plan's.
@@ -146,7 +144,7 @@ impl OpenTransaction {
 
     /// Returns a warning if the transaction [replaces entries](Self::replaced_entries).
     pub(crate) fn replaced_conflicts(&self) -> Option<SqlError> {
-        let count = self.replaced_entries().len();
+        let count = self.replaced_entries().count();
         let rows = if count == 1 { "1 row".to_owned() } else { format!("{count} rows") };
         (count > 0).then(|| {
             SqlError::new(
