@@ -15,22 +15,23 @@
 
 use std::sync::Arc;
 
-use rotabase_values::functions::WindowKind;
 use rotabase_values::functions::bounds::{End, ROWS_CONSUMED};
+use rotabase_values::functions::{WindowKind, registry};
 use rotabase_values::{Datum, PgType};
 
 use super::estimate::{self, Estimate, OuterRows, values};
 use super::lateral::LOOKUP_NODES_MAX;
 use super::limits::ConsumedRows;
-use super::predicate::{Compared, call, cast, compare, ends};
-use super::{ordered_join, pushdown, shape};
+use super::predicate::{Compared, bounded, call, cast, compare, ends, is_temporal};
+use super::reach::Reach;
+use super::{ordered_join, pushdown, shape, simplify};
 use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::Comparison;
 use crate::exec::search::Search;
 use crate::plan::equality::same;
 use crate::plan::{
-    Expr, FrameBound, FrameUnit, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, WindowCall,
-    WindowCallee, references, size, walk,
+    Expr, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, WindowCall, WindowCallee,
+    references, size, walk,
 };
 
 /// The least factor by which the input of a grouping must shrink. The remaining rows are read twice and one at a time,
@@ -158,7 +159,7 @@ fn below_rank_bound<'p>(
     }
     let PlanNode::Window { input, calls } = &mut window.node else { return None };
     let keys = calls.first()?.order.clone();
-    if keys.is_empty() || !calls.iter().all(|call| rows_ahead(call, &keys) == Some(0)) {
+    if keys.is_empty() || !have_order(calls, &keys) || !Reach::of(calls)?.is_zero() {
         return None;
     }
     let comparisons = walk::conjuncts_of(predicate).into_iter().filter_map(Compared::of);
@@ -181,44 +182,11 @@ fn is_rank(expr: &Expr, input: &Plan, calls: &[WindowCall]) -> bool {
         if matches!(function.kind, WindowKind::RowNumber | WindowKind::Rank))
 }
 
-/// If a call has one partition in the order of `keys`, returns how many rows it reads beyond the current one and its
-/// peers. Returns `None` if that number is unknown.
-fn rows_ahead(call: &WindowCall, keys: &[SortKey]) -> Option<i64> {
-    if !call.partition.is_empty()
-        || call.order.len() != keys.len()
-        || shared_keys(&call.order, keys) < keys.len()
-    {
-        return None;
-    }
-    let offset = || call.arguments.get(1).map_or(Some(1), whole_number);
-    if let WindowCallee::Window(function) = call.function {
-        match function.kind {
-            WindowKind::RowNumber | WindowKind::Rank | WindowKind::DenseRank => return Some(0),
-            WindowKind::Lag => return offset().map(|it| it.saturating_neg().max(0)),
-            WindowKind::Lead => return offset().map(|it| it.max(0)),
-            WindowKind::PercentRank | WindowKind::CumeDist | WindowKind::Ntile => return None,
-            WindowKind::FirstValue | WindowKind::LastValue | WindowKind::NthValue => {}
-        }
-    }
-    let counts_rows = call.frame.unit == FrameUnit::Rows;
-    match &call.frame.end {
-        // Without an order, all rows are peers.
-        FrameBound::CurrentRow | FrameBound::Preceding(_) if counts_rows || !keys.is_empty() => {
-            Some(0)
-        }
-        FrameBound::Following(rows) if counts_rows => whole_number(rows),
-        _ => None,
-    }
-}
-
-/// Returns the value of an integer constant.
-fn whole_number(expr: &Expr) -> Option<i64> {
-    match expr {
-        Expr::Literal(Datum::Int4(number), _) => Some(i64::from(*number)),
-        Expr::Literal(Datum::Int8(number), _) => Some(*number),
-        Expr::Call(cast) if cast.function.name == "int8" => whole_number(cast.arguments.first()?),
-        _ => None,
-    }
+/// Whether all calls have exactly the order of `keys`.
+fn have_order(calls: &[WindowCall], keys: &[SortKey]) -> bool {
+    calls
+        .iter()
+        .all(|it| it.order.len() == keys.len() && shared_keys(&it.order, keys) == keys.len())
 }
 
 /// Returns the number of leading keys that two orders have in common.
@@ -250,7 +218,8 @@ impl FirstRows {
     ) -> Option<Plan> {
         let PlanNode::Window { input, calls } = &window.node else { return None };
         let order = &calls.first()?.order;
-        let ahead = calls.iter().try_fold(0, |most, it| Some(rows_ahead(it, order)?.max(most)))?;
+        let order = &order[..calls.iter().map(|it| shared_keys(&it.order, order)).min()?];
+        let reach = Reach::of(calls)?;
         // The numbers of leading keys of the sort and of the window that define the same order.
         let (of_sort, of_window) = match self.keys.first() {
             None => (0, order.len()),
@@ -259,25 +228,63 @@ impl FirstRows {
             }
             Some(_) => (shared_keys(&self.keys, order), shared_keys(&self.keys, order)),
         };
-        let takes_first_rows = ignores_ties && of_sort == self.keys.len();
-        if ahead > 0 && !takes_first_rows {
-            return None;
-        }
+        let counts_rows = ignores_ties
+            && of_sort == self.keys.len()
+            && have_order(calls, order)
+            && reach.groups == 0
+            && reach.ranges.is_empty();
+        // A peer group has at least one row.
+        let ahead = reach.rows.max(reach.groups);
         let count = call(&ROWS_CONSUMED, vec![self.count.clone(), shape::bigint(ahead)]);
         let reduced = if order.is_empty() {
-            takes_first_rows.then(|| shape::limit((**input).clone(), count))?
+            counts_rows.then(|| shape::limit((**input).clone(), count))?
         } else {
             let wanted = self.wanted + estimate::row_count(&shape::bigint(ahead));
             // In a join, one scan may supply only the leading keys.
             (1..=of_window.min(WINDOW_KEYS_MAX)).rev().find_map(|keys| {
-                let keys = order[..keys].to_vec();
-                Self { keys, count: count.clone(), wanted }.with_ties(input, budget)
+                let first = Self { keys: order[..keys].to_vec(), count: count.clone(), wanted };
+                if counts_rows || reach.is_zero() {
+                    first.with_ties(input, budget)
+                } else if !first.keys.iter().all(|key| is_never_null(input, &key.expression)) {
+                    None
+                } else if reach.ranges.is_empty() {
+                    first.of_groups(input, budget)
+                } else {
+                    (ahead == 0).then(|| first.with_ranges(input, &reach.ranges, budget))?
+                }
             })?
         };
         let node = PlanNode::Window { input: Box::new(reduced), calls: calls.clone() };
         let window = Plan { node, columns: Arc::clone(&window.columns) };
-        // The rows that are only looked ahead to have wrong results. The window returns them last.
-        Some(if ahead > 0 { shape::limit(window, self.count.clone()) } else { window })
+        // The rows that are only looked ahead to have wrong results. The window returns them last, but they may tie with
+        // earlier rows unless they are whole groups.
+        Some(if counts_rows && ahead > 0 {
+            shape::limit(window, self.count.clone())
+        } else {
+            window
+        })
+    }
+
+    /// Returns the first rows of `input` and those within any of `ranges` after them. The only key must never be null.
+    fn with_ranges(self, input: &Plan, ranges: &[&Expr], budget: &PlanningBudget) -> Option<Plan> {
+        let [key] = &*self.keys.clone() else { return None };
+        let (end, symbol) = if key.descending { (End::Lower, "-") } else { (End::Upper, "+") };
+        let types = [key.expression.ty(), PgType::Interval];
+        let mut operators = registry::operators_named(symbol).iter().map(|it| it.function);
+        let shift = operators.find(|it| it.arguments == types && is_temporal(it.result))?;
+        let shifted = |range: &&Expr| call(shift, vec![key.expression.clone(), (*range).clone()]);
+        let (inputs, ty) = (ranges.iter().map(shifted).collect(), shift.result);
+        let frame_end = Expr::Extreme { inputs, greatest: !key.descending, ty };
+        let ends =
+            shape::project(self.with_ties(input, budget)?, vec![frame_end], shape::unnamed([ty]));
+        // Across a clock change, the frame of the last row need not end last.
+        let keys = vec![SortKey { descending: !key.descending, ..ascending(Expr::Column(0, ty)) }];
+        let last = shape::limit(
+            shape::wrap(ends, |input| PlanNode::Sort { input, keys }),
+            shape::bigint(1),
+        );
+        let within = bounded(key.expression.clone(), end, Expr::Outer { depth: 1, column: 0, ty })?;
+        Some(looked_up(last, lookup(input, simplify::conjuncts(within), budget)))
     }
 
     /// Returns a plan that starts with the first distinct rows of `input`, if those are found among few rows.
@@ -347,9 +354,7 @@ impl FirstRows {
         let ordered = in_order(input, &self.keys, rows, budget)?;
         let distinct = shape::wrap(ordered, |input| PlanNode::Distinct { input, on });
         let first = shape::limit(distinct, self.count);
-        let mut lookup = input.clone();
-        references::add_levels(&mut lookup, 1);
-        let lookup = pushdown::push(lookup, conditions, budget);
+        let lookup = lookup(input, conditions, budget);
         let of_keys = estimate::of(&first, OuterRows::NONE);
         let each = estimate::of(&lookup, of_keys.as_outer());
         // Unlike `rows`, the estimate of a lookup accounts for skewed keys.
@@ -358,9 +363,7 @@ impl FirstRows {
         {
             return None;
         }
-        let join = shape::join(first, lookup, JoinKind::Inner, None, true);
-        let looked_up = shape::columns_of(&join).split_off(input.columns.len());
-        Some(shape::project(join, looked_up, Arc::clone(&input.columns)))
+        Some(looked_up(first, lookup))
     }
 
     fn expressions(&self) -> Vec<Expr> {
@@ -371,6 +374,21 @@ impl FirstRows {
     fn groups(&self, all: &Estimate) -> Estimate {
         estimate::distinct_values(all.clone(), &self.expressions())
     }
+}
+
+/// Returns the rows of `input` that satisfy `conditions`, as the right input of a lateral join.
+fn lookup(input: &Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
+    let mut lookup = input.clone();
+    references::add_levels(&mut lookup, 1);
+    pushdown::push(lookup, conditions, budget)
+}
+
+/// Returns the rows that a [`lookup`] finds for all rows of `keys`.
+fn looked_up(keys: Plan, lookup: Plan) -> Plan {
+    let (width, columns) = (keys.columns.len(), Arc::clone(&lookup.columns));
+    let join = shape::join(keys, lookup, JoinKind::Inner, None, true);
+    let found = shape::columns_of(&join).split_off(width);
+    shape::project(join, found, columns)
 }
 
 /// Whether a plan is small enough to be copied, reads cached columns, and reads neither a CTE nor a past state. The

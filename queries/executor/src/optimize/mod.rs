@@ -41,6 +41,7 @@ mod ordered_join;
 mod predicate;
 mod prune;
 mod pushdown;
+mod reach;
 mod relations;
 mod sargable;
 mod shape;
