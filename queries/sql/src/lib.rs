@@ -47,6 +47,6 @@ pub use parse::{parse, parse_retained, parse_within};
 pub use pgbench::pgbench_hint;
 pub use shape::{SHAPE_BYTES_MAX, Shape};
 pub use statement::{Arguments, Effect, Statement};
-pub use template::{Template, fill_slots, order_depends_on_values, suits_all_values};
+pub use template::{Template, depends_on_values, fill_slots, suits_all_values};
 pub use utility::*;
 pub use view_references::{reads_view, rename_view_in};

@@ -159,14 +159,38 @@ pub fn suits_all_values(plan: &Plan) -> bool {
     only_keys || is_exact_range(plan) || is_unindexed_scan(plan)
 }
 
+/// Returns whether the values of the parameters can allow a much better plan than `optimised`, the one for unknown
+/// values.
+pub fn depends_on_values(bound: &Plan, optimised: &Plan) -> bool {
+    order_depends_on_values(bound, optimised)
+        || (has_optional_filter(optimised) && !suits_all_values(optimised))
+}
+
+/// Returns whether a join tests an `OR` with a parameter. A null removes a branch, and the rest may restrict one table.
+fn has_optional_filter(plan: &Plan) -> bool {
+    let mut found = false;
+    walk::each_plan(plan, &mut |plan| {
+        if let PlanNode::Join { on: Some(condition), .. }
+        | PlanNode::Filter { predicate: condition, .. } = &plan.node
+            && has_join(plan)
+        {
+            found |= walk::conjuncts_of(condition)
+                .into_iter()
+                .any(|it| matches!(it, Expr::Or(_)) && has_parameter(it));
+        }
+    });
+    found
+}
+
+fn has_parameter(expr: &Expr) -> bool {
+    let mut found = false;
+    walk::visit(expr, 0, &mut |expr, _| found |= matches!(expr, Expr::Parameter(..)));
+    found
+}
+
 /// Returns whether parameters decide if reading rows in order pays off: they set the limit of a join, grouping or window,
-/// or select a `CASE` branch under a limit. `optimised` is the plan for unknown values.
-pub fn order_depends_on_values(bound: &Plan, optimised: &Plan) -> bool {
-    let has_parameter = |expr: &Expr| {
-        let mut found = false;
-        walk::visit(expr, 0, &mut |expr, _| found |= matches!(expr, Expr::Parameter(..)));
-        found
-    };
+/// or select a `CASE` branch under a limit.
+fn order_depends_on_values(bound: &Plan, optimised: &Plan) -> bool {
     let is_switch = |it: &(Expr, Expr)| has_parameter(&it.0) && !references::uses_row(&it.0);
     let (mut has_limit, mut has_count, mut has_choice, mut has_switch) =
         (false, false, false, false);
@@ -188,6 +212,12 @@ pub fn order_depends_on_values(bound: &Plan, optimised: &Plan) -> bool {
     has_limit
         && ((has_switch && has_sort(optimised))
             || (has_count && has_choice && !suits_all_values(optimised)))
+}
+
+fn has_join(plan: &Plan) -> bool {
+    let mut found = false;
+    walk::each_plan(plan, &mut |it| found |= matches!(it.node, PlanNode::Join { .. }));
+    found
 }
 
 fn has_sort(plan: &Plan) -> bool {

@@ -15,7 +15,21 @@ const FILL: &str = "
           FROM generate_series(0, 3999) AS n) AS flown";
 
 /// Queries that need few legs. `@` is replaced by the table.
-const REDUCED: [&str; 12] = [
+const REDUCED: [&str; 18] = [
+    "SELECT id, count(*) OVER (ORDER BY departure_time RANGE BETWEEN CURRENT ROW AND '1 hour' FOLLOWING) FROM @ l
+     ORDER BY departure_time, id LIMIT 6",
+    "SELECT count(*) OVER (w RANGE BETWEEN '10 min' FOLLOWING AND '1 day' FOLLOWING),
+        count(*) OVER (w RANGE BETWEEN CURRENT ROW AND '20 min' FOLLOWING)
+     FROM @ l WINDOW w AS (ORDER BY departure_time DESC) LIMIT 6",
+    "SELECT id, count(*) OVER (ORDER BY departure_time GROUPS BETWEEN 1 PRECEDING AND 2 FOLLOWING) FROM @ l
+     ORDER BY departure_time, id LIMIT 5",
+    "SELECT id, lead(id) OVER (ORDER BY departure_time, id), rank() OVER (ORDER BY departure_time) FROM @ l
+     ORDER BY departure_time, id LIMIT 4",
+    "SELECT rank() OVER (ORDER BY departure_time, id DESC), row_number() OVER (ORDER BY departure_time, id) n FROM @ l
+     ORDER BY n LIMIT 6",
+    "SELECT count(*) FROM @ a JOIN @ b USING (rotation_id)
+     WHERE (a.id = md5('leg1')::uuid AND b.id = (SELECT md5('leg101')::uuid))
+        OR (b.id = md5('leg2')::uuid AND a.id = (SELECT md5('leg102')::uuid))",
     "SELECT id, row_number() OVER (ORDER BY departure_time, id) n FROM @ l ORDER BY n LIMIT 5 OFFSET 2",
     "SELECT id, sum(flight_number) OVER (ORDER BY departure_time) FROM @ l ORDER BY departure_time, id DESC LIMIT 6",
     "SELECT lead(id, 2) OVER w, count(*) OVER (w ROWS 3 PRECEDING) FROM @ l WINDOW w AS (ORDER BY id) LIMIT 5",
@@ -35,7 +49,12 @@ const REDUCED: [&str; 12] = [
 ];
 
 /// Queries whose results a careless reduction would change.
-const OTHERS: [&str; 19] = [
+const OTHERS: [&str; 23] = [
+    "SELECT count(*) OVER (ORDER BY day_of_origin RANGE BETWEEN CURRENT ROW AND '36 hours' FOLLOWING) FROM @ l LIMIT 2",
+    "SELECT count(*) OVER (ORDER BY rotation_id DESC GROUPS BETWEEN CURRENT ROW AND 1 FOLLOWING) FROM @ l LIMIT 2",
+    "SELECT lead(departure_time, 30) OVER w, count(*) OVER (w RANGE BETWEEN CURRENT ROW AND '10 min' FOLLOWING) FROM @ l
+     WINDOW w AS (ORDER BY departure_time) LIMIT 2",
+    "SELECT rank() OVER (ORDER BY departure_time), rank() OVER (ORDER BY id) n FROM @ l ORDER BY n LIMIT 2",
     "SELECT count(*) OVER (), ntile(9) OVER () FROM @ l LIMIT 2",
     "SELECT lead(departure_time, 4) OVER (ORDER BY departure_time) FROM @ l ORDER BY departure_time, id LIMIT 3",
     "SELECT row_number() OVER (ORDER BY id) n FROM @ l ORDER BY n DESC LIMIT 2",
@@ -77,7 +96,10 @@ async fn first_groups_and_partitions_are_complete_and_read_few_rows() {
     client.run("SET timezone = 'UTC'; SELECT count(aircraft_type) FROM legs").await;
     assert_results(&client).await;
     client.run("PREPARE page AS SELECT arrival_time, count(*) FROM legs GROUP BY 1 ORDER BY 1 LIMIT $1").await;
-    for query in REDUCED.iter().chain(&["EXECUTE page(2)"]) {
+    client.run("PREPARE pair AS SELECT count(*) FROM legs a JOIN legs b USING (rotation_id) WHERE a.id = $1 OR b.id = $2").await;
+    let pair = "EXECUTE pair(md5('leg1')::uuid, NULL)";
+    assert_eq!(client.rows(pair).await, ["40"]);
+    for query in REDUCED.iter().chain(&["EXECUTE page(2)", pair]) {
         let plan = client.rows(&format!("EXPLAIN ANALYZE {}", query.replace('@', "legs"))).await;
         let rows = plan.iter().filter_map(|line| {
             let (_, actual) = line.split_once("(actual")?.1.split_once("rows=")?;

@@ -207,7 +207,7 @@ impl BoundStatement {
             && budget.is_brief()
             && plan_of(&bound)
                 .zip(rows.as_ref())
-                .is_some_and(|(plan, rows)| sql::order_depends_on_values(plan, &rows.plan));
+                .is_some_and(|(plan, rows)| sql::depends_on_values(plan, &rows.plan));
         let (privileges, is_large) = (Arc::new(privileges), !budget.is_brief());
         Ok(Self {
             bound,

@@ -21,7 +21,7 @@ use super::simplify;
 use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::plan::equality::same;
-use crate::plan::{Expr, references, size, walk};
+use crate::plan::{Expr, Subquery, references, size, walk};
 
 /// The most conjuncts of one filter from which others are derived.
 const CONJUNCTS_MAX: usize = 128;
@@ -228,7 +228,7 @@ fn of_branches(branches: &[Expr]) -> Vec<Expr> {
         let mut found = Vec::new();
         for (position, conjunct) in conjuncts.into_iter().enumerate() {
             // Each later conjunct is evaluated only for the rows that pass the earlier ones, possibly for none.
-            let is_safe = |it: &Expr| position == 0 || !may_fail_on_data(it);
+            let is_safe = |it: &Expr| position == 0 || !may_fail_on_data(it, |_| true);
             found.extend(restrictions([conjunct]).into_iter().filter(is_safe));
         }
         found.retain(|it| !is_guarded || never_fails(it));
@@ -285,7 +285,8 @@ pub(super) fn of_join_input(
 }
 
 /// Weakens a condition to the tests of the columns that `is_own` selects. The result is also evaluated for rows without
-/// a join partner and lacks the guards among the other tests, so it omits everything that can fail on data.
+/// a join partner and lacks the guards among the other tests, so it omits everything that can fail on data. As in
+/// PostgreSQL, an uncorrelated subquery is kept: it runs once, and fails for all rows or for none.
 fn own_part(condition: &Expr, is_own: &dyn Fn(usize) -> bool) -> Option<Expr> {
     match condition {
         Expr::Or(branches) => {
@@ -300,21 +301,23 @@ fn own_part(condition: &Expr, is_own: &dyn Fn(usize) -> bool) -> Option<Expr> {
         _ if never_fails(condition) => Some(condition.clone()),
         _ => {
             let found = restrictions([condition]).into_iter();
-            walk::conjunction(found.filter(|it| !may_fail_on_data(it)).collect())
+            walk::conjunction(
+                found.filter(|it| !may_fail_on_data(it, |it| it.correlated)).collect(),
+            )
         }
     }
 }
 
-/// Whether the values of a restriction can fail because of the data that they read: they have a subquery, or apply
-/// anything but date and time arithmetic to an outer row. A value that fails for its constants or parameters alone
-/// does not count, because PostgreSQL also evaluates it regardless of guards, while planning.
-fn may_fail_on_data(restriction: &Expr) -> bool {
+/// Whether the values of a restriction can fail because of the data that they read: they have a subquery that
+/// `counts`, or apply anything but date and time arithmetic to an outer row. A value that fails for its constants or
+/// parameters alone does not count, because PostgreSQL also evaluates it regardless of guards, while planning.
+fn may_fail_on_data(restriction: &Expr, counts: fn(&Subquery) -> bool) -> bool {
     let is_text = |it: &Expr| it.ty() == PgType::Text && !matches!(it, Expr::Literal(..));
     let mut may_fail = false;
     walk::parts(restriction, &mut |value| {
         let (mut has_outer, mut has_other_call) = (false, false);
         walk::visit(value, 0, &mut |expr, _| match expr {
-            Expr::Subquery(_) => may_fail = true,
+            Expr::Subquery(it) => may_fail |= counts(it),
             Expr::Outer { .. } => has_outer = true,
             Expr::Call(it)
                 if [NEAREST_INTEGER.name, NEAREST_INTEGERS.name].contains(&it.function.name) => {}

@@ -139,12 +139,14 @@ fn comparison(mut it: Call, out: &mut Vec<Expr>) {
     }
     let condition = with_one_type(it);
     let may_fold = matches!(&condition, Expr::Call(it)
-        if matches!(&*it.arguments, [Expr::Literal(..), _] | [_, Expr::Literal(Datum::Bool(_), _)]));
+        if matches!(&*it.arguments, [Expr::Literal(..), _] | [_, Expr::Literal(Datum::Bool(_) | Datum::Null, _)]));
     let compared = may_fold.then(|| Compared::of(&condition)).flatten();
     match compared.map(|it| (it.left, it.comparison, it.right)) {
+        Some((Expr::Literal(Datum::Null, _), _, _) | (_, _, Expr::Literal(Datum::Null, _))) => {
+            out.push(truth(false));
+        }
         Some((Expr::Literal(left, _), comparison, Expr::Literal(right, _))) => {
-            let is_known = !left.is_null() && !right.is_null();
-            add(truth(is_known && comparison.holds(order_of(left, right))), out);
+            add(truth(comparison.holds(order_of(left, right))), out);
         }
         Some((left, Comparison::Equal, Expr::Literal(Datum::Bool(true), _))) => {
             add(left.clone(), out);
