@@ -303,8 +303,9 @@ fn enter(server: &Server) -> Browser {
     browser
 }
 
-/// Returns the used size of the page's JavaScript heap.
+/// Returns the size of the live objects in the page's JavaScript heap.
 fn tab_mib(browser: &Browser) -> f64 {
+    browser.devtools("HeapProfiler.collectGarbage", &json!({}));
     browser.devtools("Performance.enable", &json!({}));
     let metrics = browser.devtools("Performance.getMetrics", &json!({}));
     let metrics = metrics["metrics"].as_array().cloned().unwrap_or_default();
