@@ -10,7 +10,7 @@ use crate::plan::{Expr, FrameBound, FrameUnit, WindowCall, WindowCallee};
 /// The most days of a `RANGE` offset that counts as known. A longer frame covers much of a season.
 const RANGE_DAYS_MAX: i32 = 31;
 
-/// What the calls of a window without partitions read after the current row and its peers.
+/// The distance that the calls of a window without partitions read beyond the current row and its peers.
 #[derive(Default)]
 pub(super) struct Reach<'p> {
     pub(super) rows: i64,

@@ -139,14 +139,12 @@ fn comparison(mut it: Call, out: &mut Vec<Expr>) {
     }
     let condition = with_one_type(it);
     let may_fold = matches!(&condition, Expr::Call(it)
-        if matches!(&*it.arguments, [Expr::Literal(..), _] | [_, Expr::Literal(Datum::Bool(_) | Datum::Null, _)]));
+        if matches!(&*it.arguments, [Expr::Literal(..), _] | [_, Expr::Literal(Datum::Bool(_), _)]));
     let compared = may_fold.then(|| Compared::of(&condition)).flatten();
     match compared.map(|it| (it.left, it.comparison, it.right)) {
-        Some((Expr::Literal(Datum::Null, _), _, _) | (_, _, Expr::Literal(Datum::Null, _))) => {
-            out.push(truth(false));
-        }
         Some((Expr::Literal(left, _), comparison, Expr::Literal(right, _))) => {
-            add(truth(comparison.holds(order_of(left, right))), out);
+            let is_known = !left.is_null() && !right.is_null();
+            add(truth(is_known && comparison.holds(order_of(left, right))), out);
         }
         Some((left, Comparison::Equal, Expr::Literal(Datum::Bool(true), _))) => {
             add(left.clone(), out);
@@ -214,6 +212,7 @@ fn disjunction(inputs: Vec<Expr>, out: &mut Vec<Expr>) {
         let mut branch = conjuncts(input);
         match &mut *branch {
             [Expr::Literal(..)] => {}
+            all if all.iter().any(compares_with_null) => {}
             [Expr::Or(nested)] => branches.extend(nested.drain(..).map(walk::conjuncts)),
             _ => branches.push(branch),
         }
@@ -238,6 +237,12 @@ fn disjunction(inputs: Vec<Expr>, out: &mut Vec<Expr>) {
     let remainders: Option<Vec<Expr>> = remainders.collect();
     out.extend(common);
     out.extend(remainders.map(|it| in_list(&it).unwrap_or(Expr::Or(it))));
+}
+
+/// Whether a condition is a comparison with a null constant, which is never true.
+fn compares_with_null(condition: &Expr) -> bool {
+    let is_null = |it: &Expr| matches!(it, Expr::Literal(Datum::Null, _));
+    Compared::of(condition).is_some_and(|it| is_null(it.left) || is_null(it.right))
 }
 
 /// Rewrites `x = 1 OR x = 2` as `x IN (1, 2)`.
