@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
 use crate::binary::is_development_build;
-use crate::server::{DEADLINE, Server, binary};
-use crate::tool::{self, ProgramOutput};
+use crate::command;
+use crate::server::{DEADLINE, Server};
+use crate::tool::ProgramOutput;
 
 /// A test cluster. Each node keeps its data directory and peer address across restarts.
 #[derive(Debug)]
@@ -78,9 +78,7 @@ impl Cluster {
     /// Starts a cluster with the given number of shards.
     pub fn start_with_shards(nodes: usize, shards: u16) -> Self {
         let mut cluster = Self::start_with(0, &[]);
-        let mut init = Command::new(binary());
-        init.args(["init", "--shards", &shards.to_string(), "--data"]).arg(cluster.data(1));
-        tool::run(&mut init, "").expect_success();
+        command::init(&cluster.data(1), shards);
         let all: Vec<usize> = (1..=nodes).map(|_| cluster.add()).collect();
         cluster.wait_for_voters(&all);
         cluster
@@ -163,11 +161,9 @@ impl Cluster {
 
     /// Runs `rotabase cluster …` against a node.
     pub fn command(&self, number: usize, arguments: &[&str]) -> ProgramOutput {
-        let mut program = Command::new(binary());
-        program.arg("cluster").args(arguments).args(["--peer", &self.peers[number - 1]]);
+        let peer = ["--peer", &self.peers[number - 1]];
         // The data directory provides the node's certificates, if any.
-        program.arg("--data").arg(self.data(number));
-        tool::run(&mut program, "")
+        command::offline(&[&["cluster"], arguments, &peer].concat(), &self.data(number))
     }
 
     /// Returns the leader, voters and learners of each shard, as `rotabase cluster status` prints them.

@@ -81,6 +81,12 @@ impl Postgres {
         format!("host={directory} port={} user=rotabase dbname=rotabase", self.port)
     }
 
+    /// Runs a psql script that must succeed, and returns its rows and command tags.
+    #[track_caller]
+    pub fn run(&self, script: &str) -> String {
+        self.psql(script).expect_success()
+    }
+
     /// Runs a psql script with unaligned output, stopping at the first error.
     pub fn psql(&self, script: &str) -> ProgramOutput {
         tool::run(

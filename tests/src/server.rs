@@ -9,7 +9,9 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 pub use crate::binary::binary;
+use crate::cluster::eventually;
 use crate::tool::{self, ProgramOutput};
+use crate::{client, command};
 
 /// The timeout for a server to start and for a client to finish.
 pub const DEADLINE: Duration = Duration::from_secs(60);
@@ -20,9 +22,7 @@ pub const SOCKET_IN_DATA: [&str; 2] = ["--set", "unix_socket_directory=."];
 /// Initialises a database with four shards. A single-node database has one shard by default, where concurrent writes
 /// share one log entry.
 pub fn make_sharded(data: &Path) {
-    let mut init = Command::new(binary());
-    init.args(["init", "--shards", "4", "--data"]).arg(data);
-    tool::run(&mut init, "").expect_success();
+    command::init(data, 4);
 }
 
 /// A running server. Dropping it kills the process and deletes its temporary directory, if it owns one.
@@ -70,11 +70,16 @@ impl Server {
         server
     }
 
-    /// Starts a server with several shards on a temporary directory.
+    /// Starts a server with four shards on a temporary directory.
     pub fn start_sharded() -> Self {
+        Self::start_with_shards(4)
+    }
+
+    /// Starts a server with this number of shards on a temporary directory.
+    pub fn start_with_shards(shards: u16) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let data = directory.path().join("data");
-        make_sharded(&data);
+        command::init(&data, shards);
         let mut server = Self::start_on(&data, &[]);
         server.directory_kept = Some(directory);
         server
@@ -185,6 +190,13 @@ impl Server {
         (status, body.to_owned())
     }
 
+    /// Returns the current value of a metric. `name` includes its labels.
+    pub fn metric(&self, name: &str) -> f64 {
+        let (_, page) = self.http("/metrics");
+        let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        value.unwrap_or_else(|| panic!("no {name} in\n{page}")).parse().expect("a number")
+    }
+
     /// Returns the data directory.
     pub fn data(&self) -> &Path {
         &self.data
@@ -238,6 +250,38 @@ impl Server {
         self.psql_with(&["-v", "ON_ERROR_STOP=1", "-At"], script)
     }
 
+    /// Runs a psql script that must succeed, and returns its rows and command tags.
+    #[track_caller]
+    pub fn run(&self, script: &str) -> String {
+        self.psql(script).expect_success()
+    }
+
+    /// Runs a psql script that must succeed, and returns its rows without the final line break.
+    #[track_caller]
+    pub fn rows(&self, script: &str) -> String {
+        self.psql_with(&["-v", "ON_ERROR_STOP=1", "-qAt"], script)
+            .expect_success()
+            .trim_end()
+            .to_owned()
+    }
+
+    /// Repeats a psql script until it succeeds, and returns its rows and command tags.
+    pub fn retry(&self, script: &str) -> String {
+        eventually(script, || {
+            let printed = self.psql(script);
+            if printed.success { Ok(printed.out) } else { Err(printed.err) }
+        })
+    }
+
+    /// Repeats a psql script until it succeeds and prints `expected`, apart from final line breaks.
+    pub fn wait_for_output(&self, script: &str, expected: &str) {
+        eventually(&format!("{script} prints {expected:?}"), || {
+            let printed = self.psql(script);
+            let is_expected = printed.success && printed.out.trim_end() == expected.trim_end();
+            is_expected.then_some(()).ok_or(format!("{printed:?}"))
+        });
+    }
+
     /// Runs a psql script with the given arguments. Each run is a new session, so it uses strong consistency to see the
     /// writes of earlier runs.
     pub fn psql_with(&self, arguments: &[&str], script: &str) -> ProgramOutput {
@@ -247,18 +291,12 @@ impl Server {
 
     /// Opens a tokio-postgres connection on the current runtime.
     pub async fn connect(&self) -> tokio_postgres::Client {
-        let (client, connection) = tokio_postgres::connect(&self.conninfo(), tokio_postgres::NoTls)
-            .await
-            .expect("the server accepts connections");
-        tokio::spawn(connection);
-        client
+        client::connect(&self.conninfo()).await
     }
 
     /// Pauses or resumes the process. A paused process keeps its connections open but does not respond.
     pub fn hold(&self, held: bool) {
-        let (signal, pid) = (if held { "-STOP" } else { "-CONT" }, self.child.id().to_string());
-        let status = Command::new("kill").args([signal, &pid]).status().expect("kill is there");
-        assert!(status.success(), "kill {signal} {pid}: {status}");
+        self.signal(if held { "-STOP" } else { "-CONT" });
     }
 
     /// Kills the process with SIGKILL.

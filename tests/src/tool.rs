@@ -20,6 +20,7 @@ pub struct ProgramOutput {
 
 impl ProgramOutput {
     /// Asserts that the program succeeded and returns its standard output.
+    #[track_caller]
     pub fn expect_success(self) -> String {
         assert!(
             self.success,

@@ -74,12 +74,12 @@ fn columnar_aggregates_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
     let columns = "id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                    departure_time, arrival_time, aircraft_type";
-    server.psql(&format!("INSERT INTO legs ({columns}) {LEGS}")).expect_success();
-    postgres.psql(&format!("CREATE TABLE legs AS {LEGS}")).expect_success();
+    server.run(&format!("INSERT INTO legs ({columns}) {LEGS}"));
+    postgres.run(&format!("CREATE TABLE legs AS {LEGS}"));
     let compare = |zone: &str, query: &str| {
         let script = format!("SET timezone = '{zone}';\n{query}");
-        let expected = sorted(postgres.psql(&script).expect_success());
-        assert!(sorted(server.psql(&script).expect_success()) == expected, "{script}");
+        let expected = sorted(postgres.run(&script));
+        assert!(sorted(server.run(&script)) == expected, "{script}");
     };
     for query in QUERIES {
         compare("Europe/Berlin", &query.replace('$', "(arrival_time - departure_time)"));
@@ -96,7 +96,7 @@ fn columnar_aggregates_match_postgresql() {
     let digest = |condition: &str| {
         let query =
             "SELECT carrier, md5(string_agg(id::text, '')), sum(sqrt(flight_number)) FROM legs";
-        server.psql(&format!("{query} WHERE {condition} GROUP BY 1 ORDER BY 1")).expect_success()
+        server.run(&format!("{query} WHERE {condition} GROUP BY 1 ORDER BY 1"))
     };
     assert_eq!(digest("true"), digest("random() >= 0"));
 }

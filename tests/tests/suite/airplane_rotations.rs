@@ -2,18 +2,13 @@
 
 use std::fmt::Write as _;
 
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
-
-/// The id of rotation number `number`.
-fn id(number: u8) -> String {
-    format!("00000000-0000-4000-8000-0000000000{number:02}")
-}
 
 /// Returns SQL that creates rotation `R<number>`. Each leg is (from, to, departure, arrival), in hours after `start`.
 fn rotation(number: u8, start: &str, legs: &[(&str, &str, i32, i32)]) -> String {
-    let id = id(number);
+    let id = uuid(number);
     let mut sql = format!("INSERT INTO rotations (id, name) VALUES ('{id}', 'R{number}');");
     for (place, (from, to, departure, arrival)) in legs.iter().enumerate() {
         let flight = u32::from(number) * 100 + u32::try_from(place).unwrap();
@@ -43,7 +38,7 @@ fn three_days() -> String {
 }
 
 fn insert(rotations: &[u8]) -> String {
-    let rows = rotations.iter().map(|it| format!("('D-AIZA', '{}')", id(*it)));
+    let rows = rotations.iter().map(|it| format!("('D-AIZA', '{}')", uuid(*it)));
     let rows = rows.collect::<Vec<_>>().join(", ");
     format!("INSERT INTO airplane_rotations (registration, rotation_id) VALUES {rows}")
 }
@@ -75,7 +70,7 @@ async fn airplane_rotations_supports_dml_and_constraints() {
     let row = "D-AIZA|2|R2|2026-11-03 00:00:00+00|2026-11-03 04:00:00+00";
     assert_eq!(talk.one(by_name).await, row);
     let both = |name: &str| {
-        format!("INSERT INTO airplane_rotations VALUES ('D-AIZB', '{}', '{name}')", id(3))
+        format!("INSERT INTO airplane_rotations VALUES ('D-AIZB', '{}', '{name}')", uuid(3))
     };
     let error = talk.refused(&both("R2"), "23503").await;
     assert!(error.detail().unwrap().contains("(id, name)"), "{error:?}");
@@ -84,10 +79,10 @@ async fn airplane_rotations_supports_dml_and_constraints() {
 
     // Missing, ambiguous and duplicate references are rejected.
     let insert_values = |values: &str| format!("INSERT INTO airplane_rotations VALUES {values}");
-    let unknown = format!("('D-AIZA', '{}')", id(99));
+    let unknown = format!("('D-AIZA', '{}')", uuid(99));
     let error = talk.refused(&insert_values(&unknown), "23503").await;
     assert_eq!(error.constraint(), Some("airplane_rotations_rotation_id_fkey"));
-    let error = talk.refused(&insert_values(&format!("('D-NONE', '{}')", id(1))), "23503").await;
+    let error = talk.refused(&insert_values(&format!("('D-NONE', '{}')", uuid(1))), "23503").await;
     assert_eq!(error.constraint(), Some("airplane_rotations_registration_fkey"));
     talk.refused(&insert_values("('D-AIZA', NULL, 'R9')"), "23503").await;
     talk.refused(&insert_values("('D-AIZA')"), "23502").await;
@@ -110,12 +105,12 @@ async fn airplane_rotations_supports_dml_and_constraints() {
 
     // The key cannot be updated, and neither can columns derived from legs.
     let update = |set: &str| format!("UPDATE airplane_rotations SET {set} WHERE rotation = 'R1'");
-    talk.refused(&update(&format!("rotation_id = '{}'", id(2))), "0A000").await;
+    talk.refused(&update(&format!("rotation_id = '{}'", uuid(2))), "0A000").await;
     talk.refused(&update("first_departure = now()"), "428C9").await;
     talk.run(&update("registration = registration")).await;
 
     // Rows can be looked up by rotation, and are deleted with their airplane or rotation.
-    let by_rotation = format!("WHERE rotation_id = '{}'", id(3));
+    let by_rotation = format!("WHERE rotation_id = '{}'", uuid(3));
     let explained =
         talk.one(&format!("EXPLAIN SELECT * FROM airplane_rotations {by_rotation}")).await;
     assert!(explained.contains("airplane_rotations_rotation_id_idx"), "{explained}");
@@ -123,7 +118,7 @@ async fn airplane_rotations_supports_dml_and_constraints() {
     assert_eq!(talk.rows(&who).await, ["D-AIZA", "D-AIZB"]);
     let deleted = "DELETE FROM airplane_rotations WHERE registration = 'D-AIZA' AND rotation = 'R3' RETURNING rotation";
     assert_eq!(talk.rows(deleted).await, ["R3"]);
-    talk.run(&format!("DELETE FROM rotations WHERE id = '{}'", id(2))).await;
+    talk.run(&format!("DELETE FROM rotations WHERE id = '{}'", uuid(2))).await;
     talk.run("DELETE FROM airplanes WHERE registration = 'D-AIZB'").await;
     assert_eq!(talk.rows(ASSIGNMENTS).await, ["D-AIZA|R1|t"]);
     talk.run("TRUNCATE airplane_rotations").await;
@@ -146,7 +141,7 @@ async fn continuity_and_ground_time_are_checked_between_rotations() {
     assert_eq!(talk.rows(continuity).await, ["2|FRA|HAM|D-AIZA"]);
     let by_rotation = format!(
         "SELECT kind, registration FROM schedule_violations WHERE rotation_id = '{}'",
-        id(2)
+        uuid(2)
     );
     assert_eq!(talk.rows(&by_rotation).await, ["continuity|D-AIZA"]);
 
@@ -156,7 +151,7 @@ async fn continuity_and_ground_time_are_checked_between_rotations() {
     talk.run("UPDATE airplanes SET minimum_ground_time = '7 hours' WHERE registration = 'D-AIZA'")
         .await;
     assert_eq!(
-        talk.rows(&format!("{ground_times} WHERE rotation_id = '{}' AND airport = 'FRA'", id(1)))
+        talk.rows(&format!("{ground_times} WHERE rotation_id = '{}' AND airport = 'FRA'", uuid(1)))
             .await,
         ["1|D-AIZA|FRA|06:00:00|07:00:00|airplane"]
     );
@@ -172,7 +167,7 @@ async fn continuity_and_ground_time_are_checked_between_rotations() {
         "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
            departure_time, arrival_time)
          VALUES ('{}', 'LH', 299, '2026-11-02', 'FRA', 'HAM', '2026-11-03 12:00Z', '2026-11-03 13:00Z')",
-        id(2)
+        uuid(2)
     );
     for (end, left) in [("ROLLBACK", "1"), ("COMMIT", "0")] {
         talk.run("BEGIN").await;
@@ -239,7 +234,7 @@ async fn airplane_shows_current_else_next_else_last_rotation() {
     // Only the current rotation matches `rotation_id`, in a filter and in a join.
     for (number, found) in [(1, ""), (2, "D-AIZA"), (3, ""), (4, "")] {
         let wanted =
-            format!("SELECT registration FROM airplanes WHERE rotation_id = '{}'", id(number));
+            format!("SELECT registration FROM airplanes WHERE rotation_id = '{}'", uuid(number));
         assert_eq!(talk.one(&wanted).await, found);
         let explained = talk.one(&format!("EXPLAIN {wanted}")).await;
         assert!(explained.contains("airplanes_rotation_id_idx"), "{explained}");
@@ -257,18 +252,18 @@ async fn airplane_shows_current_else_next_else_last_rotation() {
     let set = |to: &str| format!("UPDATE airplanes SET rotation_id = {to}");
     let revision = "SELECT revision FROM airplanes";
     let revised = talk.one(revision).await;
-    talk.run(&set(&format!("'{}'", id(3)))).await;
+    talk.run(&set(&format!("'{}'", uuid(3)))).await;
     talk.run(&set("rotation_id")).await;
     assert_eq!((talk.one(shown).await, talk.one(revision).await), ("2".to_owned(), revised));
     talk.run("INSERT INTO rotations (id) VALUES ('00000000-0000-4000-8000-000000000005')").await;
-    for other in ["NULL", &format!("'{}'", id(5))] {
+    for other in ["NULL", &format!("'{}'", uuid(5))] {
         let error = talk.refused(&set(other), "55000").await;
         assert!(error.hint().unwrap().contains("airplane_rotations"), "{error:?}");
     }
     // With a single rotation, UPDATE replaces it.
     talk.run("DELETE FROM airplane_rotations WHERE rotation <> 'R3'").await;
     for (to, assigned) in
-        [(format!("'{}'", id(5)), "5"), ("NULL".to_owned(), ""), (format!("'{}'", id(1)), "1")]
+        [(format!("'{}'", uuid(5)), "5"), ("NULL".to_owned(), ""), (format!("'{}'", uuid(1)), "1")]
     {
         talk.run(&set(&to)).await;
         assert_eq!(talk.one(shown).await, assigned);
@@ -281,7 +276,7 @@ async fn copy_adds_assignments_and_replaces_overlapping_ones() {
     let copy = "COPY airplane_rotations FROM STDIN (FORMAT csv, HEADER)";
     let load = async |rows: &str| talk.copy(copy, rows).await.unwrap();
     assert_eq!(load("registration,rotation\nD-AIZA,R1\nD-AIZA,r 2\nd-aizb,R3\n").await, 3);
-    assert_eq!(load(&format!("rotation_id,registration\n{},D-AIZA\n", id(3))).await, 1);
+    assert_eq!(load(&format!("rotation_id,registration\n{},D-AIZA\n", uuid(3))).await, 1);
     let all = ["D-AIZA|R1|t", "D-AIZA|R2|t", "D-AIZA|R3|t", "D-AIZB|R3|t"];
     assert_eq!(talk.rows(ASSIGNMENTS).await, all);
     // Loading the same row again changes nothing.
@@ -349,7 +344,7 @@ async fn assignments_round_trip_through_copy() {
     // COPY with a WHERE clause.
     talk.run("DELETE FROM airplane_rotations").await;
     let copy = "COPY airplane_rotations FROM STDIN (FORMAT csv) WHERE rotation = 'R1' OR registration = 'D-AIZB'";
-    let rows = format!("D-AIZA,{}\nD-AIZA,R2\nD-AIZB,R2\n", id(1));
+    let rows = format!("D-AIZA,{}\nD-AIZA,R2\nD-AIZB,R2\n", uuid(1));
     assert_eq!(talk.copy(copy, &rows).await.unwrap(), 2);
     assert_eq!(talk.rows(ASSIGNMENTS).await, ["D-AIZA|R1|t", "D-AIZB|R2|t"]);
 }
@@ -361,7 +356,7 @@ async fn ssim_reload_reports_resolved_violations_between_rotations() {
     talk.run(&insert(&[1, 2])).await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("schedule.ssim").display().to_string();
-    server.psql(&format!("\\copy ssim to '{file}'")).expect_success();
+    server.run(&format!("\\copy ssim to '{file}'"));
     assert_eq!(talk.rows(VIOLATIONS).await, [""; 0]);
     // The first rotation ends after the second has begun.
     talk.run(
@@ -431,7 +426,10 @@ async fn concurrent_assignments_to_one_airplane_are_not_lost() {
     talk.refused("COMMIT", "40001").await;
     talk.run("DELETE FROM airplane_rotations").await;
     let give = |number| {
-        format!("UPDATE airplanes SET rotation_id = '{}' WHERE registration = 'D-AIZA'", id(number))
+        format!(
+            "UPDATE airplanes SET rotation_id = '{}' WHERE registration = 'D-AIZA'",
+            uuid(number)
+        )
     };
     talk.run(&format!("BEGIN; {}", give(1))).await;
     other.run(&insert(&[2])).await;
@@ -443,7 +441,7 @@ async fn concurrent_assignments_to_one_airplane_are_not_lost() {
     for read in [
         "SELECT rotation_id FROM airplanes WHERE registration = 'D-AIZA'",
         "SELECT first_departure FROM airplane_rotations WHERE registration = 'D-AIZA'",
-        &format!("SELECT * FROM continuity_violations WHERE rotation_id = '{}'", id(1)),
+        &format!("SELECT * FROM continuity_violations WHERE rotation_id = '{}'", uuid(1)),
     ] {
         talk.run("BEGIN ISOLATION LEVEL SERIALIZABLE").await;
         talk.rows(read).await;
@@ -453,7 +451,7 @@ async fn concurrent_assignments_to_one_airplane_are_not_lost() {
             "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
                departure_time, arrival_time)
              VALUES ('{}', 'LH', 9, '2026-11-02', 'HAM', 'HAM', '2026-11-02 20:00Z', '2026-11-02 21:00Z')",
-            id(2)
+            uuid(2)
         );
         other.run(&change).await;
         let outcome = talk.0.batch_execute("COMMIT").await;

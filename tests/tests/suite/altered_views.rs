@@ -80,8 +80,8 @@ COMMENT ON VIEW base IS 'x';
 #[test]
 fn views_are_renamed_commented_and_dropped_as_in_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
-    postgres.psql("CREATE TABLE legs ()").expect_success();
-    let (ours, expected) = (server.psql(SCRIPT), postgres.psql(SCRIPT).expect_success());
+    postgres.run("CREATE TABLE legs ()");
+    let (ours, expected) = (server.psql(SCRIPT), postgres.run(SCRIPT));
     assert!(expected.contains("The base's rows|A number|t\n"), "{expected}");
     assert_eq!(ours.out, expected, "{}", ours.err);
 }
@@ -91,12 +91,12 @@ fn names_and_comments_survive_a_restart() {
     let mut server = Server::start();
     let script = "CREATE VIEW draft AS SELECT 1 AS n; COMMENT ON VIEW draft IS 'kept'; \
                   COMMENT ON COLUMN draft.n IS 'too'; ALTER VIEW draft RENAME TO report;";
-    server.psql(script).expect_success();
+    server.run(script);
     server.kill();
     let restarted = Server::start_on(server.data(), &[]);
     let query =
         "SELECT obj_description('report'::regclass), col_description('report'::regclass, 1)";
-    assert_eq!(restarted.psql(query).expect_success(), "kept|too\n");
+    assert_eq!(restarted.run(query), "kept|too\n");
 }
 
 #[test]
@@ -119,6 +119,6 @@ fn built_in_relations_cannot_be_renamed_or_commented() {
 fn the_catalog_declares_no_constant_default_for_utc_offsets() {
     let query = "SELECT column_default FROM information_schema.columns \
                  WHERE table_name = 'legs' AND column_name LIKE '%utc_offset'";
-    let defaults = Server::start().psql(query).expect_success();
+    let defaults = Server::start().run(query);
     assert_eq!(defaults.lines().filter(|it| it.starts_with("COALESCE(")).count(), 2, "{defaults}");
 }

@@ -36,7 +36,7 @@ fn load(directory: &Path, arguments: &str) -> Server {
     let (_, commands) = printed.split_once('\n').unwrap();
     let strict = commands.replace(".ssim'", ".ssim' with (strict)");
     let server = Server::start();
-    server.psql(&format!("\\cd '{}'\n{strict}", directory.display())).expect_success();
+    server.run(&format!("\\cd '{}'\n{strict}", directory.display()));
     server
 }
 
@@ -54,9 +54,9 @@ fn planted_violations_are_found_and_no_others() {
     let key = std::fs::read_to_string(directory.path().join("violations.csv")).unwrap();
     let (_, key) = key.split_once('\n').unwrap();
     assert!(key.contains(",airport\n") && key.contains(",airplane\n"), "{key}");
-    assert_eq!(sorted(&server.psql(FOUND).expect_success()), sorted(key));
+    assert_eq!(sorted(&server.run(FOUND)), sorted(key));
     let counts = "SELECT (SELECT count(*) FROM legs), (SELECT count(*) FROM schedule_violations)";
-    assert_eq!(server.psql(counts).expect_success(), "41082|164\n");
+    assert_eq!(server.run(counts), "41082|164\n");
 }
 
 /// The files contain the generator's UTC offsets, while `init` lets the server derive them from the time zones.
@@ -69,7 +69,7 @@ fn files_hold_the_same_season_that_init_loads() {
     tool::run(init.arg(directory.path()).arg(from_init.conninfo()), "").expect_success();
     let query = "SELECT registration, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                  local_departure, local_arrival, departure_time, aircraft_type FROM airplane_legs";
-    let [files, init] = [from_files, from_init].map(|server| server.psql(query).expect_success());
+    let [files, init] = [from_files, from_init].map(|server| server.run(query));
     assert_eq!(files.lines().count(), 2500);
     assert_eq!(sorted(&files), sorted(&init));
 }

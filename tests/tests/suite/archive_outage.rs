@@ -13,27 +13,16 @@ const UPDATE_ARCHIVED: &str = "UPDATE rotations SET name = name || '.';";
 /// Creates a single-node database with a rotation whose events are all in `archive`.
 fn create_archived(data: &Path, archive: &Path) {
     let mut server = Server::start_on(data, &[]);
-    server.psql("INSERT INTO rotations (name) VALUES ('old');").expect_success();
+    server.run("INSERT INTO rotations (name) VALUES ('old');");
     for code in ["FRA", "MUC", "HAM"] {
-        server.psql(&format!("INSERT INTO airports (code) VALUES ('{code}');")).expect_success();
+        server.run(&format!("INSERT INTO airports (code) VALUES ('{code}');"));
     }
     assert!(server.terminate().success());
     let setting = format!("log_archive={}", archive.display());
     let mut server = Server::start_on(data, &["--set", &setting, "--set", "log_keep=0 days"]);
-    wait_for_output(
-        &server,
-        "SELECT bytes > 0 FROM rotabase.storage WHERE part = 'archive';",
-        "t\n",
-    );
+    server.wait_for_output("SELECT bytes > 0 FROM rotabase.storage WHERE part = 'archive';", "t\n");
     // A clean stop waits until the archiver has removed the local entries.
     assert!(server.terminate().success());
-}
-
-fn wait_for_output(server: &Server, script: &str, expected: &str) {
-    eventually(script, || {
-        let printed = server.psql(script);
-        (printed.success && printed.out == expected).then_some(()).ok_or(format!("{printed:?}"))
-    });
 }
 
 /// Inserts an airport, retrying across leader changes.
@@ -63,7 +52,7 @@ fn a_node_starts_and_accepts_writes_while_s3_is_down() {
         assert!(printed.err.contains("log archive is unavailable"), "{printed:?}");
     }
     insert_airport(&server, "BER");
-    wait_for_output(&server, "SELECT count(*) FROM airports;", "4\n");
+    server.wait_for_output("SELECT count(*) FROM airports;", "4\n");
     assert!(server.http("/healthz").0.contains("200"));
 }
 
@@ -86,7 +75,7 @@ fn voters_survive_an_archive_outage_and_new_nodes_catch_up_after_it() {
     insert_airport(cluster.node(1), "BER");
     end_outage();
     cluster.wait_for_voters(&[1, 2, 3]);
-    wait_for_output(cluster.node(3), "SELECT count(*) FROM airports;", "4\n");
+    cluster.node(3).wait_for_output("SELECT count(*) FROM airports;", "4\n");
 
     // After the restart, node 1 has no archived entry in memory. As the new leader, it probes the followers' logs with
     // entries that it has archived.
@@ -101,10 +90,7 @@ fn voters_survive_an_archive_outage_and_new_nodes_catch_up_after_it() {
     insert_airport(cluster.node(1), "CGN");
     assert!(cluster.node(1).http("/healthz").0.contains("200"));
     end_outage();
-    eventually("node 1 reads the archive again", || {
-        let printed = cluster.node(1).psql(HISTORY);
-        printed.success.then_some(()).ok_or(printed.err)
-    });
+    cluster.node(1).retry(HISTORY);
 }
 
 #[test]
@@ -129,5 +115,5 @@ fn lost_projections_are_rebuilt_once_the_archive_is_back() {
     let server = start();
     assert!(server.http("/healthz").0.contains("200"));
     std::fs::rename(&hidden, &archive).unwrap();
-    wait_for_output(&server, "SELECT count(*) FROM airports;", "3\n");
+    server.wait_for_output("SELECT count(*) FROM airports;", "3\n");
 }

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// The number of transactions per writer.
 const TRANSACTIONS: u32 = 150;

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
-
-use super::transactions::TestClient;
 
 const AIRPORTS: [&str; 4] = ["FRA", "MUC", "HAM", "VIE"];
 const TYPES: [&str; 2] = ["320", "321"];

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rotabase_tests::cluster::Cluster;
+use rotabase_tests::command::{rotabase, text};
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool::{self, ProgramOutput};
 
@@ -13,7 +14,7 @@ fn back_up(hosts: &[&Server], to: &Path) -> ProgramOutput {
     let ports: Vec<String> = hosts.iter().map(|server| server.port.to_string()).collect();
     let source =
         format!("host={} port={}", vec!["127.0.0.1"; hosts.len()].join(","), ports.join(","));
-    tool::run(Command::new(binary()).args(["backup", "--from", &source, "--to"]).arg(to), "")
+    rotabase(&["backup", "--from", &source, "--to", text(to)])
 }
 
 #[test]
@@ -32,7 +33,7 @@ fn joined_nodes_and_replicas_of_a_restored_database_back_up_to_its_location() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
     let original = Server::start();
-    original.psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
+    original.run("INSERT INTO airports (code) VALUES ('FRA');");
     for location in ["joined", "replica"] {
         back_up(&[&original], &path(location)).expect_success();
     }
@@ -50,7 +51,7 @@ fn joined_nodes_and_replicas_of_a_restored_database_back_up_to_its_location() {
     assert!(single.terminate().success());
 
     cluster.add();
-    cluster.node(1).psql("CREATE ROLE planner;").expect_success();
+    cluster.node(1).run("CREATE ROLE planner;");
     let joined = cluster.add();
     back_up(&[cluster.node(joined)], &path("joined")).expect_success();
     let refused = back_up(&[cluster.node(joined)], &path("unrelated"));

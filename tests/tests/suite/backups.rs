@@ -1,15 +1,16 @@
 //! Backups, point-in-time restores, and recovery from a surviving node; includes the manual's walkthroughs.
 
 use std::io::{BufRead as _, BufReader};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::command::{back_up, restore, rotabase};
 use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{DEADLINE, Server, binary, make_sharded};
-use rotabase_tests::tool::{self, ProgramOutput};
+use rotabase_tests::tool;
 use rotabase_tests::walk::{WalkthroughOutput, walk};
 use tempfile::TempDir;
 
@@ -18,19 +19,6 @@ const EVERYTHING: &str = "SELECT * FROM airports ORDER BY code; SELECT * FROM ai
     SELECT * FROM rotations ORDER BY id; SELECT * FROM legs ORDER BY id; \
     SELECT * FROM schedule_violations ORDER BY kind, leg_id, other_leg_id; \
     SELECT * FROM events ORDER BY shard, position;";
-
-fn rotabase(arguments: &[&str]) -> ProgramOutput {
-    tool::run(Command::new(binary()).args(arguments), "")
-}
-
-fn back_up(server: &Server, to: &Path) -> ProgramOutput {
-    rotabase(&["backup", "--from", &server.conninfo(), "--to", to.to_str().unwrap()])
-}
-
-fn restore(from: &Path, data: &Path, more: &[&str]) -> ProgramOutput {
-    let arguments = ["restore", "--from", from.to_str().unwrap(), "--data", data.to_str().unwrap()];
-    rotabase(&[&arguments[..], more].concat())
-}
 
 struct World(TempDir);
 
@@ -48,9 +36,7 @@ impl World {
         let data = self.path("plan");
         make_sharded(&data);
         let server = Server::start_on(&data, &[]);
-        server
-            .psql("INSERT INTO airports (code) VALUES ('FRA'), ('MUC'), ('HAM');")
-            .expect_success();
+        server.run("INSERT INTO airports (code) VALUES ('FRA'), ('MUC'), ('HAM');");
         change(&server, "first");
         server
     }
@@ -67,7 +53,7 @@ fn change(server: &Server, name: &str) {
          COMMIT;
          UPDATE rotations SET name = name || ' changed' WHERE name LIKE '{name} %';"
     );
-    server.psql(&script).expect_success();
+    server.run(&script);
 }
 
 fn walked(page: &str, section: &str) {
@@ -105,10 +91,10 @@ fn point_in_time_restore_reproduces_past_state() {
     let mut instants = Vec::new();
     for name in ["second", "third"] {
         change(&server, name);
-        let instant = server.psql("SELECT clock_timestamp();").expect_success().trim().to_owned();
-        instants.push((instant, server.psql(EVERYTHING).expect_success()));
+        let instant = server.run("SELECT clock_timestamp();").trim().to_owned();
+        instants.push((instant, server.run(EVERYTHING)));
         std::thread::sleep(Duration::from_millis(5));
-        server.psql("DELETE FROM rotations WHERE name LIKE 'first%';").expect_success();
+        server.run("DELETE FROM rotations WHERE name LIKE 'first%';");
     }
     back_up(&server, &backup).expect_success();
     for (number, (instant, then)) in instants.iter().enumerate() {
@@ -116,7 +102,7 @@ fn point_in_time_restore_reproduces_past_state() {
         let printed = restore(&backup, &data, &["--until", instant]).expect_success();
         assert!(printed.contains("aggregate versions verified"), "{printed}");
         let restored = Server::start_on(&data, &[]);
-        assert!(restored.psql(EVERYTHING).expect_success() == *then, "not as it was at {instant}");
+        assert!(restored.run(EVERYTHING) == *then, "not as it was at {instant}");
         if number + 1 == instants.len() {
             // The restored database accepts writes, and can share a backup location with its origin.
             change(&restored, "after");
@@ -210,7 +196,7 @@ async fn continuous_backup_survives_being_killed_and_node_kills() {
 fn recovered_database_rejects_old_members_and_replicas() {
     let world = World::new();
     let mut cluster = Cluster::start(3);
-    cluster.node(1).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
+    cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA');");
     let replica = world.path("replica");
     drop(Server::start_on(&replica, &["--replica-of", &cluster.node(3).address()]));
     for node in 1..=3 {
@@ -224,12 +210,12 @@ fn recovered_database_rejects_old_members_and_replicas() {
     assert!(!rotabase(&["recover", "--data", data, "--yes"]).success, "it is a database now");
     let peer = cluster.peer(3).to_owned();
     let mut recovered = Server::start_on(&survivor, &["--peer", &peer]);
-    recovered.psql("INSERT INTO airports (code) VALUES ('MUC');").expect_success();
+    recovered.run("INSERT INTO airports (code) VALUES ('MUC');");
     cluster.restart(1);
     std::thread::sleep(Duration::from_secs(3));
-    let codes = recovered.psql("SELECT code FROM airports ORDER BY code;").expect_success();
+    let codes = recovered.run("SELECT code FROM airports ORDER BY code;");
     assert_eq!(codes.split_whitespace().collect::<Vec<_>>(), ["FRA", "MUC"]);
-    recovered.psql("INSERT INTO airports (code) VALUES ('HAM');").expect_success();
+    recovered.run("INSERT INTO airports (code) VALUES ('HAM');");
     // The old replica does not follow the recovered database, because the cluster ID differs.
     let mut old = Command::new(binary());
     old.args(["start", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data"]).arg(&replica);
@@ -251,23 +237,21 @@ fn archived_log_entries_remain_readable() {
     let world = World::new();
     let server = world.server();
     change(&server, "second");
-    let everything = server.psql(EVERYTHING).expect_success();
+    let everything = server.run(EVERYTHING);
     let data = server.data().to_owned();
     drop(server);
     let place = format!("log_archive={}", world.path("archive").display());
     let archiving = ["--set", &place, "--set", "log_keep=0 days"];
     let server = Server::start_on(&data, &archiving);
     eventually("something is archived", || {
-        let bytes = server
-            .psql("SELECT bytes FROM rotabase.storage WHERE part = 'archive';")
-            .expect_success();
+        let bytes = server.run("SELECT bytes FROM rotabase.storage WHERE part = 'archive';");
         let bytes = bytes.trim().parse::<u64>().map_err(|_| bytes)?;
         if bytes > 0 { Ok(()) } else { Err("nothing yet".to_owned()) }
     });
     std::thread::sleep(Duration::from_secs(1));
-    assert!(server.psql(EVERYTHING).expect_success() == everything);
+    assert!(server.run(EVERYTHING) == everything);
     change(&server, "third");
-    let everything = server.psql(EVERYTHING).expect_success();
+    let everything = server.run(EVERYTHING);
     drop(server);
     let refused = Server::try_start_on(&data, &[]).expect_err("its rows are elsewhere");
     assert!(refused.contains("log_archive"), "{refused}");
@@ -281,12 +265,9 @@ fn archived_log_entries_remain_readable() {
     )
     .expect_success();
     let server = Server::start_on(&data, &archiving);
-    assert!(server.psql(EVERYTHING).expect_success() == everything);
+    assert!(server.run(EVERYTHING) == everything);
     let backup = world.path("backup");
     back_up(&server, &backup).expect_success();
     restore(&backup, &world.path("restored"), &[]).expect_success();
-    assert!(
-        Server::start_on(&world.path("restored"), &[]).psql(EVERYTHING).expect_success()
-            == everything
-    );
+    assert!(Server::start_on(&world.path("restored"), &[]).run(EVERYTHING) == everything);
 }

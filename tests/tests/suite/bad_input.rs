@@ -2,12 +2,11 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::Command;
 use std::time::Duration;
 
-use futures::SinkExt as _;
-use rotabase_tests::server::{self, Server};
-use rotabase_tests::tool;
+use rotabase_tests::client;
+use rotabase_tests::command::offline;
+use rotabase_tests::server::Server;
 use tokio_postgres::Client;
 
 fn start_up() -> Vec<u8> {
@@ -34,7 +33,7 @@ fn exchange(server: &Server, started: bool, bytes: &[u8]) -> Vec<u8> {
 }
 
 fn goes_on(server: &Server) {
-    assert_eq!(server.psql("SELECT 1;").expect_success(), "1\n");
+    assert_eq!(server.run("SELECT 1;"), "1\n");
 }
 
 #[test]
@@ -84,13 +83,7 @@ fn server_survives_disconnects_during_startup() {
 
 /// Runs COPY FROM and returns the row count, or the error's SQLSTATE, context and detail.
 async fn copy(client: &Client, sql: &str, input: &[u8]) -> Result<u64, (String, String, String)> {
-    let all = async {
-        let sink = client.copy_in(sql).await?;
-        futures::pin_mut!(sink);
-        sink.send(bytes::Bytes::copy_from_slice(input)).await?;
-        sink.finish().await
-    };
-    all.await.map_err(|error: tokio_postgres::Error| {
+    client::copy(client, sql, input).await.map_err(|error| {
         let error = error.as_db_error().expect("an error of the server").clone();
         let part = |it: Option<&str>| it.unwrap_or_default().to_owned();
         (error.code().code().to_owned(), part(error.where_()), part(error.detail()))
@@ -168,8 +161,7 @@ fn a_second_process_on_a_directory_is_refused() {
     assert!(refused.is_err());
     goes_on(&server);
     for command in ["verify", "rebuild"] {
-        let mut program = Command::new(server::binary());
-        let printed = tool::run(program.arg(command).arg("--data").arg(server.data()), "");
+        let printed = offline(&[command], server.data());
         assert!(!printed.success, "{command}: {}", printed.out);
     }
     goes_on(&server);

@@ -5,9 +5,10 @@ use std::process::Command;
 
 use bytes::Bytes;
 use futures::SinkExt as _;
+use rotabase_tests::client::cells;
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use tempfile::TempDir;
-use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+use tokio_postgres::{Client, NoTls};
 
 /// The memory that the server may allocate, including the stacks of its threads.
 const MEMORY_BYTES_MAX: u64 = 3 << 30;
@@ -59,15 +60,9 @@ impl Capped {
 }
 
 async fn result_of(client: &Client, sql: &str) -> String {
-    let finished = tokio::time::timeout(DEADLINE * 3, client.simple_query(sql)).await;
+    let finished = tokio::time::timeout(DEADLINE * 3, cells(client, sql, "null")).await;
     match finished.unwrap_or_else(|_| panic!("no result for {sql:.300}")) {
-        Ok(messages) => {
-            let last = messages.iter().rev().find_map(|message| match message {
-                SimpleQueryMessage::Row(row) => Some(row.get(0).unwrap_or("null")),
-                _ => None,
-            });
-            last.unwrap_or_default().to_owned()
-        }
+        Ok(rows) => rows.last().and_then(|row| row.first().cloned()).unwrap_or_default(),
         Err(error) => sqlstate(&error),
     }
 }

@@ -38,7 +38,7 @@ fn only_a_development_build_warns_about_its_speed() {
     let warnings = |text: &str| text.lines().filter(|line| line.contains("--release")).count();
 
     let (mut server, scripts) = (Server::start(), tempfile::tempdir().unwrap());
-    let setting = server.psql("SHOW debug_assertions").expect_success();
+    let setting = server.run("SHOW debug_assertions");
     assert_eq!(setting.trim(), if is_development { "on" } else { "off" });
 
     let mut init = Command::new(binary());

@@ -1,9 +1,10 @@
 //! Tests of `rotabase check`.
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
+use rotabase_tests::files::in_repository;
 use rotabase_tests::http::ask;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
@@ -24,10 +25,6 @@ const SAMPLE: [&str; 5] = [
     "tests/tour/leg_rotations.csv",
 ];
 
-fn root() -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("..")
-}
-
 /// A working directory with `legs.csv`, a link to the repository's `tests`, and its own temporary directory.
 struct Folder(TempDir);
 
@@ -42,7 +39,7 @@ impl Folder {
     fn new() -> Self {
         let folder = Self(tempfile::tempdir().unwrap());
         std::fs::create_dir(folder.path("tmp")).unwrap();
-        std::os::unix::fs::symlink(root().join("tests"), folder.path("tests")).unwrap();
+        std::os::unix::fs::symlink(in_repository("tests"), folder.path("tests")).unwrap();
         folder.write("legs.csv", &[HEADINGS, OUTBOUND, INBOUND].concat());
         folder
     }
@@ -101,7 +98,7 @@ fn signal(child: &Child, name: &str) {
 fn the_guide_shows_the_output_for_the_sample_in_any_order() {
     let (folder, mut files) = (Folder::new(), SAMPLE);
     let printed = folder.check(&files.join(" "), 1).out;
-    let guide = std::fs::read_to_string(root().join("docs/guide/check.md")).unwrap();
+    let guide = std::fs::read_to_string(in_repository("docs/guide/check.md")).unwrap();
     let (_, findings) = printed.split_once("\n\n").unwrap();
     assert!(guide.contains(findings), "{printed}");
     files.reverse();
@@ -165,10 +162,9 @@ fn rules_and_maintenance_need_no_files_of_airports_and_airplanes() {
     assert_eq!(each(&result["violations"], "kind"), ["ground_time", "maintenance"]);
     assert_eq!(result["unchecked"][0]["names"], json!(["FRA"]));
     let server = Server::start_on(&folder.path("kept"), &[]);
-    let airports = server.psql("SELECT code, time_zone FROM airports ORDER BY 1").expect_success();
+    let airports = server.run("SELECT code, time_zone FROM airports ORDER BY 1");
     assert_eq!(airports, "FRA|Europe/Berlin\nMUC|Europe/Berlin\nSYD|Australia/Sydney\n");
-    let rows =
-        server.psql("SELECT json_agg(v ORDER BY kind) FROM schedule_violations v").expect_success();
+    let rows = server.run("SELECT json_agg(v ORDER BY kind) FROM schedule_violations v");
     assert_eq!(result["violations"], serde_json::from_str::<Value>(&rows).unwrap());
 }
 
@@ -275,7 +271,7 @@ fn only_a_completed_check_keeps_its_data_and_no_directory_is_overwritten() {
         folder.json(&format!("{} --data {taken}", SAMPLE[0]), 2);
     }
     let server = Server::start_on(&folder.path("empty"), &[]);
-    assert_eq!(server.psql("SELECT count(*) FROM legs").expect_success(), "2\n");
+    assert_eq!(server.run("SELECT count(*) FROM legs"), "2\n");
 }
 
 #[test]
@@ -364,7 +360,7 @@ fn the_run_script_checks_files_in_the_callers_directory() {
         export -f cargo dpkg-query apt-cache apt-get
         "$0" legs.csv --min-ground-time 30 --json"#;
     let mut shell = Command::new("bash");
-    shell.args(["-c", script]).arg(root().join("scripts/run.sh")).current_dir(folder.0.path());
+    shell.args(["-c", script]).arg(in_repository("scripts/run.sh")).current_dir(folder.0.path());
     let output = shell.env("CARGO_TARGET_DIR", folder.path("target")).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     let result: Value = serde_json::from_slice(&output.stdout).unwrap();

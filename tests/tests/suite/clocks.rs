@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rotabase_tests::cluster::{eventually, free_port};
+use rotabase_tests::cluster::free_port;
+use rotabase_tests::command::init;
 use rotabase_tests::server::{self, Server};
 use rotabase_tests::tool;
 use tempfile::TempDir;
@@ -78,10 +79,6 @@ impl Clocks {
     }
 }
 
-fn one(server: &Server, sql: &str) -> String {
-    server.psql(sql).expect_success().trim().to_owned()
-}
-
 const NEWEST: &str = "SELECT abs(extract(epoch FROM clock_timestamp() - max(recorded_at))) < 60 FROM events \
     WHERE aggregate_id = ";
 
@@ -90,10 +87,10 @@ fn timestamps_recover_after_the_clock_is_corrected() {
     let clocks = Clocks::new();
     clocks.set("alone", 0);
     let mut server = clocks.launch("alone", &[]).unwrap();
-    one(&server, "INSERT INTO airports (code) VALUES ('FRA'), ('MUC');");
-    let before = one(&server, "SELECT clock_timestamp();");
+    server.run("INSERT INTO airports (code) VALUES ('FRA'), ('MUC');");
+    let before = server.rows("SELECT clock_timestamp();");
     clocks.set("alone", YEARS);
-    one(&server, "UPDATE airports SET minimum_ground_time = '30 minutes' WHERE code = 'FRA';");
+    server.run("UPDATE airports SET minimum_ground_time = '30 minutes' WHERE code = 'FRA';");
     for restarted in [false, true] {
         clocks.set("alone", 0);
         if restarted {
@@ -101,22 +98,22 @@ fn timestamps_recover_after_the_clock_is_corrected() {
             server = clocks.launch("alone", &[]).unwrap();
         }
         let code = if restarted { "JFK" } else { "CDG" };
-        one(&server, &format!("INSERT INTO airports (code) VALUES ('{code}');"));
-        assert_eq!(one(&server, &format!("{NEWEST}'{code}';")), "t");
+        server.run(&format!("INSERT INTO airports (code) VALUES ('{code}');"));
+        assert_eq!(server.rows(&format!("{NEWEST}'{code}';")), "t");
         let as_of = |instant: &str| {
             let sql = format!(
                 "SELECT count(*) FROM airports FOR SYSTEM_TIME AS OF {instant} WHERE code = '{code}';"
             );
-            one(&server, &sql)
+            server.rows(&sql)
         };
         assert_eq!(as_of("now()"), "1", "the latest change is visible as of now()");
         assert_eq!(as_of(&format!("'{before}'")), "0", "and was not before");
         // An aggregate changed under the wrong clock keeps future timestamps, because its timestamps never decrease.
-        one(&server, "UPDATE airports SET minimum_ground_time = '40 minutes' WHERE code = 'FRA';");
-        assert_eq!(one(&server, &format!("{NEWEST}'FRA';")), "f");
-        assert_eq!(one(&server, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT minimum_ground_time FROM airports WHERE code = 'FRA'; COMMIT;").lines().nth(1), Some("00:40:00"));
-        one(&server, "UPDATE airports SET minimum_ground_time = '50 minutes' WHERE code = 'MUC';");
-        assert_eq!(one(&server, &format!("{NEWEST}'MUC';")), "t");
+        server.run("UPDATE airports SET minimum_ground_time = '40 minutes' WHERE code = 'FRA';");
+        assert_eq!(server.rows(&format!("{NEWEST}'FRA';")), "f");
+        assert_eq!(server.rows("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT minimum_ground_time FROM airports WHERE code = 'FRA'; COMMIT;"), "00:40:00");
+        server.run("UPDATE airports SET minimum_ground_time = '50 minutes' WHERE code = 'MUC';");
+        assert_eq!(server.rows(&format!("{NEWEST}'MUC';")), "t");
     }
 }
 
@@ -140,10 +137,7 @@ fn node_with_wrong_clock_cannot_join_or_lead() {
     let leaders =
         "SELECT string_agg(DISTINCT leader::text, ',' ORDER BY leader::text) FROM rotabase.shards;";
     let expect = |server: &Server, expected: &str| {
-        eventually("leaders are where they should be", || {
-            let found = server.psql(leaders);
-            if found.out.trim() == expected { Ok(()) } else { Err(format!("{found:?}")) }
-        });
+        server.wait_for_output(leaders, expected);
     };
     expect(&nodes[0], "1,2,3");
     clocks.set("node1", YEARS);
@@ -151,8 +145,8 @@ fn node_with_wrong_clock_cannot_join_or_lead() {
     let (status, body) = nodes[1].http("/readyz");
     assert!(status.contains("503") && body.contains("clock"), "{status} {body}");
     // The node still accepts statements and forwards them to the leaders.
-    one(&nodes[1], "INSERT INTO airports (code) VALUES ('FRA');");
-    assert_eq!(one(&nodes[0], &format!("{NEWEST}'FRA';")), "t");
+    nodes[1].run("INSERT INTO airports (code) VALUES ('FRA');");
+    assert_eq!(nodes[0].rows(&format!("{NEWEST}'FRA';")), "t");
     clocks.set("node1", 0);
     expect(&nodes[0], "1,2,3");
     assert!(Path::new(nodes[0].data()).exists());
@@ -161,12 +155,9 @@ fn node_with_wrong_clock_cannot_join_or_lead() {
 /// Creates a rotation in each statement, and asserts that none is visible as of the earlier time `before`.
 fn assert_not_backdated(server: &Server, before: &str) {
     let insert = "INSERT INTO rotations (name) VALUES ('later');".repeat(16);
-    eventually("the shards have leaders", || {
-        let printed = server.psql(&insert);
-        printed.success.then_some(()).ok_or(printed.err)
-    });
+    server.retry(&insert);
     let earlier = format!("SELECT count(*) FROM events WHERE recorded_at < '{before}';");
-    assert_eq!(one(server, &earlier), "0");
+    assert_eq!(server.rows(&earlier), "0");
 }
 
 #[test]
@@ -174,8 +165,8 @@ fn single_node_with_a_slow_clock_does_not_backdate() {
     let clocks = Clocks::new();
     clocks.set("alone", 0);
     let mut server = clocks.launch("alone", &[]).unwrap();
-    one(&server, "INSERT INTO airports (code) VALUES ('FRA');");
-    let first = one(&server, "SELECT recorded_at FROM events;");
+    server.run("INSERT INTO airports (code) VALUES ('FRA');");
+    let first = server.rows("SELECT recorded_at FROM events;");
     clocks.set("alone", -MONTH);
     assert_not_backdated(&server, &first);
     server.kill();
@@ -192,19 +183,14 @@ fn slow_clock_does_not_backdate_or_lead_while_a_node_is_down() {
         clocks.launch(&format!("node{number}"), &arguments).unwrap()
     };
     (0..3).for_each(|number| clocks.set(&format!("node{number}"), 0));
-    let mut init = Command::new(server::binary());
-    tool::run(init.args(["init", "--shards", "4", "--data"]).arg(clocks.path("node0")), "")
-        .expect_success();
+    init(&clocks.path("node0"), 4);
     let [right, mut slow, mut down] = [0, 1, 2].map(launch);
     let expect_leaders = |expected: &str| {
         let leaders = "SELECT string_agg(DISTINCT leader::text, ',') FROM rotabase.shards HAVING count(leader) = 4;";
-        eventually("leaders are where they should be", || {
-            let found = right.psql(leaders);
-            if found.out.trim() == expected { Ok(()) } else { Err(format!("{found:?}")) }
-        });
+        right.wait_for_output(leaders, expected);
     };
     expect_leaders("1,2,3");
-    let before = one(&right, "SELECT clock_timestamp();");
+    let before = right.rows("SELECT clock_timestamp();");
     down.kill();
     clocks.set("node1", -MONTH);
     for restarts in [false, true] {

@@ -1,71 +1,50 @@
 //! Tests of multi-process clusters: statements on any node, kills under load, and membership changes.
 
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_tests::certificates;
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::command::verify;
 use rotabase_tests::load::WriteLog;
-use rotabase_tests::schedule;
-use rotabase_tests::server::{DEADLINE, Server, binary};
-use rotabase_tests::tool;
+use rotabase_tests::schedule::CONTENTS;
+use rotabase_tests::server::DEADLINE;
 use rotabase_tests::walk::{WalkthroughOutput, walk};
-
-/// Dumps the whole schedule, including its events.
-fn shown(server: &Server) -> String {
-    let script = "SELECT * FROM airports ORDER BY code; SELECT * FROM airplanes ORDER BY registration; \
-        SELECT * FROM rotations ORDER BY id; SELECT * FROM legs ORDER BY id; \
-        SELECT * FROM schedule_violations ORDER BY kind, leg_id, other_leg_id; \
-        SELECT * FROM events ORDER BY shard, position;";
-    server.psql(script).expect_success()
-}
-
-fn verify(cluster: &Cluster, node: usize) {
-    let mut program = Command::new(binary());
-    tool::run(program.arg("verify").arg("--data").arg(cluster.data(node)), "").expect_success();
-}
+use rotabase_tests::{certificates, schedule};
 
 #[test]
 fn every_node_accepts_writes_and_returns_the_same_data() {
     let mut cluster = Cluster::start(3);
-    cluster.node(2).psql(&schedule::insert_script(6, 6, 2)).expect_success();
+    cluster.node(2).run(&schedule::insert_script(6, 6, 2));
     for node in 1..=3 {
         let name = format!("through {node}");
         let block = format!(
             "BEGIN; UPDATE rotations SET name = '{name}' WHERE name = 'R{node}'; \
              DELETE FROM legs WHERE rotation_id = (SELECT id FROM rotations WHERE name = '{name}'); COMMIT;"
         );
-        cluster.node(node).psql(&block).expect_success();
+        cluster.node(node).run(&block);
     }
     let copied = "COPY airports (code) FROM STDIN;\nAAA\nBBB\n\\.\n";
-    cluster.node(3).psql(copied).expect_success();
-    let first = shown(cluster.node(1));
+    cluster.node(3).run(copied);
+    let first = cluster.node(1).run(CONTENTS);
     assert!(first.contains("through 3") && first.contains("AAA"), "{first}");
     for node in 2..=3 {
-        assert_eq!(shown(cluster.node(node)), first);
+        assert_eq!(cluster.node(node).run(CONTENTS), first);
     }
     let refused = cluster.node(2).psql("INSERT INTO airports (code) VALUES ('AAA');");
     assert!(refused.err.contains("already exists"), "{refused:?}");
     let nodes = "SELECT node, role, connected, this_node FROM rotabase.nodes ORDER BY node;";
-    assert_eq!(
-        cluster.node(2).psql(nodes).expect_success(),
-        "1|voter|t|f\n2|voter|t|t\n3|voter|t|f\n"
-    );
+    assert_eq!(cluster.node(2).run(nodes), "1|voter|t|f\n2|voter|t|t\n3|voter|t|f\n");
     for node in 1..=3 {
         cluster.stop(node);
-        verify(&cluster, node);
+        verify(&cluster.data(node));
     }
 }
 
 #[test]
 fn roles_and_views_are_the_same_on_all_nodes() {
     let cluster = Cluster::start(3);
-    cluster
-        .node(2)
-        .psql("CREATE ROLE planner LOGIN; GRANT SELECT ON legs TO planner;")
-        .expect_success();
-    cluster.node(3).psql("CREATE VIEW names AS SELECT name FROM rotations;").expect_success();
+    cluster.node(2).run("CREATE ROLE planner LOGIN; GRANT SELECT ON legs TO planner;");
+    cluster.node(3).run("CREATE VIEW names AS SELECT name FROM rotations;");
     for node in 1..=3 {
         eventually("the view and the role are there", || {
             let looked = cluster.node(node).psql(
@@ -106,17 +85,17 @@ async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
     for node in 1..=3 {
         told.check(cluster.node(node));
     }
-    assert_eq!(shown(cluster.node(2)), shown(cluster.node(1)));
+    assert_eq!(cluster.node(2).run(CONTENTS), cluster.node(1).run(CONTENTS));
     for node in 1..=3 {
         cluster.stop(node);
-        verify(&cluster, node);
+        verify(&cluster.data(node));
     }
 }
 
 #[test]
 fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
     let mut cluster = Cluster::start(3);
-    cluster.node(3).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
+    cluster.node(3).run("INSERT INTO airports (code) VALUES ('FRA');");
     let eventual = ["-At", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"];
     let count = "SET rotabase.consistency = eventual; SELECT count(*) FROM airports;";
     eventually("the row is there", || {
@@ -142,20 +121,17 @@ fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
         "{refused:?}"
     );
     cluster.restart(1);
-    eventually("two of three take writes", || {
-        let told = cluster.node(3).psql("INSERT INTO airports (code) VALUES ('HAM');");
-        // On a busy host, the election may outlast a statement's timeout.
-        if told.success { Ok(()) } else { Err(format!("{told:?}")) }
-    });
+    // On a busy host, the election may outlast a statement's timeout.
+    cluster.node(3).retry("INSERT INTO airports (code) VALUES ('HAM');");
     let all = "SELECT code FROM airports ORDER BY code;";
-    assert_eq!(cluster.node(1).psql(all).expect_success(), "FRA\nHAM\n");
+    assert_eq!(cluster.node(1).run(all), "FRA\nHAM\n");
 }
 
 #[test]
 fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     let mut alone = Cluster::alone();
-    alone.node(1).psql(&schedule::insert_script(4, 5, 1)).expect_success();
-    alone.node(1).psql("CREATE ROLE planner;").expect_success();
+    alone.node(1).run(&schedule::insert_script(4, 5, 1));
+    alone.node(1).run("CREATE ROLE planner;");
     alone.stop(1);
     let mut cluster = alone;
     cluster.restart(1);
@@ -163,11 +139,11 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     cluster.add();
     cluster.wait_for_voters(&[1, 2, 3]);
     let roles = "SELECT count(*) FROM pg_roles WHERE rolname = 'planner';";
-    assert_eq!(cluster.node(3).psql(roles).expect_success(), "1\n");
-    assert_eq!(shown(cluster.node(3)), shown(cluster.node(1)));
+    assert_eq!(cluster.node(3).run(roles), "1\n");
+    assert_eq!(cluster.node(3).run(CONTENTS), cluster.node(1).run(CONTENTS));
     // Node 2 loses its disk and is replaced by a new node.
     cluster.kill(2);
-    cluster.node(3).psql("INSERT INTO airports (code) VALUES ('ZZZ');").expect_success();
+    cluster.node(3).run("INSERT INTO airports (code) VALUES ('ZZZ');");
     eventually("node 3 has lost node 2", || {
         let status = cluster.command(3, &["status"]).out;
         if status.matches(" connected ").count() == 2 { Ok(()) } else { Err(status) }
@@ -177,7 +153,7 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     cluster.command(3, &["remove", "2"]).expect_success();
     cluster.add();
     cluster.wait_for_voters(&[1, 3, 4]);
-    assert_eq!(shown(cluster.node(4)), shown(cluster.node(1)));
+    assert_eq!(cluster.node(4).run(CONTENTS), cluster.node(1).run(CONTENTS));
     let moved = cluster.command(4, &["transfer-leader", "0", "4"]);
     moved.expect_success();
     eventually("node 4 leads shard 0", || {
@@ -192,8 +168,8 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     });
     let error = cluster.command(1, &["voters", "2"]);
     assert!(!error.success && error.err.contains("1, 3 or 5"), "{error:?}");
-    cluster.node(4).psql("INSERT INTO airports (code) VALUES ('YYY');").expect_success();
-    assert_eq!(shown(cluster.node(3)), shown(cluster.node(1)));
+    cluster.node(4).run("INSERT INTO airports (code) VALUES ('YYY');");
+    assert_eq!(cluster.node(3).run(CONTENTS), cluster.node(1).run(CONTENTS));
 }
 
 /// Runs the walkthrough in `docs/operations/clusters.md`.
@@ -233,8 +209,8 @@ fn peers_without_a_valid_certificate_are_rejected() {
     cluster.add();
     cluster.add();
     cluster.wait_for_voters(&[1, 2, 3]);
-    cluster.node(2).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
-    assert_eq!(cluster.node(3).psql("SELECT code FROM airports;").expect_success(), "FRA\n");
+    cluster.node(2).run("INSERT INTO airports (code) VALUES ('FRA');");
+    assert_eq!(cluster.node(3).run("SELECT code FROM airports;"), "FRA\n");
     shown_by(&cluster, ["stranger.crt", "stranger.key", "ours.crt"]);
     let refused = cluster.command(1, &["status"]);
     assert!(!refused.success, "a certificate of another authority: {refused:?}");

@@ -1,9 +1,8 @@
 //! Writes on a cluster member see all acknowledged rows, and keep their features and copies while members come and go.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{Cluster, eventually};
 use tokio_postgres::SimpleQueryMessage;
-
-use super::transactions::TestClient;
 
 #[tokio::test]
 async fn a_write_sees_rows_that_another_node_has_acknowledged() {

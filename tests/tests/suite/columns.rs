@@ -130,7 +130,7 @@ fn fill(server: &Server, legs: usize) {
          INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time, rotation_id)
          SELECT 'DAB' || n, CASE n % 3 WHEN 0 THEN NULL ELSE '32N' END, interval '1 minute' * n, CASE WHEN n % 5 > 0 THEN md5(n::text)::uuid END FROM generate_series(1, 12) AS n;"
     );
-    server.psql(&script).expect_success();
+    server.run(&script);
 }
 
 /// Runs the queries with every `every`th condition, by columns and by rows. A volatile predicate forces execution by
@@ -159,7 +159,7 @@ fn compare_some(server: &Server, selections: &[(&str, &str)], flows: &[&str], ev
                     .expect("a string takes everything");
             }
         }
-        server.psql(&script).expect_success()
+        server.run(&script)
     };
     let (columns, rows) = (ask(""), ask("AND random() >= 0"));
     let selections = selections.iter().map(|(select, _)| *select).chain(flows.iter().copied());
@@ -184,7 +184,7 @@ fn columns_and_rows_give_the_same_answers_while_legs_change() {
         "DELETE FROM legs WHERE carrier = 'XY' AND flight_number % 2 = 0",
     ];
     for change in changes {
-        server.psql(change).expect_success();
+        server.run(change);
         compare(&server, 1);
     }
 }
@@ -192,7 +192,7 @@ fn columns_and_rows_give_the_same_answers_while_legs_change() {
 #[test]
 fn only_aggregates_may_leave_an_index_for_columns() {
     let server = load(3_000);
-    server.psql("SELECT count(*) FROM legs").expect_success();
+    server.run("SELECT count(*) FROM legs");
     for (question, may) in [
         ("SELECT arrival_airport, count(*) FROM legs WHERE carrier = 'LH' GROUP BY 1", true),
         ("SELECT count(*) FROM legs WHERE departure_airport IN ('FRA', 'HAM')", true),
@@ -201,7 +201,7 @@ fn only_aggregates_may_leave_an_index_for_columns() {
         ("SELECT id FROM legs WHERE departure_airport = 'FRA' ORDER BY departure_time", false),
         ("SELECT count(*) FROM (SELECT id FROM legs WHERE carrier = 'LH' LIMIT 1) one", false),
     ] {
-        let plan = server.psql(&format!("EXPLAIN {question}")).expect_success();
+        let plan = server.run(&format!("EXPLAIN {question}"));
         assert!(plan.contains("Index Cond") && !plan.contains("Filter"), "{plan}");
         assert_eq!(plan.contains("Or Seq Scan"), may, "{plan}");
     }
@@ -211,7 +211,7 @@ fn only_aggregates_may_leave_an_index_for_columns() {
 fn parallel_column_scans_match_row_execution() {
     let server = load(84_000);
     compare(&server, 4);
-    server.psql("UPDATE legs SET arrival_airport = 'HAJ' WHERE flight_number = 3 AND day_of_origin < '2026-02-01'").expect_success();
+    server.run("UPDATE legs SET arrival_airport = 'HAJ' WHERE flight_number = 3 AND day_of_origin < '2026-02-01'");
     compare(&server, 5);
 }
 
@@ -244,8 +244,7 @@ fn a_limited_join_reads_legs_in_the_order_of_its_leading_keys() {
         "SELECT * FROM (SELECT departure_airport, day_of_origin, flight_number FROM $ AS l ORDER BY 2 DESC FETCH FIRST 2 ROWS WITH TIES) t ORDER BY 2, 3",
     ];
     compare_some(&server, &[], &queries, 3);
-    let plan =
-        server.psql(&format!("EXPLAIN {}", queries[0].replace('$', "legs"))).expect_success();
+    let plan = server.run(&format!("EXPLAIN {}", queries[0].replace('$', "legs")));
     assert_eq!(plan.matches("Limit").count(), 2, "{plan}");
 }
 
@@ -266,7 +265,7 @@ fn column_scans_respect_own_writes_and_time_travel() {
         SELECT carrier, count(*), max(arrival_airport) FROM legs GROUP BY 1 ORDER BY 1;
         \\echo past
         SELECT carrier, count(*), max(arrival_airport) FROM legs FOR SYSTEM_TIME AS OF TIMESTAMP :'before' GROUP BY 1 ORDER BY 1;";
-    let printed = server.psql(script).expect_success();
+    let printed = server.run(script);
     let part = |name: &str| -> Vec<String> {
         let from = printed.find(name).map_or(0, |place| place + name.len());
         let lines = printed[from..].lines().skip_while(|line| line.trim().is_empty());

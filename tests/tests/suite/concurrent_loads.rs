@@ -4,12 +4,12 @@ use std::fmt::Write as _;
 
 use futures::TryStreamExt as _;
 use futures::future::join_all;
+use rotabase_tests::client::{TestClient, state};
 use rotabase_tests::cluster::Cluster;
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 use rotabase_tests::server::Server;
 
-use super::lock_conflicts::{PAUSE, attempt, session, state};
-use super::references::sixteen_shards;
-use super::transactions::{R1, R2, TestClient, leg, two};
+use super::lock_conflicts::PAUSE;
 
 const LEG_ROTATIONS: &str = "COPY leg_rotations FROM STDIN (FORMAT csv)";
 
@@ -61,23 +61,27 @@ async fn concurrent_loads_succeed(sessions: &[TestClient]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_loads_and_delays_succeed_on_one_node() {
-    let (sharded, _directory) = sixteen_shards();
+    let sharded = Server::start_with_shards(16);
     for server in [Server::start(), sharded] {
-        concurrent_loads_succeed(&join_all((0..4).map(|_| session(&server))).await).await;
+        concurrent_loads_succeed(&join_all((0..4).map(|_| TestClient::strong(&server))).await)
+            .await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_loads_and_delays_succeed_on_a_cluster() {
     let cluster = Cluster::start_with_shards(3, 3);
-    concurrent_loads_succeed(&join_all([1, 2, 3].map(|it| session(cluster.node(it)))).await).await;
+    concurrent_loads_succeed(
+        &join_all([1, 2, 3].map(|it| TestClient::strong(cluster.node(it)))).await,
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn long_loads_in_opposite_orders_do_not_deadlock() {
     const ROWS: usize = 40_000;
     let server = Server::start();
-    let (one, other) = (session(&server).await, session(&server).await);
+    let (one, other) = (TestClient::strong(&server).await, TestClient::strong(&server).await);
     let mut ids: Vec<String> =
         (0..ROWS).map(|it| format!("00000000-0000-4000-8000-{it:012}")).collect();
     let ascending = ids.join("\n");
@@ -91,7 +95,7 @@ async fn long_loads_in_opposite_orders_do_not_deadlock() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_transactions_cannot_both_create_a_named_rotation() {
     let server = Server::start_sharded();
-    let (one, other) = (session(&server).await, session(&server).await);
+    let (one, other) = (TestClient::strong(&server).await, TestClient::strong(&server).await);
     one.run(LEGS).await;
     // A renamed rotation frees its name.
     for round in 0..4 {
@@ -100,7 +104,7 @@ async fn two_transactions_cannot_both_create_a_named_rotation() {
             talk.copy(LEG_ROTATIONS, &line("N", 2 * round + number)).await.unwrap();
         }
         one.run("COMMIT").await;
-        assert_eq!(attempt(&other, "COMMIT").await, "40001");
+        assert_eq!(other.attempt("COMMIT").await, "40001");
         assert_eq!(
             one.one("UPDATE rotations SET name = 'old' WHERE name = 'N' RETURNING legs").await,
             "1"
@@ -111,7 +115,7 @@ async fn two_transactions_cannot_both_create_a_named_rotation() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_and_procedures_wait_for_locked_rows() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let id = one.one("SELECT id FROM legs").await;
     let change = async || {
         tokio::time::sleep(PAUSE).await;
@@ -132,7 +136,7 @@ async fn copy_and_procedures_wait_for_locked_rows() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leg_rotations_checks_overlaps_at_the_end_of_the_file() {
-    let (_server, one, _) = two().await;
+    let (_server, one, _) = two_clients().await;
     one.run(&leg(Some(R2), 2, 8, "FRA", "MUC")).await;
     let assigned = "SELECT rotation_id FROM legs ORDER BY flight_number";
     one.copy(LEG_ROTATIONS, &[line("R2", 1), line("R1", 2)].concat()).await.unwrap();
@@ -152,7 +156,7 @@ async fn leg_rotations_checks_overlaps_at_the_end_of_the_file() {
 fn an_updating_copy_keeps_concurrent_changes_to_other_columns() {
     const ROUNDS: u32 = 150;
     let server = Server::start_sharded();
-    server.psql("INSERT INTO airplanes (registration) VALUES ('D-A')").expect_success();
+    server.run("INSERT INTO airplanes (registration) VALUES ('D-A')");
     let copy = |round| {
         format!(
             "COPY airplanes (registration, aircraft_type) FROM STDIN (ON_CONFLICT update);\nD-A\t{}\n\\.\n",
@@ -165,10 +169,9 @@ fn an_updating_copy_keeps_concurrent_changes_to_other_columns() {
         [(0..ROUNDS).map(copy).collect(), (0..ROUNDS).map(|_| increment).collect()];
     std::thread::scope(|scope| {
         for script in &scripts {
-            scope.spawn(|| server.psql(script).expect_success());
+            scope.spawn(|| server.run(script));
         }
     });
-    let stored =
-        server.psql("SELECT aircraft_type, minimum_ground_time FROM airplanes").expect_success();
+    let stored = server.run("SELECT aircraft_type, minimum_ground_time FROM airplanes");
     assert_eq!(stored.trim(), "249|02:30:00");
 }

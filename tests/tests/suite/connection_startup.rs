@@ -56,10 +56,7 @@ fn copy_reads_the_client_encoding() {
     let copy =
         format!("\\copy rotations (name) FROM '{}' WITH (FORMAT csv, HEADER)", file.display());
     tool::run(psql.args(["-c", &copy]), "").expect_success();
-    assert_eq!(
-        server.psql("SELECT name FROM rotations ORDER BY name").expect_success(),
-        "Genève\nZürich\n"
-    );
+    assert_eq!(server.run("SELECT name FROM rotations ORDER BY name"), "Genève\nZürich\n");
 }
 
 #[test]
@@ -85,15 +82,13 @@ fn default_database_names_connect_to_rotabase() {
 fn roles_have_limits_and_defaults() {
     let server =
         Server::start_with(&["--set", "session_defaults={ work_mem = \"8MB\", jit = false }"]);
-    server
-        .psql(
-            "CREATE ROLE anna LOGIN PASSWORD 'secret' CONNECTION LIMIT 1;
+    server.run(
+        "CREATE ROLE anna LOGIN PASSWORD 'secret' CONNECTION LIMIT 1;
              CREATE ROLE ben LOGIN PASSWORD 'secret' VALID UNTIL '2020-01-01';
              ALTER ROLE anna SET statement_timeout = '7s';
              ALTER ROLE ALL SET timezone = 'Asia/Tokyo';
              ALTER DATABASE rotabase SET work_mem = '9MB';",
-        )
-        .expect_success();
+    );
     let of = |user: &str| server.conninfo().replace("user=rotabase", &format!("user={user}"));
     let psql = |user: &str, script: &str| {
         let mut psql = Command::new("psql");
@@ -115,7 +110,7 @@ fn roles_have_limits_and_defaults() {
         "{}",
         expired.err
     );
-    server.psql("ALTER ROLE ben VALID UNTIL 'infinity'").expect_success();
+    server.run("ALTER ROLE ben VALID UNTIL 'infinity'");
     // A role may set its own session defaults, and an invalid default does not prevent login.
     psql("ben", "ALTER ROLE ben SET role = 'rotabase'").expect_success();
     let let_in = psql("ben", "SELECT current_user");
@@ -170,7 +165,7 @@ fn a_cancel_request_through_tls_is_ended_properly() {
 #[test]
 fn pooler_can_query_password_verifiers() {
     let server = Server::start();
-    server.psql("CREATE ROLE anna LOGIN PASSWORD 'secret'").expect_success();
+    server.run("CREATE ROLE anna LOGIN PASSWORD 'secret'");
     let pooler = Pooler::start_with_auth_query(&server);
     let conninfo = pooler.conninfo().replace("user=rotabase", "user=anna");
     let psql = |password: &str| {

@@ -28,14 +28,14 @@ fn shown(server: &Server, table: &str) -> String {
               departure_time, arrival_time, leg_sequence, itinerary_variation, service_type, aircraft_type"
         }
     };
-    server.psql(&format!("SELECT {columns} FROM {table} ORDER BY 1")).expect_success()
+    server.run(&format!("SELECT {columns} FROM {table} ORDER BY 1"))
 }
 
 #[test]
 fn tables_round_trip_through_copy() {
     let server = Server::start();
-    server.psql(&schedule::insert_script(3, 5, 2)).expect_success();
-    server.psql(MORE).expect_success();
+    server.run(&schedule::insert_script(3, 5, 2));
+    server.run(MORE);
     let directory = tempfile::tempdir().unwrap();
     for options in [
         "format text",
@@ -54,8 +54,8 @@ fn tables_round_trip_through_copy() {
         for table in TABLES {
             let file = directory.path().join(table);
             let file = file.display();
-            server.psql(&format!("\\copy {table} to '{file}' ({out})\n")).expect_success();
-            loaded.psql(&format!("\\copy {table} from '{file}' ({into})\n")).expect_success();
+            server.run(&format!("\\copy {table} to '{file}' ({out})\n"));
+            loaded.run(&format!("\\copy {table} from '{file}' ({into})\n"));
         }
         for table in TABLES {
             assert_eq!(shown(&loaded, table), shown(&server, table), "{table} with {options}");
@@ -112,7 +112,7 @@ const OUTPUTS: &[&str] = &[
 #[test]
 fn copy_options_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
-    postgres.psql(SCHEMA).expect_success();
+    postgres.run(SCHEMA);
     let mut script =
         String::from("SET timezone = 'UTC';\n\\set VERBOSITY sqlstate\n\\set ON_ERROR_STOP off\n");
     for (options, input) in INPUTS {

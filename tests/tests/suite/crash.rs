@@ -1,14 +1,13 @@
 //! Kills the server under load, and checks that acknowledged writes survive and rejected writes never appear.
 
 use std::collections::BTreeSet;
-use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use rotabase_tests::server::{self, Server};
-use rotabase_tests::tool;
+use rotabase_tests::command::{rebuild, verify};
+use rotabase_tests::schedule::uuid;
+use rotabase_tests::server::Server;
 use tokio::runtime::Runtime;
 use tokio_postgres::Client;
 
@@ -37,10 +36,6 @@ fn leg_id(round: usize, client: usize, number: usize, refused: bool) -> u128 {
     (4 << 76) | (8 << 60) | (parts[0] << 48) | (parts[1] << 40) | (parts[2] << 8) | parts[3]
 }
 
-fn rotation_id(client: usize) -> String {
-    format!("00000000-0000-4000-8000-{client:012}")
-}
-
 /// Adds legs to the client's own rotation until the connection breaks. Every third leg is followed by an overlapping
 /// one, which must be refused.
 async fn add_legs(client: Client, round: usize, own: usize, count: Arc<AtomicUsize>) -> Told {
@@ -57,7 +52,7 @@ async fn add_legs(client: Client, round: usize, own: usize, count: Arc<AtomicUsi
                  departure_time, arrival_time) VALUES ('{id}', '{}', 'LH', {}, '2026-01-01', 'FRA', 'MUC', \
                  timestamptz '2026-01-01Z' + {slot} * interval '1 minute', \
                  timestamptz '2026-01-01 00:01Z' + {slot} * interval '1 minute')",
-                rotation_id(own),
+                uuid(own),
                 1 + number % 9999,
             );
             match client.batch_execute(&sql).await {
@@ -81,7 +76,7 @@ async fn add_legs(client: Client, round: usize, own: usize, count: Arc<AtomicUsi
 }
 
 fn ids(server: &Server) -> BTreeSet<u128> {
-    let printed = server.psql("SELECT id FROM legs;").expect_success();
+    let printed = server.run("SELECT id FROM legs;");
     printed.lines().map(|id| uuid::Uuid::parse_str(id).unwrap().as_u128()).collect()
 }
 
@@ -93,12 +88,7 @@ fn projections(server: &Server) -> String {
         SELECT * FROM designator_violations ORDER BY leg_id; \
         SELECT * FROM schedule_violations ORDER BY kind, leg_id, other_leg_id; \
         SELECT * FROM events ORDER BY shard, position;";
-    server.psql(script).expect_success()
-}
-
-fn maintain(command: &str, data: &Path) {
-    let mut program = Command::new(server::binary());
-    tool::run(program.arg(command).arg("--data").arg(data), "").expect_success();
+    server.run(script)
 }
 
 /// Runs the clients, kills the server after `after` acknowledgements, and returns the recorded outcomes.
@@ -132,13 +122,13 @@ fn acknowledged_writes_survive_a_kill_and_refused_ones_never_appear() {
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
     let rotations: Vec<String> =
-        (0..CLIENTS).map(|own| format!("('{}', 'C{own}')", rotation_id(own))).collect();
+        (0..CLIENTS).map(|own| format!("('{}', 'C{own}')", uuid(own))).collect();
     let script = format!(
         "INSERT INTO rotations (id, name) VALUES {}; \
          INSERT INTO airports (code, minimum_ground_time) VALUES ('MUC', '30 minutes');",
         rotations.join(", ")
     );
-    server.psql(&script).expect_success();
+    server.run(&script);
 
     let mut seed = 0x0DDB_1A5E_5BAD_5EED;
     let mut known = BTreeSet::new();
@@ -146,7 +136,7 @@ fn acknowledged_writes_survive_a_kill_and_refused_ones_never_appear() {
         let after = ACKNOWLEDGED.start + draw(&mut seed) % (ACKNOWLEDGED.end - ACKNOWLEDGED.start);
         let after = usize::try_from(after).unwrap();
         let told = load_and_kill(&runtime, &mut server, round, after);
-        maintain("verify", &data);
+        verify(&data);
         server = Server::start_on(&data, &[]);
         let found = ids(&server);
         known.extend(told.acknowledged);
@@ -165,7 +155,7 @@ fn acknowledged_writes_survive_a_kill_and_refused_ones_never_appear() {
 
     let kept = projections(&server);
     assert!(server.terminate().success());
-    maintain("rebuild", &data);
+    rebuild(&data);
     let server = Server::start_on(&data, &[]);
     assert_eq!(projections(&server), kept);
 }

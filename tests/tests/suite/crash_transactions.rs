@@ -3,13 +3,13 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures::SinkExt;
+use futures::SinkExt as _;
+use rotabase_tests::command::verify;
+use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::{self, Server};
-use rotabase_tests::tool;
 use tokio::runtime::Runtime;
 use tokio_postgres::Client;
 
@@ -21,16 +21,9 @@ const ROUNDS: usize = 5;
 /// The size of each chunk of COPY data.
 const CHUNK: usize = 64 << 10;
 
-fn rotation(number: usize) -> String {
-    format!("00000000-0000-4000-8000-{number:012}")
-}
-
 fn create_rotations(server: &Server) {
-    let rows: Vec<String> =
-        (0..ROTATIONS).map(|it| format!("('{}', 'R{it}')", rotation(it))).collect();
-    server
-        .psql(&format!("INSERT INTO rotations (id, name) VALUES {};", rows.join(", ")))
-        .expect_success();
+    let rows: Vec<String> = (0..ROTATIONS).map(|it| format!("('{}', 'R{it}')", uuid(it))).collect();
+    server.run(&format!("INSERT INTO rotations (id, name) VALUES {};", rows.join(", ")));
 }
 
 /// Returns the CSV rows of a round. Each round uses its own month, so legs never overlap.
@@ -44,7 +37,7 @@ fn rows(round: usize) -> Bytes {
             text,
             "{},R{round},{},2026-{:02}-{day:02},FRA,MUC,2026-{:02}-{day:02} {hour:02}:{minute:02}Z,\
              2026-{:02}-{day:02} {hour:02}:{:02}Z",
-            rotation(of),
+            uuid(of),
             1 + leg % 9999,
             1 + round,
             1 + round,
@@ -74,11 +67,6 @@ async fn copy(client: Client, rows: Bytes) -> bool {
 fn legs_of(server: &Server, round: usize) -> usize {
     let printed = server.psql(&format!("SELECT count(*) FROM legs WHERE carrier = 'R{round}';"));
     printed.expect_success().trim().parse().unwrap()
-}
-
-fn verify(data: &Path) {
-    let mut program = Command::new(server::binary());
-    tool::run(program.arg("verify").arg("--data").arg(data), "").expect_success();
 }
 
 #[test]
@@ -124,7 +112,7 @@ fn cut_copies_short(data: &Path) {
              timestamptz '2027-01-01Z' + {round} * interval '1 hour', \
              timestamptz '2027-01-01 00:30Z' + {round} * interval '1 hour' FROM rotations;"
         );
-        server.psql(&sql).expect_success();
+        server.run(&sql);
     }
     assert!(server.terminate().success());
     verify(data);
@@ -135,8 +123,7 @@ async fn move_legs(client: Client, own: usize) -> usize {
     for number in 0.. {
         let leg = (own * 7 + number * 3) % 40;
         let to = (own + number * 5) % ROTATIONS;
-        let target =
-            if number % 11 == 0 { "NULL".to_owned() } else { format!("'{}'", rotation(to)) };
+        let target = if number % 11 == 0 { "NULL".to_owned() } else { format!("'{}'", uuid(to)) };
         let sql = format!(
             "UPDATE legs SET rotation_id = {target} WHERE id = '00000000-0000-4000-9000-{leg:012}'"
         );
@@ -163,13 +150,12 @@ fn leg_moved_during_a_kill_exists_exactly_once() {
     let mut server = Server::start_on(&data, &[]);
     create_rotations(&server);
     server
-        .psql(
+        .run(
             "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
              departure_time, arrival_time) SELECT ('00000000-0000-4000-9000-' || lpad(n::text, 12, '0'))::uuid, 'LH', \
              n + 1, '2026-01-01', 'FRA', 'MUC', timestamptz '2026-01-01Z' + n * interval '1 hour', \
              timestamptz '2026-01-01 00:59Z' + n * interval '1 hour' FROM generate_series(0, 39) n;",
-        )
-        .expect_success();
+        );
     for round in 0..6_u64 {
         let moving: Vec<_> = (0..4)
             .map(|own| runtime.spawn(move_legs(runtime.block_on(server.connect()), own)))
@@ -181,15 +167,13 @@ fn leg_moved_during_a_kill_exists_exactly_once() {
         verify(&data);
         server = Server::start_on(&data, &[]);
         let found = server
-            .psql("SELECT count(*), count(DISTINCT id), min(departure_time), max(arrival_time) FROM legs;")
-            .expect_success();
+            .run("SELECT count(*), count(DISTINCT id), min(departure_time), max(arrival_time) FROM legs;");
         assert!(found.starts_with("40|40|"), "round {round}: {found}");
         // Each rotation's leg count matches the `legs` table.
         let differ = server
-            .psql(
+            .run(
                 "SELECT count(*) FROM rotations r WHERE legs <> (SELECT count(*) FROM legs WHERE rotation_id = r.id);",
-            )
-            .expect_success();
+            );
         assert_eq!(differ.trim(), "0", "round {round}");
     }
     assert!(server.terminate().success());

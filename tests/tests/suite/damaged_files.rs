@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::command::verify;
 use rotabase_tests::schedule;
-use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool;
+use rotabase_tests::server::Server;
 
 /// Returns the SST files in a directory, largest first.
 fn tables(directory: &Path) -> Vec<PathBuf> {
@@ -48,8 +48,8 @@ fn is_healthy(server: &Server) -> Result<(), String> {
 #[test]
 fn corrupt_log_is_repaired_from_other_members() {
     let mut cluster = Cluster::start(3);
-    cluster.node(1).psql(&schedule::insert_script(20, 20, 4)).expect_success();
-    let events = cluster.node(1).psql(EVENTS).expect_success();
+    cluster.node(1).run(&schedule::insert_script(20, 20, 4));
+    let events = cluster.node(1).run(EVENTS);
     for _ in 0..2 {
         cluster.stop(3);
         corruption(&tables(&cluster.data(3).join("log"))[0]);
@@ -61,18 +61,17 @@ fn corrupt_log_is_repaired_from_other_members() {
         });
         eventually("it is healthy", || is_healthy(cluster.node(3)));
     }
-    cluster.node(3).psql("INSERT INTO airports (code) VALUES ('ZZZ');").expect_success();
+    cluster.node(3).run("INSERT INTO airports (code) VALUES ('ZZZ');");
     cluster.wait_for_voters(&[1, 2, 3]);
     cluster.stop(3);
-    let mut verify = std::process::Command::new(binary());
-    tool::run(verify.arg("verify").arg("--data").arg(cluster.data(3)), "").expect_success();
+    verify(&cluster.data(3));
 }
 
 #[test]
 fn corruption_found_while_serving_is_repaired() {
     let mut cluster = Cluster::start_with_shards(3, 1);
-    cluster.node(1).psql(&INSERT_MUCH.repeat(8)).expect_success();
-    let events = cluster.node(1).psql(EVENTS).expect_success();
+    cluster.node(1).run(&INSERT_MUCH.repeat(8));
+    let events = cluster.node(1).run(EVENTS);
     cluster.stop(3);
     damage_middle(&tables(&cluster.data(3).join("log"))[0]);
     cluster.restart(3);
@@ -91,9 +90,9 @@ fn corrupt_projections_are_rebuilt() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
-    server.psql(&schedule::insert_script(20, 20, 4)).expect_success();
+    server.run(&schedule::insert_script(20, 20, 4));
     let legs = "SELECT count(*), max(departure_time) FROM legs;";
-    let before = server.psql(legs).expect_success();
+    let before = server.run(legs);
     assert!(server.terminate().success());
     let generations = std::fs::read_dir(data.join("projections")).expect("it is there");
     let directories = generations.map(|it| it.expect("an entry").path()).filter(|it| it.is_dir());
@@ -117,12 +116,12 @@ fn single_node_reports_log_corruption_and_serves_projections() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
-    server.psql(&INSERT_MUCH.repeat(8)).expect_success();
+    server.run(&INSERT_MUCH.repeat(8));
     assert!(server.terminate().success());
     damage_middle(&tables(&data.join("log"))[0]);
     let server = Server::start_on(&data, &[]);
     let told = server.psql(EVENTS);
     assert!(!told.success && told.err.contains("corrupted"), "{told:?}");
     eventually("it is not healthy", || is_healthy(&server).map_or(Ok(()), |()| Err(String::new())));
-    assert_eq!(server.psql("SELECT count(*) FROM rotations;").expect_success(), "8000\n");
+    assert_eq!(server.run("SELECT count(*) FROM rotations;"), "8000\n");
 }

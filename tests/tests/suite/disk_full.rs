@@ -34,7 +34,7 @@ fn rotations(number: usize) -> String {
 }
 
 fn count(server: &Server) -> usize {
-    server.psql("SELECT count(*) FROM rotations;").expect_success().trim().parse().unwrap()
+    server.run("SELECT count(*) FROM rotations;").trim().parse().unwrap()
 }
 
 /// Inserts one rotation, or returns the error output.
@@ -96,7 +96,7 @@ fn writes_stop_before_the_disk_is_full_and_resume_with_space() {
     assert!(refused.contains("HINT:"), "{refused}");
     stored += fill_up(&disk, &server);
     assert_eq!(count(&server), stored, "reads continue");
-    let events = server.psql("SELECT count(*) FROM events;").expect_success();
+    let events = server.run("SELECT count(*) FROM events;");
     assert_eq!(events.trim(), stored.to_string());
     // The remaining space suffices for a restart.
     server.kill();
@@ -159,10 +159,7 @@ fn node_with_full_disk_gives_up_leadership() {
     let leaders =
         "SELECT string_agg(DISTINCT leader::text, ',' ORDER BY leader::text) FROM rotabase.shards;";
     let expect = |server: &Server, expected: &str| {
-        eventually("leaders are where they should be", || {
-            let found = server.psql(leaders);
-            if found.out.trim() == expected { Ok(()) } else { Err(format!("{found:?}")) }
-        });
+        server.wait_for_output(leaders, expected);
     };
     let insert = |server: &Server, code: &str| {
         let sql = format!("INSERT INTO airports (code) VALUES ('{code}');");

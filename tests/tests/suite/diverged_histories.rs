@@ -4,12 +4,13 @@
 use std::path::Path;
 use std::process::Command;
 
-use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool::{self, ProgramOutput};
+use rotabase_tests::command::{back_up, rebuild};
+use rotabase_tests::server::Server;
+use rotabase_tests::tool;
 
 fn insert_airports(server: &Server, codes: &[&str]) {
     for code in codes {
-        server.psql(&format!("INSERT INTO airports (code) VALUES ('{code}');")).expect_success();
+        server.run(&format!("INSERT INTO airports (code) VALUES ('{code}');"));
     }
 }
 
@@ -19,12 +20,6 @@ fn create_with_snapshot(original: &Path, snapshot: &Path) {
     insert_airports(&server, &["FRA"]);
     assert!(server.terminate().success());
     tool::run(Command::new("cp").arg("-a").args([original, snapshot]), "").expect_success();
-}
-
-fn back_up(server: &Server, location: &Path) -> ProgramOutput {
-    let mut program = Command::new(binary());
-    program.args(["backup", "--from", &server.conninfo(), "--to"]).arg(location);
-    tool::run(&mut program, "")
 }
 
 #[test]
@@ -66,8 +61,7 @@ fn entries_stay_local_if_the_archive_holds_another_history() {
         assert!(server.terminate().success());
     }
     // Without `log_archive`, this succeeds only if the whole log is local.
-    tool::run(Command::new(binary()).args(["rebuild", "--data"]).arg(&snapshot), "")
-        .expect_success();
+    rebuild(&snapshot);
     let codes = Server::start_on(&snapshot, &[]).psql("SELECT code FROM airports ORDER BY code;");
     assert_eq!(codes.expect_success(), "BOM\nDEL\nFRA\nMAA\n");
 }

@@ -1,30 +1,26 @@
 //! Runs real drivers and tools against the server.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
 use futures::{SinkExt as _, TryStreamExt as _};
 use postgres_protocol::escape::escape_literal;
-use rotabase_tests::schedule;
+use rotabase_tests::files::in_repository;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
-use rotabase_tests::tool;
+use rotabase_tests::{schedule, tool};
 use tokio_postgres::NoTls;
 
-fn root() -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable")).to_owned()
-}
-
 fn script(name: &str) -> PathBuf {
-    root().join("drivers").join(name)
+    in_repository("tests/drivers").join(name)
 }
 
 /// Starts a server with two rotations of four legs.
 fn filled() -> Server {
     let server = Server::start();
-    server.psql(&schedule::insert_script(2, 4, 2)).expect_success();
+    server.run(&schedule::insert_script(2, 4, 2));
     // After this strong read, every session sees the legs.
-    assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "8\n");
+    assert_eq!(server.run("SELECT count(*) FROM legs;"), "8\n");
     server
 }
 
@@ -94,7 +90,7 @@ fn psql_describes_everything() {
 #[test]
 fn pgbench_runs_scripts_in_all_query_modes() {
     let server = Server::start();
-    let scripts = root().join("../benches/pgbench");
+    let scripts = in_repository("tests/../benches/pgbench");
     let prepare = scripts.join("prepare_add_leg.sql");
     server
         .psql_with(
@@ -136,7 +132,7 @@ fn pgbench_runs_scripts_in_all_query_modes() {
             slot += if rows { 20 } else { 0 };
         }
     }
-    assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "120\n");
+    assert_eq!(server.run("SELECT count(*) FROM legs;"), "120\n");
 }
 
 #[test]

@@ -23,14 +23,14 @@ fn dump(server: &Server) -> String {
 #[test]
 fn postgresql_restores_a_dump() {
     let (server, postgres) = (Server::start(), Postgres::start());
-    server.psql(&schedule::insert_script(3, 4, 1)).expect_success();
-    server.psql(VIEWS).expect_success();
-    postgres.psql(&dump(&server)).expect_success();
-    let restored = postgres.psql(SHOWN).expect_success();
-    assert_eq!(restored, server.psql(SHOWN).expect_success());
+    server.run(&schedule::insert_script(3, 4, 1));
+    server.run(VIEWS);
+    postgres.run(&dump(&server));
+    let restored = postgres.run(SHOWN);
+    assert_eq!(restored, server.run(SHOWN));
     let names = "SELECT airline, legs FROM a_count ORDER BY 1";
-    assert_eq!(postgres.psql(names).expect_success(), server.psql(names).expect_success());
+    assert_eq!(postgres.run(names), server.run(names));
     let keys = "SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint
         WHERE conrelid = 'public.legs'::regclass ORDER BY 1";
-    assert_eq!(postgres.psql(keys).expect_success(), server.psql(keys).expect_success());
+    assert_eq!(postgres.run(keys), server.run(keys));
 }

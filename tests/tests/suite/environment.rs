@@ -22,7 +22,7 @@ fn unused_variables_may_contain_any_bytes() {
     let rotabase = || rotabase_with(&["GREETING", "HOME", "PGUSER", "AWS_REGION"]);
     let archive = ["--set", "log_archive=archive"];
     let server = Server::try_launch(rotabase(), "127.0.0.1", 0, &path("data"), &archive).unwrap();
-    assert_eq!(server.psql("SELECT pg_reload_conf();").expect_success(), "t\n");
+    assert_eq!(server.run("SELECT pg_reload_conf();"), "t\n");
     let mut backup = rotabase();
     backup.args(["backup", "--from", &server.conninfo(), "--to"]).arg(path("backup"));
     tool::run(&mut backup, "").expect_success();

@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim;
-
-use super::transactions::{R1, R2, TestClient, leg, two};
 
 const LEG_COLUMNS: &str = "rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                            departure_time, arrival_time";
@@ -19,11 +19,10 @@ fn saved(csv: &str, quote: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn saved_exports_load_with_and_without_quotes() {
-    let (server, client, _) = two().await;
+    let (server, client, _) = two_clients().await;
     client.run(&leg(None, 2, 9, "MUC", "FRA")).await;
     for table in ["legs", "airplanes", "airports"] {
-        let export =
-            server.psql(&format!("COPY {table} TO STDOUT (FORMAT csv, HEADER);")).expect_success();
+        let export = server.run(&format!("COPY {table} TO STDOUT (FORMAT csv, HEADER);"));
         let rows = format!("SELECT to_jsonb(t) - 'version' FROM {table} t ORDER BY 1");
         let before = client.rows(&rows).await;
         for quote in ["", "\""] {
@@ -37,7 +36,7 @@ async fn saved_exports_load_with_and_without_quotes() {
 
 #[tokio::test]
 async fn empty_cell_selects_the_default() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     let copy = "COPY rotations (id, name, revision) FROM STDIN (FORMAT csv)";
     assert_eq!(client.copy(copy, ",A,\n,,\n\"\",\"\",\"\"\n\"\",B,\"\"\n").await.unwrap(), 2);
     assert_eq!(
@@ -88,7 +87,7 @@ async fn bad_records(client: &TestClient, copy: &str, input: &str) -> (String, V
 
 #[tokio::test]
 async fn all_overlaps_of_a_file_are_listed() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     let (mut legs, mut assignments) = (String::new(), String::new());
     // R1 already has a leg at this time. Line 2 is the first leg of R2, so it is valid.
     for number in 10..36 {
@@ -133,9 +132,7 @@ async fn all_overlaps_of_a_file_are_listed() {
 #[test]
 fn ssim_offset_that_contradicts_the_time_zone_loads_with_a_warning() {
     let server = Server::start();
-    server
-        .psql("INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin');")
-        .expect_success();
+    server.run("INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin');");
     let load = |last_day| {
         let record = ssim::Record {
             flight: 1,

@@ -1,8 +1,7 @@
 //! Tests of groupings and window functions of which only the first rows of an order are returned.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// 4,000 legs. Each departure time has four legs, and a fifth of the legs have no rotation.
 const FILL: &str = "

@@ -1,9 +1,8 @@
 //! Tests of the view `flight_series`.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 const KEY: &str = "carrier, flight_number, suffix, series_number";
 
@@ -111,7 +110,7 @@ async fn expanding_the_series_gives_exactly_the_legs() {
         insert_random_schedule(&client, seed, exportable).await;
         assert_eq!(client.rows(&expanded).await, client.rows(&legs).await, "seed {seed}");
         if exportable {
-            let file = server.psql("COPY ssim TO STDOUT").expect_success();
+            let file = server.run("COPY ssim TO STDOUT");
             let records = file.lines().filter(|line| line.starts_with('3')).count();
             let series = client.one("SELECT count(*) FROM flight_series").await;
             assert_eq!(series, records.to_string(), "seed {seed}");

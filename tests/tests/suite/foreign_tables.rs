@@ -1,7 +1,6 @@
 //! Runs the statements of `docs/guide/foreign-tables.md`, which expose the schedule as foreign tables in PostgreSQL 15.
 
-use std::path::Path;
-
+use rotabase_tests::files::{in_repository, read};
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 
@@ -12,9 +11,7 @@ const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES 
 
 /// Returns the SQL code blocks of the page, in order.
 fn blocks(server: &Server) -> Vec<String> {
-    let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
-    let page =
-        std::fs::read_to_string(Path::new(&root).join("../docs/guide/foreign-tables.md")).unwrap();
+    let page = read(&in_repository("docs/guide/foreign-tables.md"));
     let port = format!("port '{}'", server.port);
     let blocks = page.split("```sql\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     blocks.map(|block| block.replace("port '7432'", &port)).collect()
@@ -23,8 +20,8 @@ fn blocks(server: &Server) -> Vec<String> {
 #[test]
 fn postgresql_reads_and_writes_the_schedule() {
     let (server, postgres) = (Server::start(), Postgres::start());
-    server.psql(SCHEDULE).expect_success();
-    let run = |sql: &str| postgres.psql(&format!("SET timezone = 'UTC';\n{sql}")).expect_success();
+    server.run(SCHEDULE);
+    let run = |sql: &str| postgres.run(&format!("SET timezone = 'UTC';\n{sql}"));
     let blocks = blocks(&server);
     let [import, join, update, insert] = blocks.as_slice() else { panic!("the page has four") };
     run(import);
@@ -35,7 +32,7 @@ fn postgresql_reads_and_writes_the_schedule() {
     assert!(plan.contains("Remote SQL: UPDATE public.legs SET aircraft_type = "), "{plan}");
     assert_eq!(run(update).lines().last(), Some("UPDATE 1"));
     let changed = "SELECT count(*) FROM legs WHERE aircraft_type = '388';";
-    assert_eq!(server.psql(changed).expect_success(), "1\n");
+    assert_eq!(server.run(changed), "1\n");
 
     // A result that needs several fetches, then aggregates, sorting and limits that are pushed down to Rotabase.
     let last = |sql: &str| run(sql).lines().last().unwrap_or_default().to_owned();
@@ -55,7 +52,7 @@ fn postgresql_reads_and_writes_the_schedule() {
     );
     assert_eq!(last(insert), "INSERT 0 1");
     let added = "SELECT minimum_ground_time FROM airports WHERE code = 'MUC';";
-    assert_eq!(server.psql(added).expect_success(), "00:35:00\n");
+    assert_eq!(server.run(added), "00:35:00\n");
     // A rolled-back transaction changes nothing.
     assert_eq!(
         last(
@@ -64,5 +61,5 @@ fn postgresql_reads_and_writes_the_schedule() {
         "300"
     );
     assert_eq!(last("DELETE FROM schedule.legs WHERE flight_number > 600;"), "DELETE 99");
-    assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "201\n");
+    assert_eq!(server.run("SELECT count(*) FROM legs;"), "201\n");
 }

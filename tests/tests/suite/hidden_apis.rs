@@ -3,6 +3,7 @@
 //!
 //! The check compares names. It skips a name that the same file of the dependency also documents, or that the workspace declares.
 
+use rotabase_tests::files::in_repository;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -107,7 +108,7 @@ fn direct_dependencies(lock: &str) -> Vec<(&str, PathBuf)> {
 
 #[test]
 fn no_hidden_item_of_a_dependency_is_used() {
-    let root = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("..");
+    let root = in_repository("");
     let mut own = Vec::new();
     rust_sources(&root, &mut own);
     let declared: BTreeSet<&str> =

@@ -8,14 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use rotabase_tests::client::{TestClient, cells};
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::isolation::{End, ForbiddenCycles, History, Operation, Transaction, Value};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
-
-use tokio_postgres::SimpleQueryMessage;
-
-use super::transactions::TestClient;
 
 const LISTS: usize = 4;
 const SETS: usize = 4;
@@ -74,12 +71,7 @@ fn values(rows: &[String]) -> Vec<Value> {
 
 /// Runs a query and parses the values in its result.
 async fn read(talk: &TestClient, sql: &str) -> Result<Vec<Value>, tokio_postgres::Error> {
-    let messages = talk.0.simple_query(sql).await?;
-    let rows = messages.iter().filter_map(|message| match message {
-        SimpleQueryMessage::Row(row) => Some(row.get(0).unwrap_or("").to_owned()),
-        _ => None,
-    });
-    Ok(values(&rows.collect::<Vec<_>>()))
+    Ok(values(&cells(&talk.0, sql, "").await?.concat()))
 }
 
 /// Classifies a transaction's error as a definite rejection or an unknown outcome.

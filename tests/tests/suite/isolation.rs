@@ -1,8 +1,8 @@
 //! Tests the guarantees of each isolation level for rows that were read, keys that were not found, and predicates.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
-
-use super::transactions::{R1, R2, TestClient, leg, two};
+use rotabase_tests::schedule::{R1, R2, leg, shift, two_clients};
 
 const SERIALIZABLE: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE";
 const REPEATABLE: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
@@ -51,7 +51,7 @@ async fn skew(one: &TestClient, other: &TestClient) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn empty_reads_prevent_write_skew() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run("DELETE FROM legs").await;
     skew(&one, &other).await;
 }
@@ -160,7 +160,7 @@ fn conditions() -> Vec<(&'static str, String, String)> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn serializable_holds_for_every_condition() {
     for (look, touches, does_not) in conditions() {
-        let (_server, one, other) = two().await;
+        let (_server, one, other) = two_clients().await;
         // Below SERIALIZABLE, a phantom is not a conflict.
         one.run_all(&[REPEATABLE, look, WRITE]).await;
         let before = one.one(look).await;
@@ -190,15 +190,12 @@ async fn serializable_holds_for_every_condition() {
 
 /// Returns SQL that shifts a leg by `minutes`.
 fn retime(number: usize, minutes: i32) -> String {
-    format!(
-        "UPDATE legs SET departure_time = departure_time + interval '{minutes} minutes', \
-         arrival_time = arrival_time + interval '{minutes} minutes' WHERE flight_number = {number}"
-    )
+    shift(minutes, &format!("flight_number = {number}"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn changes_to_different_legs_of_a_rotation_do_not_conflict() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run_all(&[&leg(Some(R1), 2, 12, "MUC", "FRA"), &leg(Some(R1), 3, 16, "FRA", "MUC")]).await;
     for begin in ["BEGIN", REPEATABLE, SERIALIZABLE] {
         let read = |number| format!("SELECT * FROM legs WHERE flight_number = {number}");
@@ -232,7 +229,7 @@ async fn changes_to_different_legs_of_a_rotation_do_not_conflict() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn read_committed_sees_concurrent_commits() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run(&leg(Some(R1), 2, 12, "MUC", "FRA")).await;
     one.run_all(&["BEGIN", &retime(1, 5)]).await;
     other.run(&retime(2, 7)).await;
@@ -247,7 +244,7 @@ async fn read_committed_sees_concurrent_commits() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_rows_that_were_read_cause_conflicts() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run(&leg(Some(R1), 2, 12, "MUC", "FRA")).await;
     let read = "SELECT * FROM legs WHERE flight_number = 1";
     one.run_all(&["BEGIN", read, WRITE]).await;

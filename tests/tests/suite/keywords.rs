@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use rotabase_tests::client::connect;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
-use tokio_postgres::{Client, NoTls};
+use tokio_postgres::Client;
 
 const SCHEMA: &str = include_str!("../../slt/postgres/schema.sql");
 
@@ -86,12 +87,6 @@ fn is_not_offered(place: &str, word: &str) -> bool {
                 || word.ends_with("user"))
 }
 
-async fn connect(conninfo: &str) -> Client {
-    let (client, connection) = tokio_postgres::connect(conninfo, NoTls).await.unwrap();
-    tokio::spawn(connection);
-    client
-}
-
 /// Prepares a statement and returns its column names or its SQLSTATE.
 async fn outcome(client: &Client, sql: &str) -> String {
     match client.prepare(sql).await {
@@ -111,7 +106,7 @@ async fn outcome(client: &Client, sql: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keywords_are_identifiers_where_postgresql_allows_them() {
     let (server, postgres) = (Server::start(), Postgres::start());
-    postgres.psql(SCHEMA).expect_success();
+    postgres.run(SCHEMA);
     let (ours, theirs) = (connect(&server.conninfo()).await, connect(&postgres.conninfo()).await);
     let words = theirs.query("SELECT word FROM pg_get_keywords()", &[]).await.unwrap();
     let mut words: Vec<String> = words.iter().map(|row| row.get(0)).collect();

@@ -1,8 +1,7 @@
 //! Tests of the view `known_airports`.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 const FRANKFURT: &str = "SELECT * FROM known_airports WHERE code = 'FRA'";
 const ROW: &str = "FRA|EDDF|Europe/Berlin";
@@ -48,7 +47,7 @@ async fn the_list_is_the_same_in_scenarios_and_in_the_past() {
 fn a_replica_has_the_list() {
     let (primary, directory) = (Server::start(), tempfile::tempdir().unwrap());
     let replica = Server::start_on(directory.path(), &["--replica-of", &primary.address()]);
-    assert_eq!(replica.psql(FRANKFURT).expect_success().trim(), ROW);
+    assert_eq!(replica.run(FRANKFURT).trim(), ROW);
 }
 
 #[tokio::test]

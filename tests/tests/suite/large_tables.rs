@@ -15,12 +15,12 @@ fn load() -> Server {
          FROM (SELECT n, timestamptz '2026-01-01 00:00Z' + interval '1 day' * (n / 200) + interval '1 minute' * (n % 200) AS off
                FROM generate_series(0, {LEGS} - 1) AS n) AS flown;"
     );
-    server.psql(&script).expect_success();
+    server.run(&script);
     server
 }
 
 fn ids(server: &Server, script: &str) -> Vec<String> {
-    let printed = server.psql(script).expect_success();
+    let printed = server.run(script);
     printed.lines().filter(|line| line.len() == 36).map(str::to_owned).collect()
 }
 
@@ -43,7 +43,7 @@ fn large_table_scans_return_each_row_once() {
         assert!(some.into_iter().collect::<BTreeSet<_>>().is_subset(&all));
     }
     let summed = "SELECT count(*), count(DISTINCT flight_number), sum(flight_number), min(day_of_origin), max(day_of_origin) FROM legs WHERE arrival_airport = 'MUC'";
-    let summed = server.psql(summed).expect_success();
+    let summed = server.run(summed);
     assert_eq!(summed.trim(), "70000|200|7035000|2026-01-01|2026-12-16");
 }
 
@@ -56,7 +56,7 @@ fn large_table_scans_see_own_uncommitted_writes() {
         SELECT count(*), count(*) FILTER (WHERE arrival_airport = 'HAM') FROM legs WHERE departure_airport = 'FRA';
         ROLLBACK;
         SELECT count(*), count(*) FILTER (WHERE arrival_airport = 'HAM') FROM legs WHERE departure_airport = 'FRA';";
-    let printed = server.psql(script).expect_success();
+    let printed = server.run(script);
     let counted: Vec<&str> = printed.lines().filter(|line| line.contains('|')).collect();
     assert_eq!(counted, ["69969|1", "70000|0"]);
 }

@@ -2,15 +2,10 @@
 
 use std::time::Duration;
 
+use rotabase_tests::client::connect;
 use rotabase_tests::pooler::Pooler;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
-use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
-
-async fn connect(conninfo: &str) -> Client {
-    let (client, connection) = tokio_postgres::connect(conninfo, NoTls).await.unwrap();
-    tokio::spawn(connection);
-    client
-}
+use tokio_postgres::{Client, SimpleQueryMessage};
 
 /// Runs SQL and returns the first value of its last row, or the SQLSTATE of its error.
 async fn last(client: &Client, sql: &str) -> String {

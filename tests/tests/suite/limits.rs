@@ -63,14 +63,14 @@ fn server_raises_its_soft_descriptor_limit() {
     let (_directory, server) = limited("-Sn 1024", &["--set", "connections_max=1500"]);
     among(server.port, 1200, "in", || {
         let sessions = "SELECT count(*) >= 1200 FROM pg_stat_activity";
-        assert_eq!(server.psql(sessions).expect_success(), "t\n");
+        assert_eq!(server.run(sessions), "t\n");
     });
 }
 
 #[test]
 fn connections_max_is_lowered_to_the_descriptor_limit() {
     let (_directory, server) = limited("-n 1024", &["--set", "connections_max=1000"]);
-    let most: usize = server.psql("SHOW max_connections").expect_success().trim().parse().unwrap();
+    let most: usize = server.run("SHOW max_connections").trim().parse().unwrap();
     assert!((200..1000).contains(&most), "{most}");
     let log = server.wait_for_log("connections_max is lowered");
     assert!(log.contains(&format!("from 1000 to {most}")) && log.contains("1024"), "{log}");
@@ -89,7 +89,7 @@ fn idle_http_connections_do_not_block_other_clients() {
         let begun = Instant::now();
         assert!(server.http("/readyz").0.contains("200"));
         assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
-        assert_eq!(server.psql("SELECT 1").expect_success(), "1\n");
+        assert_eq!(server.run("SELECT 1"), "1\n");
     });
 }
 

@@ -2,12 +2,13 @@
 
 use std::process::Command;
 
-use futures::{StreamExt as _, stream};
+use rotabase_tests::client::connect_with;
+use rotabase_tests::files::in_repository;
 use rotabase_tests::server::{DEADLINE, Server};
 use rotabase_tests::tool;
 use serde_json::Value;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
-use tokio_postgres::{AsyncMessage, Client, NoTls, Notification};
+use tokio_postgres::{AsyncMessage, Client, Notification};
 
 const ROTATION: &str = "00000000-0000-4000-8000-000000000001";
 
@@ -19,18 +20,13 @@ struct Session {
 
 impl Session {
     async fn of(server: &Server) -> Self {
-        let (client, mut connection) =
-            tokio_postgres::connect(&server.conninfo(), NoTls).await.unwrap();
         let (send, notifications) = unbounded_channel();
-        tokio::spawn(async move {
-            let mut messages = stream::poll_fn(move |cx| connection.poll_message(cx));
-            while let Some(Ok(message)) = messages.next().await {
-                if let AsyncMessage::Notification(notification) = message {
-                    let _ = send.send(notification);
-                }
+        let receive = move |message| {
+            if let AsyncMessage::Notification(notification) = message {
+                let _ = send.send(notification);
             }
-        });
-        Self { client, notifications }
+        };
+        Self { client: connect_with(&server.conninfo(), receive).await, notifications }
     }
 
     async fn run(&self, sql: &str) {
@@ -68,7 +64,7 @@ impl Session {
     }
 }
 
-fn leg(number: i32, from: &str, to: &str, departure: &str, arrival: &str) -> String {
+fn insert_leg(number: i32, from: &str, to: &str, departure: &str, arrival: &str) -> String {
     format!(
         "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
          departure_time, arrival_time) VALUES ('{ROTATION}', 'LH', {number}, '2026-03-29', '{from}', '{to}', \
@@ -85,8 +81,8 @@ async fn listener_is_notified_of_new_violations_only() {
         .run("INSERT INTO airports (code, minimum_ground_time) VALUES ('MUC', '40 minutes')")
         .await;
     planner.run(&format!("INSERT INTO rotations (id) VALUES ('{ROTATION}')")).await;
-    planner.run(&leg(400, "FRA", "MUC", "08:00", "09:00")).await;
-    planner.run(&leg(401, "MUC", "FRA", "09:10", "10:10")).await;
+    planner.run(&insert_leg(400, "FRA", "MUC", "08:00", "09:00")).await;
+    planner.run(&insert_leg(401, "MUC", "FRA", "09:10", "10:10")).await;
     let told = listener.violation().await;
     let shown = planner
         .client
@@ -108,7 +104,7 @@ async fn listener_is_notified_of_new_violations_only() {
         .await;
     planner.run("UPDATE airports SET minimum_ground_time = '50 minutes' WHERE code = 'MUC'").await;
     // A new violation: the previous leg does not arrive in JFK.
-    planner.run(&leg(402, "JFK", "MUC", "12:00", "13:00")).await;
+    planner.run(&insert_leg(402, "JFK", "MUC", "12:00", "13:00")).await;
     let told = listener.violation().await;
     assert_eq!(told["kind"], "continuity", "{told}");
     // Both legs of a shared designator are in violation.
@@ -139,7 +135,7 @@ async fn listener_is_notified_of_new_violations_only() {
     assert_eq!(of_airplane["registration"], "D-AIZB");
     assert!(of_airplane["other_leg_id"].is_null());
     listener.run("UNLISTEN schedule_violations").await;
-    planner.run(&leg(403, "LHR", "MUC", "14:00", "15:00")).await;
+    planner.run(&insert_leg(403, "LHR", "MUC", "14:00", "15:00")).await;
     planner
         .run("SET rotabase.consistency = strong; SELECT count(*) FROM schedule_violations")
         .await;
@@ -197,10 +193,7 @@ async fn notifications_are_sent_when_their_transaction_commits() {
 #[test]
 fn psycopg_and_psql_listen() {
     let server = Server::start();
-    let script = std::path::Path::new(
-        &std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"),
-    )
-    .join("drivers/listen.py");
+    let script = in_repository("tests/drivers/listen.py");
     let mut python = Command::new(tool::python());
     tool::run(python.arg(script).arg(server.conninfo()), "").expect_success();
     let printed = server.psql_with(&[], "LISTEN c;\nNOTIFY c, 'hello';\n");

@@ -18,7 +18,7 @@ const OFFSETS: &str = "SELECT flight_number, departure_utc_offset, arrival_utc_o
 fn time_zone_changes_have_revisions_and_history() {
     let server = Server::start();
     let ask = "SELECT code, time_zone, version, revision FROM airports ORDER BY code;";
-    let shown = server.psql(&format!("{AIRPORTS}{ask}")).expect_success();
+    let shown = server.run(&format!("{AIRPORTS}{ask}"));
     assert!(shown.contains("FRA|Europe/Berlin|3|1\nJFK|America/New_York|3|1\nMUC||1|1"), "{shown}");
     // An UPDATE increments the revision once, however many columns it changes.
     let shown = server.psql(
@@ -75,12 +75,10 @@ fn airport_exports_load_with_and_without_time_zone() {
         let script = format!(
             "BEGIN;\nCOPY airports FROM STDIN (FORMAT csv);\n{rows}\n\\.\n{ask}\nROLLBACK;\n"
         );
-        let printed = server.psql(&script).expect_success();
+        let printed = server.run(&script);
         assert!(printed.contains(shown), "{rows}: {printed}");
     }
-    let out = server
-        .psql(&format!("{AIRPORTS}\nCOPY airports TO STDOUT (FORMAT csv, HEADER);"))
-        .expect_success();
+    let out = server.run(&format!("{AIRPORTS}\nCOPY airports TO STDOUT (FORMAT csv, HEADER);"));
     assert!(out.contains("code,minimum_ground_time,version,revision,time_zone\n"), "{out}");
 }
 
@@ -97,12 +95,12 @@ fn offsets_follow_from_the_time_zone() {
         leg(5, "2026-04-01", ", arrival_utc_offset", ", -300"),
         leg(6, "2026-04-01", ", departure_utc_offset, arrival_utc_offset", ", DEFAULT, 7"),
     ];
-    let shown = server.psql(&format!("{}{OFFSETS}", script.concat())).expect_success();
+    let shown = server.run(&format!("{}{OFFSETS}", script.concat()));
     let expected = "1|0|0|1\n2|60|-300|1\n3|60|-240|1\n4|120|-240|1\n5|120|-300|1\n6|120|7|1";
     assert!(shown.contains(expected), "{shown}");
     // Writing an offset's old value does not pin it, a different value overrides the zone, and unmoved times keep their
     // offsets.
-    let shown = server.psql(&format!(
+    let shown = server.run(&format!(
         "UPDATE legs SET departure_time = departure_time + interval '31 days', arrival_time = arrival_time + interval '31 days',
              departure_utc_offset = departure_utc_offset, arrival_utc_offset = -300 WHERE flight_number = 2;
          UPDATE legs SET departure_time = departure_time + interval '31 days', arrival_time = arrival_time + interval '31 days',
@@ -113,7 +111,7 @@ fn offsets_follow_from_the_time_zone() {
          {OFFSETS}
          UPDATE legs SET departure_utc_offset = DEFAULT, arrival_utc_offset = DEFAULT;
          {OFFSETS}"
-    )).expect_success();
+    ));
     let expected = "1|0|0|2\n2|120|-240|2\n3|90|-240|2\n4|120|-240|1\n5|120|-240|3\n6|120|7|2\n";
     assert!(shown.contains(expected), "{shown}");
     let expected =
@@ -124,7 +122,7 @@ fn offsets_follow_from_the_time_zone() {
 #[test]
 fn one_insert_can_mix_explicit_and_default_offsets() {
     let server = Server::start();
-    let shown = server.psql(&format!(
+    let shown = server.run(&format!(
         "{AIRPORTS}
          INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, departure_utc_offset)
          VALUES ('LH', 1, '2026-07-01', 'fra', 'MUC', '2026-07-01 08:00Z', '2026-07-01 09:00Z', DEFAULT),
@@ -132,7 +130,7 @@ fn one_insert_can_mix_explicit_and_default_offsets() {
          INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
          SELECT 'LH', 3, day_of_origin, 'FRA', 'JFK', departure_time, arrival_time FROM legs WHERE flight_number = 1;
          {OFFSETS}"
-    )).expect_success();
+    ));
     assert!(shown.contains("1|120|0|1\n2|0|0|1\n3|120|-240|1\n"), "{shown}");
 }
 
@@ -140,7 +138,7 @@ fn one_insert_can_mix_explicit_and_default_offsets() {
 fn copy_derives_omitted_offsets_and_ssim_keeps_its_own() {
     let server = Server::start();
     let file = server.data().join("out.ssim");
-    let shown = server.psql(&format!(
+    let shown = server.run(&format!(
         "{AIRPORTS}\nCOPY legs FROM STDIN (FORMAT csv);
 carrier,flight_number,day_of_origin,departure_airport,arrival_airport,departure_time,arrival_time
 LH,1,2026-07-01,FRA,JFK,2026-07-01 08:00Z,2026-07-01 17:00Z
@@ -157,7 +155,7 @@ TRUNCATE legs;
 \\copy ssim from '{file}'
 {OFFSETS}",
         file = file.display()
-    )).expect_success();
+    ));
     assert_eq!(shown.matches("1|120|-240|").count(), 3, "{shown}");
     assert_eq!(shown.matches("2|60|-240|").count(), 3, "{shown}");
 }
@@ -169,19 +167,17 @@ fn copy_upsert_keeps_offsets_of_unmoved_legs() {
     let file = server.data().join("legs.csv");
     let columns = "id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time";
     let later = "departure_time + interval '8 months', arrival_time + interval '8 months'";
-    let shown = server
-        .psql(&format!(
-            "{one}{two}{AIRPORTS}
+    let shown = server.run(&format!(
+        "{one}{two}{AIRPORTS}
 \\copy (SELECT {columns} FROM legs) to '{file}' (format csv, header)
 \\copy legs from '{file}' (format csv, header, on_conflict update)
 {OFFSETS}
 \\copy (SELECT {moved} FROM legs WHERE flight_number = 2) to '{file}' (format csv)
 \\copy legs ({columns}) from '{file}' (format csv, on_conflict update)
 {OFFSETS}",
-            file = file.display(),
-            moved = columns.replace("departure_time, arrival_time", later)
-        ))
-        .expect_success();
+        file = file.display(),
+        moved = columns.replace("departure_time, arrival_time", later)
+    ));
     assert!(shown.contains("1|0|0|1\n2|0|0|1\n"), "{shown}");
     assert!(shown.contains("1|0|0|1\n2|60|-300|2\n"), "{shown}");
 }
@@ -190,12 +186,10 @@ fn copy_upsert_keeps_offsets_of_unmoved_legs() {
 fn uncommitted_time_zones_apply_only_in_their_transaction() {
     let server = Server::start();
     let (one, two) = (leg(1, "2026-07-01", "", ""), leg(2, "2026-07-01", "", ""));
-    let shown = server
-        .psql(&format!("BEGIN; {AIRPORTS}{one}{OFFSETS}ROLLBACK; {two}{OFFSETS}"))
-        .expect_success();
+    let shown = server.run(&format!("BEGIN; {AIRPORTS}{one}{OFFSETS}ROLLBACK; {two}{OFFSETS}"));
     assert!(shown.contains("1|120|-240|1\nROLLBACK"), "{shown}");
     assert!(shown.contains("2|0|0|1\n"), "{shown}");
-    let shown = server.psql(&format!("BEGIN; {AIRPORTS} COMMIT; {one}{OFFSETS} DELETE FROM airports; DELETE FROM legs; {one}{OFFSETS}")).expect_success();
+    let shown = server.run(&format!("BEGIN; {AIRPORTS} COMMIT; {one}{OFFSETS} DELETE FROM airports; DELETE FROM legs; {one}{OFFSETS}"));
     assert!(shown.contains("1|120|-240|1\n") && shown.contains("1|0|0|1\n"), "{shown}");
 }
 
@@ -219,13 +213,13 @@ async fn insert_sees_time_zones_acknowledged_to_other_sessions() {
 #[test]
 fn legs_can_be_retimed_in_airport_local_time() {
     let server = Server::start();
-    let shown = server.psql(&format!(
+    let shown = server.run(&format!(
         "{AIRPORTS}{}{}
          UPDATE legs SET departure_time = (day_of_origin + time '09:30') AT TIME ZONE airports.time_zone
          FROM airports WHERE airports.code = legs.departure_airport;
          SELECT flight_number, departure_time AT TIME ZONE 'UTC', departure_utc_offset FROM legs ORDER BY 1;",
         leg(1, "2026-03-28", "", ""),
         leg(2, "2026-03-29", "", "")
-    )).expect_success();
+    ));
     assert!(shown.contains("1|2026-03-28 08:30:00|60\n2|2026-03-29 07:30:00|120\n"), "{shown}");
 }

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// Long enough for a statement that does not wait to end.
 pub(super) const PAUSE: Duration = Duration::from_millis(400);
@@ -30,26 +29,6 @@ fn raise(code: &str, minutes: u32) -> String {
     )
 }
 
-/// A session that reads the newest state and never hangs.
-pub(super) async fn session(server: &Server) -> TestClient {
-    let talk = TestClient::to(server).await;
-    talk.run("SET rotabase.consistency = 'strong'; SET statement_timeout = '25s'").await;
-    talk
-}
-
-/// The SQLSTATE of a result; `00000` for success.
-pub(super) fn state<T>(result: Result<T, tokio_postgres::Error>) -> String {
-    match result {
-        Ok(_) => "00000".to_owned(),
-        Err(error) => error.code().unwrap_or_else(|| panic!("{error:?}")).code().to_owned(),
-    }
-}
-
-/// Runs a text and returns its SQLSTATE.
-pub(super) async fn attempt(talk: &TestClient, sql: &str) -> String {
-    state(talk.0.batch_execute(sql).await)
-}
-
 /// The leader of the only shard of a cluster.
 fn leader(cluster: &Cluster, asked: usize) -> usize {
     eventually("the shard has a leader", || {
@@ -66,7 +45,7 @@ async fn commit_in_a_cycle(sessions: &[TestClient]) {
     for (number, talk) in sessions.iter().enumerate() {
         talk.run(&raise(CODES[(number + 1) % sessions.len()], 1)).await;
     }
-    let mut states = join_all(sessions.iter().map(|talk| attempt(talk, "COMMIT"))).await;
+    let mut states = join_all(sessions.iter().map(|talk| talk.attempt("COMMIT"))).await;
     states.sort();
     let mut expected = vec!["00000"; sessions.len() - 1];
     expected.push("40P01");
@@ -80,14 +59,14 @@ async fn commit_against_a_lock(one: &TestClient, other: &TestClient) {
     one.run(&raise("MUC", 1)).await;
     let second = lock("FRA");
     let mut states: [String; 2] =
-        tokio::join!(attempt(one, "COMMIT"), attempt(other, &second)).into();
+        tokio::join!(one.attempt("COMMIT"), other.attempt(&second)).into();
     states.sort();
     assert_eq!(states, ["00000", "40P01"]);
     other.run("ROLLBACK").await;
 }
 
 async fn deadlocks_are_detected(servers: [&Server; 3]) {
-    let sessions = join_all(servers.map(session)).await;
+    let sessions = join_all(servers.map(TestClient::strong)).await;
     sessions[0].run(AIRPORTS).await;
     commit_in_a_cycle(&sessions[..2]).await;
     commit_in_a_cycle(&sessions).await;
@@ -110,7 +89,7 @@ async fn deadlocks_at_commit_are_detected_across_nodes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lock_timeout_ends_a_commit_that_waits_for_a_row() {
     let server = Server::start();
-    let (one, other) = (session(&server).await, session(&server).await);
+    let (one, other) = (TestClient::strong(&server).await, TestClient::strong(&server).await);
     one.run_all(&[AIRPORTS, "BEGIN", &lock("FRA")]).await;
     other.run_all(&["SET lock_timeout = '100ms'", "BEGIN", &raise("FRA", 1)]).await;
     other.refused("COMMIT", "55P03").await;
@@ -119,7 +98,7 @@ async fn lock_timeout_ends_a_commit_that_waits_for_a_row() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiters_keep_waiting_during_a_leader_transfer() {
     let cluster = Cluster::start_with_shards(3, 1);
-    let sessions = join_all([1, 2, 3].map(|node| session(cluster.node(node)))).await;
+    let sessions = join_all([1, 2, 3].map(|node| TestClient::strong(cluster.node(node)))).await;
     let (holder, locker, writer) = (&sessions[0], &sessions[1], &sessions[2]);
     holder.run_all(&[AIRPORTS, "BEGIN", &lock("FRA")]).await;
     let locking = async {
@@ -145,8 +124,10 @@ async fn a_transaction_that_has_lost_its_lock_cannot_overwrite_an_update() {
     let cluster = Cluster::start_with_shards(3, 1);
     let first = leader(&cluster, 1);
     let (second, third) = (first % 3 + 1, (first + 1) % 3 + 1);
-    let (holder, writer) =
-        (session(cluster.node(third)).await, session(cluster.node(second)).await);
+    let (holder, writer) = (
+        TestClient::strong(cluster.node(third)).await,
+        TestClient::strong(cluster.node(second)).await,
+    );
     holder.run_all(&[AIRPORTS, "BEGIN"]).await;
     assert_eq!(holder.one(&format!("{MINUTES} FOR UPDATE")).await, "30");
     // While the holder's node is stopped, it cannot lock the row at the next leader.

@@ -2,10 +2,9 @@
 
 use futures::TryStreamExt as _;
 use futures::future::join_all;
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::two_clients;
 use rotabase_tests::server::Server;
-
-use super::lock_conflicts::session;
-use super::transactions::{TestClient, two};
 
 /// The airports and airplanes that no other transaction has locked.
 async fn unlocked(talk: &TestClient) -> String {
@@ -16,7 +15,7 @@ async fn unlocked(talk: &TestClient) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nested_locking_clauses_lock_their_rows() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let fra = "SELECT code FROM airports WHERE code = 'FRA'";
     one.run(&format!("CREATE VIEW plain AS {fra}; CREATE VIEW locking AS {fra} FOR UPDATE")).await;
     for sql in [
@@ -60,7 +59,7 @@ async fn nested_locking_clauses_lock_their_rows() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn locking_clauses_that_cannot_lock_are_rejected() {
-    let (_server, one, _) = two().await;
+    let (_server, one, _) = two_clients().await;
     for sql in [
         "SELECT FROM legs WHERE EXISTS (SELECT FROM airports WHERE code = arrival_airport FOR UPDATE)",
         "SELECT FROM (SELECT count(*) FROM airports) a FOR UPDATE",
@@ -76,7 +75,7 @@ async fn locking_clauses_that_cannot_lock_are_rejected() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_queue_in_one_statement_gives_each_job_to_one_worker() {
     let server = Server::start_sharded();
-    let workers = join_all((0..4).map(|_| session(&server))).await;
+    let workers = join_all((0..4).map(|_| TestClient::strong(&server))).await;
     let jobs =
         "INSERT INTO airplanes (registration) SELECT 'D-J' || n FROM generate_series(100, 139) n";
     workers[0].run(jobs).await;
@@ -91,7 +90,7 @@ async fn a_queue_in_one_statement_gives_each_job_to_one_worker() {
         claimed
     };
     // A locked job is skipped, not waited for.
-    let holder = session(&server).await;
+    let holder = TestClient::strong(&server).await;
     holder.run("BEGIN; SELECT FROM airplanes WHERE registration = 'D-J100' FOR UPDATE").await;
     let claimed = join_all(workers.iter().map(work)).await;
     assert_eq!(claimed.iter().sum::<u32>(), 39, "{claimed:?}");

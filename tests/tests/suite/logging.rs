@@ -83,12 +83,10 @@ fn only_slow_statements_are_logged() {
 #[test]
 fn connections_and_disconnections_are_logged() {
     let server = Server::start();
-    server
-        .psql(
-            "ALTER DATABASE rotabase SET log_connections = on;
+    server.run(
+        "ALTER DATABASE rotabase SET log_connections = on;
         ALTER DATABASE rotabase SET log_disconnections = on;",
-        )
-        .expect_success();
+    );
     as_user(&server, "rotabase", "application_name=visitor", "SELECT 1").expect_success();
     let log = server.wait_for_log("disconnection: session time: 0:00:0");
     let came = "connection authorized: user=rotabase database=rotabase application_name=visitor";
@@ -123,7 +121,7 @@ fn changes_of_roles_are_always_logged_and_no_password_is() {
 #[test]
 fn only_administrators_change_logging_settings() {
     let server = Server::start();
-    server.psql("CREATE ROLE anna LOGIN PASSWORD 'secret';").expect_success();
+    server.run("CREATE ROLE anna LOGIN PASSWORD 'secret';");
     let denied = "permission denied to set parameter \"log_statement\"";
     for script in [
         "SET log_statement = 'none'",
@@ -137,9 +135,7 @@ fn only_administrators_change_logging_settings() {
     let refused = as_user(&server, "anna", "options='-c log_statement=none'", "SELECT 1");
     assert!(refused.err.contains(denied), "{refused:?}");
     // A logging default set by an administrator applies, and survives the role's RESET ALL.
-    server
-        .psql("ALTER ROLE anna SET log_statement = 'all'; ALTER ROLE anna SET work_mem = '1MB'")
-        .expect_success();
+    server.run("ALTER ROLE anna SET log_statement = 'all'; ALTER ROLE anna SET work_mem = '1MB'");
     as_user(&server, "anna", "", "ALTER ROLE anna RESET ALL").expect_success();
     assert_eq!(
         as_user(&server, "anna", "", "SHOW log_statement; SHOW work_mem").out,

@@ -1,9 +1,8 @@
 //! Tests of an airplane with many rotations, whose assignments the projections and `delay_leg` cache.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// Gives `D-A` 80 rotations of one leg each. Leg `n` departs at hour `2n` and takes an hour.
 const SCHEDULE: &str = "

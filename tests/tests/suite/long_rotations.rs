@@ -1,9 +1,9 @@
 //! Tests of small changes to long rotations. Transactions and projections read only the legs around such a change.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
+use rotabase_tests::schedule::{R1, R2, leg, shift};
 use rotabase_tests::server::Server;
-
-use super::transactions::{R1, R2, TestClient, leg};
 
 /// Gives the airplane `D-A` two rotations of 400 legs each. Leg `n` departs at hour `3n` and takes an hour.
 fn schedule() -> String {
@@ -33,13 +33,6 @@ const DIFFERENCES: &str = "
     stored AS (SELECT kind || ' ' || leg_id || other_leg_id AS line FROM schedule_violations
                UNION ALL SELECT concat_ws(' ', id, legs, first_departure, last_arrival) FROM rotations)
     (TABLE expected EXCEPT TABLE stored) UNION ALL (TABLE stored EXCEPT TABLE expected)";
-
-fn shift(minutes: i32, condition: &str) -> String {
-    let by = format!("interval '{minutes} minutes'");
-    format!(
-        "UPDATE legs SET departure_time = departure_time + {by}, arrival_time = arrival_time + {by} WHERE {condition}"
-    )
-}
 
 fn flight(number: u64) -> String {
     format!("carrier = 'RB' AND flight_number = {number}")

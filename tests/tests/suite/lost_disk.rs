@@ -20,7 +20,7 @@ fn lose_disk(cluster: &mut Cluster, node: usize) {
 #[test]
 fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     let mut cluster = Cluster::start(3);
-    cluster.node(1).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
+    cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA');");
     lose_disk(&mut cluster, 3);
     // Start it without `--join`, like the first node of a cluster.
     let (data, peer) = (cluster.data(3), cluster.peer(3).to_owned());
@@ -50,7 +50,7 @@ fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     cluster.adopt(3, replacing);
     cluster.wait_for_voters(&[1, 2, 4]);
     let codes = "SELECT code FROM airports;";
-    assert_eq!(cluster.node(3).psql(codes).expect_success(), "FRA\n");
+    assert_eq!(cluster.node(3).run(codes), "FRA\n");
 }
 
 /// The container's entrypoint runs `rotabase init`, and the Debian package first starts a server without a peer address.
@@ -82,9 +82,9 @@ fn a_member_is_started_again_with_the_arguments_it_has_joined_with() {
     let (data, peer, seed) = (cluster.data(1), cluster.peer(1).to_owned(), cluster.peer(2));
     let again = Server::start_on(&data, &["--peer", &peer, "--join", seed]);
     cluster.adopt(1, again);
-    cluster.node(1).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
+    cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA');");
     let codes = "SELECT code FROM airports;";
-    assert_eq!(cluster.node(3).psql(codes).expect_success(), "FRA\n");
+    assert_eq!(cluster.node(3).run(codes), "FRA\n");
 }
 
 #[test]
@@ -93,11 +93,11 @@ fn database_with_its_own_data_keeps_serving_at_a_members_address() {
     lose_disk(&mut cluster, 3);
     let data = cluster.data(3);
     let mut alone = Server::start_on(&data, &[]);
-    alone.psql("INSERT INTO airports (code) VALUES ('HAM');").expect_success();
+    alone.run("INSERT INTO airports (code) VALUES ('HAM');");
     assert!(alone.terminate().success());
     let founder = Server::start_on(&data, &["--peer", cluster.peer(3)]);
     std::thread::sleep(CALLED_WITHIN);
-    founder.psql("INSERT INTO airports (code) VALUES ('MUC');").expect_success();
+    founder.run("INSERT INTO airports (code) VALUES ('MUC');");
     eventually("it is ready", || {
         let (status, body) = founder.http("/readyz");
         if status.contains("200") { Ok(()) } else { Err(body) }

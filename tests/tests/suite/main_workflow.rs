@@ -1,22 +1,19 @@
 //! Tests the main workflow end to end: import a schedule, list its violations, fix one, export and restart.
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
 
+use rotabase_tests::files::in_repository;
+use rotabase_tests::schedule::CONTENTS;
 use rotabase_tests::server::Server;
 
 const LEGS: &str = "SELECT carrier, flight_number, suffix, day_of_origin, departure_airport, arrival_airport, \
     departure_time, arrival_time, departure_utc_offset, arrival_utc_offset, leg_sequence, service_type, aircraft_type \
     FROM legs ORDER BY carrier, flight_number, suffix, day_of_origin, leg_sequence, departure_time";
 
-fn root() -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable")).to_owned()
-}
-
 /// Loads a test file with `\copy` and asserts success.
 fn copy_in(server: &Server, target: &str, file: &str, options: &str) -> String {
-    let file = root().join(file);
-    server.psql(&format!("\\copy {target} from '{}' {options}\n", file.display())).expect_success()
+    let file = in_repository("tests").join(file);
+    server.run(&format!("\\copy {target} from '{}' {options}\n", file.display()))
 }
 
 fn load_tour(server: &Server) {
@@ -27,28 +24,14 @@ fn load_tour(server: &Server) {
     copy_in(server, "leg_rotations", "tour/leg_rotations.csv", csv);
     copy_in(server, "airplane_rotations", "tour/airplane_rotations.csv", csv);
     server
-        .psql(
+        .run(
             "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, \
              arrival_time) VALUES ('RB', 905, '2026-11-02', 'FRA', 'MUC', '2026-11-02 21:15Z', '2026-11-02 22:10Z');",
-        )
-        .expect_success();
+        );
 }
 
 fn violations(server: &Server) -> String {
-    server
-        .psql("SELECT kind, count(*) FROM schedule_violations GROUP BY kind ORDER BY kind;")
-        .expect_success()
-}
-
-fn everything(server: &Server) -> String {
-    server
-        .psql(
-            "SELECT * FROM airports ORDER BY code; SELECT * FROM airplanes ORDER BY registration; \
-             SELECT * FROM rotations ORDER BY id; SELECT * FROM legs ORDER BY id; \
-             SELECT * FROM schedule_violations ORDER BY kind, rotation_id, leg_id, other_leg_id; \
-             SELECT * FROM events ORDER BY shard, position;",
-        )
-        .expect_success()
+    server.run("SELECT kind, count(*) FROM schedule_violations GROUP BY kind ORDER BY kind;")
 }
 
 #[test]
@@ -67,19 +50,19 @@ fn violations_appear_are_fixed_and_survive_a_kill() {
     assert_eq!(repaired.expect_success(), "UPDATE 1\n");
     assert_eq!(violations(&server), "continuity|2\ndesignator|2\nground_time|1\n");
 
-    let before = everything(&server);
+    let before = server.run(CONTENTS);
     server.kill();
     let server = Server::start_on(&data, &[]);
-    assert_eq!(everything(&server), before);
+    assert_eq!(server.run(CONTENTS), before);
 }
 
 #[test]
 fn loading_the_same_file_again_changes_nothing() {
     let server = Server::start();
     load_tour(&server);
-    let before = everything(&server);
+    let before = server.run(CONTENTS);
     assert_eq!(copy_in(&server, "ssim", "data/ssim/example_local.ssim", ""), "COPY 17\n");
-    assert_eq!(everything(&server), before);
+    assert_eq!(server.run(CONTENTS), before);
 }
 
 #[test]
@@ -88,11 +71,11 @@ fn an_exported_schedule_loads_into_an_empty_database_as_equal_legs() {
     load_tour(&first);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("out.ssim");
-    first.psql(&format!("\\copy ssim to '{}'\n", file.display())).expect_success();
-    second.psql(&format!("\\copy ssim from '{}'\n", file.display())).expect_success();
-    let expected = first.psql(LEGS).expect_success();
+    first.run(&format!("\\copy ssim to '{}'\n", file.display()));
+    second.run(&format!("\\copy ssim from '{}'\n", file.display()));
+    let expected = first.run(LEGS);
     assert_eq!(expected.lines().count(), 18);
-    assert_eq!(second.psql(LEGS).expect_success(), expected);
+    assert_eq!(second.run(LEGS), expected);
 }
 
 #[test]
@@ -102,11 +85,11 @@ fn where_clause_filters_an_ssim_export() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("out.ssim");
     let wanted = "carrier = 'RB' AND flight_number = 145 AND day_of_origin BETWEEN '2026-11-02' AND '2026-11-04'";
-    let count = server.psql(&format!("SELECT count(*) FROM legs WHERE {wanted};")).expect_success();
+    let count = server.run(&format!("SELECT count(*) FROM legs WHERE {wanted};"));
     let copy = format!("\\copy ssim to '{}' where {wanted}\n", file.display());
-    assert_eq!(server.psql(&copy).expect_success(), format!("COPY {count}"));
+    assert_eq!(server.run(&copy), format!("COPY {count}"));
     let other = Server::start();
-    let loaded = other.psql(&format!("\\copy ssim from '{}'\n", file.display())).expect_success();
+    let loaded = other.run(&format!("\\copy ssim from '{}'\n", file.display()));
     assert_eq!(loaded, format!("COPY {count}"));
     let refused = server.psql("COPY legs TO STDOUT WHERE carrier = 'RB';");
     assert!(refused.err.contains("WHERE clause not allowed with COPY TO"), "{}", refused.err);
@@ -114,17 +97,18 @@ fn where_clause_filters_an_ssim_export() {
 
 #[test]
 fn both_time_modes_give_the_legs_that_the_example_lists() {
-    let list = std::fs::read_to_string(root().join("data/ssim/example_expected_legs.csv")).unwrap();
+    let list =
+        std::fs::read_to_string(in_repository("tests").join("data/ssim/example_expected_legs.csv"))
+            .unwrap();
     for file in ["example_local.ssim", "example_utc.ssim"] {
         let server = Server::start();
         copy_in(&server, "ssim", &format!("data/ssim/{file}"), "");
         let found = server
-            .psql(
+            .run(
                 "SELECT carrier || ',' || flight_number || ',' || suffix || ',' || leg_sequence || ',' || departure_airport \
                  || ',' || arrival_airport || ',' || day_of_origin || ',' || to_char(departure_time, 'YYYY-MM-DD\"T\"HH24:MI\"Z\"') \
                  || ',' || to_char(arrival_time, 'YYYY-MM-DD\"T\"HH24:MI\"Z\"') FROM legs;",
-            )
-            .expect_success();
+            );
         let mut found: Vec<&str> = found.lines().collect();
         found.sort_unstable();
         let prefix = format!("{file},");
@@ -137,7 +121,7 @@ fn both_time_modes_give_the_legs_that_the_example_lists() {
 
 #[test]
 fn sample_files_load_and_strict_mode_rejects_invalid_ones() {
-    let samples = root().join("../../shared/data/ssim");
+    let samples = in_repository("tests").join("../../shared/data/ssim");
     let Ok(readme) = std::fs::read_to_string(samples.join("README.md")) else {
         // Writing to the handle bypasses the test harness, which hides the output of passing tests.
         let _ = writeln!(std::io::stderr(), "skipped: {} is missing", samples.display());

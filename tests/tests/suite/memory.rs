@@ -2,12 +2,10 @@
 
 use std::process::Command;
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::{Server, binary};
 use tokio_postgres::error::SqlState;
-
-use super::monitoring::metric;
-use super::transactions::TestClient;
 
 fn server_with(megabytes: u64) -> Server {
     Server::start_with(&["--set", &format!("memory_limit_bytes={}", megabytes << 20)])
@@ -22,7 +20,7 @@ pub(super) fn assert_peak_below(server: &Server, megabytes: u64) {
 
 fn wait_until_all_is_returned(server: &Server) {
     eventually("the memory is returned", || {
-        let held = metric(server, "rotabase_statement_memory_bytes");
+        let held = server.metric("rotabase_statement_memory_bytes");
         if held < 1.0 { Ok(()) } else { Err(held.to_string()) }
     });
 }
@@ -55,7 +53,7 @@ async fn parsing_and_transactions_draw_on_the_limit() {
             "INSERT INTO rotations (name) SELECT g FROM generate_series(1, 2000) g",
         ])
         .await;
-    assert!(metric(&server, "rotabase_statement_memory_bytes") > 100_000.0);
+    assert!(server.metric("rotabase_statement_memory_bytes") > 100_000.0);
     client.run("ROLLBACK").await;
     wait_until_all_is_returned(&server);
 }
@@ -97,8 +95,8 @@ async fn statement_with_uncounted_memory_is_cancelled_and_others_continue() {
         SELECT 'RB', g, '2026-11-02', 'FRA', 'MUC', '2026-11-02 08:00Z', '2026-11-02 09:00Z' FROM generate_series(1, 9000) g";
     client.run(legs).await;
     eventually("the legs are packed", || {
-        server.psql("SELECT arrival_airport, count(*) FROM legs GROUP BY 1").expect_success();
-        let packed = metric(&server, "rotabase_projection_columns_bytes");
+        server.run("SELECT arrival_airport, count(*) FROM legs GROUP BY 1");
+        let packed = server.metric("rotabase_projection_columns_bytes");
         if packed > 0.0 { Ok(()) } else { Err(packed.to_string()) }
     });
     // No reservation covers the input rows of a write.
@@ -110,7 +108,7 @@ async fn statement_with_uncounted_memory_is_cancelled_and_others_continue() {
     assert_eq!(client.one("SELECT count(*) FROM rotations").await, "0");
     let log = server.wait_for_log("cancelled the largest");
     assert!(log.contains("evicted caches"), "{log}");
-    assert!(metric(&server, "rotabase_projection_columns_bytes") < 1.0);
+    assert!(server.metric("rotabase_projection_columns_bytes") < 1.0);
 }
 
 #[test]
@@ -130,7 +128,7 @@ async fn an_import_draws_on_the_limit() {
     let names = (0..15_000).map(|it| format!("{it:0200}")).collect::<Vec<_>>().join("\n");
     let copy = || server.psql(&format!("COPY rotations (name) FROM STDIN;\n{names}\n\\.\n"));
     let (transaction, mut portals) = (client.transaction().await.unwrap(), Vec::new());
-    while metric(&server, "rotabase_statement_memory_bytes") < 29e6 {
+    while server.metric("rotabase_statement_memory_bytes") < 29e6 {
         portals.push(transaction.bind("SELECT length($1)", &[&value]).await.unwrap());
     }
     let refused = copy().err;
@@ -172,7 +170,7 @@ async fn parameters_of_portals_and_literals_of_prepared_statements_draw_on_the_l
     assert_eq!(error.code(), Some(&SqlState::OUT_OF_MEMORY));
     drop((portals, transaction));
     let _statement = client.prepare(&format!("SELECT '{value}'")).await.unwrap();
-    let held = metric(&server, "rotabase_statement_memory_bytes");
+    let held = server.metric("rotabase_statement_memory_bytes");
     assert!((16e6..60e6).contains(&held), "{held}");
 }
 

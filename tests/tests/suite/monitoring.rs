@@ -2,29 +2,21 @@
 
 use rotabase_tests::server::Server;
 
-/// Returns the value of a metric.
-pub(super) fn metric(server: &Server, name: &str) -> f64 {
-    let (_, page) = server.http("/metrics");
-    let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    line.unwrap_or_else(|| panic!("no {name} in\n{page}")).parse().expect("a number")
-}
-
 /// Returns the statement counter of a command as text, to avoid comparing floats.
 fn statements(server: &Server, command: &str) -> String {
-    metric(server, &format!("rotabase_statements_total{{command=\"{command}\"}}")).to_string()
+    server.metric(&format!("rotabase_statements_total{{command=\"{command}\"}}")).to_string()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn statements_are_counted_by_command_in_both_protocols() {
     let server = Server::start();
     server
-        .psql(
+        .run(
             "SELECT 1; INSERT INTO airports (code) VALUES ('AAA'); UPDATE airports SET minimum_ground_time = '1 hour';
              PREPARE one AS SELECT 1; EXECUTE one; EXECUTE one; SHOW work_mem; SET work_mem = '1MB';
              BEGIN; DECLARE c CURSOR FOR SELECT 1; FETCH c; COMMIT; START TRANSACTION; ROLLBACK;
              COPY (SELECT 1) TO STDOUT; EXPLAIN SELECT 1; DELETE FROM airports;",
-        )
-        .expect_success();
+        );
     let simple = [
         ("SELECT", "3"),
         ("INSERT", "1"),
@@ -59,18 +51,18 @@ async fn statements_are_counted_by_command_in_both_protocols() {
 #[test]
 fn process_disk_and_storage_metrics_are_exported() {
     let server = Server::start();
-    server.psql("INSERT INTO airports (code) VALUES ('AAA');").expect_success();
-    assert!(metric(&server, "process_resident_memory_bytes") > 1e6);
-    let (open, most) = (metric(&server, "process_open_fds"), metric(&server, "process_max_fds"));
+    server.run("INSERT INTO airports (code) VALUES ('AAA');");
+    assert!(server.metric("process_resident_memory_bytes") > 1e6);
+    let (open, most) = (server.metric("process_open_fds"), server.metric("process_max_fds"));
     assert!(open > 5.0 && open < most, "{open} of {most}");
     let (free, size) =
-        (metric(&server, "rotabase_disk_free_bytes"), metric(&server, "rotabase_disk_size_bytes"));
+        (server.metric("rotabase_disk_free_bytes"), server.metric("rotabase_disk_size_bytes"));
     assert!(free > 0.0 && free <= size, "{free} of {size}");
     let parts = "SELECT part FROM rotabase.storage ORDER BY part;
         SELECT bytes > 0 AND rows > 0 FROM rotabase.storage WHERE part = 'log'";
-    let parts = server.psql(parts).expect_success();
+    let parts = server.run(parts);
     assert_eq!(parts, "index\nlog\npast\nprojections\nsnapshots\nt\n");
-    assert!(metric(&server, "rotabase_storage_bytes{part=\"log\"}") > 0.0);
+    assert!(server.metric("rotabase_storage_bytes{part=\"log\"}") > 0.0);
 }
 
 #[test]
@@ -79,7 +71,7 @@ fn the_settings_of_the_server_are_shown() {
     let shown = "SELECT name, setting, default_setting, unit, needs_restart FROM rotabase.settings
         WHERE name IN ('connections_max', 'http', 'keepalive_seconds', 'work_mem') ORDER BY name;
         SELECT count(*) FROM rotabase.settings WHERE description = '';";
-    let shown = server.psql(shown).expect_success();
+    let shown = server.run(shown);
     let lines: Vec<&str> = shown.lines().collect();
     assert_eq!(lines[0], "connections_max|77|200|sessions|f");
     assert!(lines[1].starts_with("http|127.0.0.1:") && lines[1].ends_with("|127.0.0.1:7480||t"));

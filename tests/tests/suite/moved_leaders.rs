@@ -100,5 +100,5 @@ async fn no_copy_is_refused_while_leaders_move_and_nodes_are_stopped() {
         "SELECT count(*), (SELECT count(*) FROM (SELECT name FROM rotations GROUP BY name HAVING count(*) <> {ROWS}) t) \
          FROM rotations;"
     );
-    assert_eq!(cluster.node(2).psql(&torn).expect_success(), format!("{}|0\n", stored * ROWS));
+    assert_eq!(cluster.node(2).run(&torn), format!("{}|0\n", stored * ROWS));
 }

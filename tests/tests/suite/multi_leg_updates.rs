@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
-
-use super::transactions::{R1, R2, TestClient, leg, two};
+use rotabase_tests::schedule::{R1, R2, leg, shift, two_clients};
 
 /// Replaces all legs with `legs` consecutive hourly legs in each of R1 and R2.
 async fn fill(talk: &TestClient, legs: usize) {
@@ -14,13 +14,6 @@ async fn fill(talk: &TestClient, legs: usize) {
         talk.run(&leg(Some(R1), hour + 1, hour, "FRA", "MUC")).await;
         talk.run(&leg(Some(R2), hour + 101, hour, "MUC", "FRA")).await;
     }
-}
-
-fn later(minutes: i32, condition: &str) -> String {
-    format!(
-        "UPDATE legs SET departure_time = departure_time + interval '{minutes} minutes', \
-         arrival_time = arrival_time + interval '{minutes} minutes' WHERE {condition}"
-    )
 }
 
 /// Returns the flight numbers of a rotation in departure order.
@@ -37,14 +30,14 @@ const SWAP: &str = "UPDATE legs l SET departure_time = o.departure_time, arrival
 
 #[tokio::test]
 async fn rotation_shifts_regardless_of_row_order() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     fill(&one, 12).await;
     let of_line = format!("rotation_id = '{R1}'");
     let first = "SELECT min(departure_time) AT TIME ZONE 'UTC' FROM legs WHERE flight_number < 100";
-    one.run(&later(20, &of_line)).await;
+    one.run(&shift(20, &of_line)).await;
     assert_eq!(one.one(first).await, "2026-03-01 00:20:00");
-    one.run(&later(-40, &of_line)).await;
-    one.run_all(&["BEGIN", &later(70, &of_line), SWAP, &later(-30, &of_line)]).await;
+    one.run(&shift(-40, &of_line)).await;
+    one.run_all(&["BEGIN", &shift(70, &of_line), SWAP, &shift(-30, &of_line)]).await;
     assert_eq!(one.one(first).await, "2026-03-01 00:20:00");
     assert_eq!(assigned(&one, R1).await, "2 1 3 4 5 6 7 8 9 10 11 12");
     // Another session may add a leg to the rotation concurrently.
@@ -52,7 +45,7 @@ async fn rotation_shifts_regardless_of_row_order() {
     one.run("COMMIT").await;
     one.run(&format!(
         "WITH moved AS ({} RETURNING *) SELECT count(*) FROM moved",
-        later(5, &of_line)
+        shift(5, &of_line)
     ))
     .await;
     assert_eq!(one.one(first).await, "2026-03-01 00:25:00");
@@ -60,7 +53,7 @@ async fn rotation_shifts_regardless_of_row_order() {
 
 #[tokio::test]
 async fn one_update_swaps_legs_between_rotations() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     fill(&one, 6).await;
     let swap = format!(
         "UPDATE legs SET rotation_id = CASE rotation_id WHEN '{R1}' THEN '{R2}'::uuid ELSE '{R1}' END \
@@ -84,7 +77,7 @@ async fn one_update_swaps_legs_between_rotations() {
 
 #[tokio::test]
 async fn two_legs_swap_their_times_and_keep_one_history() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     fill(&one, 3).await;
     other.run("LISTEN schedule_violations").await;
     let before = one.one("SELECT id, revision FROM legs WHERE flight_number = 1").await;
@@ -115,7 +108,7 @@ async fn two_legs_swap_their_times_and_keep_one_history() {
 
 #[tokio::test]
 async fn overlap_error_shows_the_new_times() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     fill(&one, 4).await;
     let all_at_ten = "UPDATE legs SET departure_time = '2026-03-01 10:00Z', arrival_time = '2026-03-01 11:00Z' \
         WHERE flight_number IN (1, 2)";
@@ -126,7 +119,7 @@ async fn overlap_error_shows_the_new_times() {
         2,
         "{detail}"
     );
-    one.refused(&later(30, "flight_number IN (1, 2)"), "23P01").await;
+    one.refused(&shift(30, "flight_number IN (1, 2)"), "23P01").await;
     assert_eq!(assigned(&one, R1).await, "1 2 3 4");
     one.run("UPDATE legs SET day_of_origin = day_of_origin + 1, flight_number = flight_number + 20, suffix = 'X' \
         WHERE flight_number < 100").await;
@@ -135,7 +128,7 @@ async fn overlap_error_shows_the_new_times() {
 
 #[tokio::test]
 async fn copy_upsert_shifts_a_whole_rotation() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     fill(&one, 5).await;
     let rows = one.rows("SELECT id, departure_time + interval '1 hour', arrival_time + interval '1 hour', 'LH', \
         flight_number, day_of_origin, 'FRA', 'MUC', rotation_id FROM legs WHERE flight_number < 100 ORDER BY flight_number").await;
@@ -155,7 +148,7 @@ async fn copy_upsert_shifts_a_whole_rotation() {
 
 #[tokio::test]
 async fn deleting_a_rotation_reports_its_open_legs() {
-    let (server, one, _other) = two().await;
+    let (server, one, _other) = two_clients().await;
     fill(&one, 3).await;
     let deleted = server.psql(&format!("DELETE FROM rotations WHERE id = '{R1}'"));
     assert_eq!(deleted.err.trim(), "NOTICE:  3 legs are now open");
@@ -176,7 +169,7 @@ async fn move_at_once(talks: Vec<TestClient>) {
     let moving = talks.iter().skip(1).enumerate().map(|(at, talk)| async move {
         let by = [7, -3, 11][at % 3];
         for _ in 0..MOVES {
-            talk.run(&later(by, &format!("rotation_id = '{R1}'"))).await;
+            talk.run(&shift(by, &format!("rotation_id = '{R1}'"))).await;
         }
         by * MOVES
     });
@@ -189,7 +182,7 @@ async fn move_at_once(talks: Vec<TestClient>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_rotation_shifts_add_up() {
-    let (server, one, other) = two().await;
+    let (server, one, other) = two_clients().await;
     let third = TestClient::to(&server).await;
     move_at_once(vec![one, other, third, TestClient::to(&server).await]).await;
 }

@@ -77,7 +77,7 @@ fn backup_and_restore_work_with_s3() {
     let from = server.conninfo();
     let back_up = ["backup", "--from", &from, "--to", "s3://plan/backups"];
     for code in ["FRA", "MUC", "HAM"] {
-        server.psql(&format!("INSERT INTO airports (code) VALUES ('{code}');")).expect_success();
+        server.run(&format!("INSERT INTO airports (code) VALUES ('{code}');"));
         storage.rotabase(&back_up).expect_success();
     }
     storage.rotabase(&["backup", "--verify", "--to", "s3://plan/backups"]).expect_success();
@@ -89,6 +89,6 @@ fn backup_and_restore_work_with_s3() {
     let restore = ["restore", "--from", "s3://plan/backups", "--data", data.to_str().unwrap()];
     storage.rotabase(&restore).expect_success();
     let restored = Server::start_on(&data, &[]);
-    let codes = restored.psql("SELECT code FROM airports ORDER BY code;").expect_success();
+    let codes = restored.run("SELECT code FROM airports ORDER BY code;");
     assert_eq!(codes.split_whitespace().collect::<Vec<_>>(), ["FRA", "HAM", "MUC"]);
 }

@@ -2,15 +2,16 @@
 //! namespaces need root, so the test is skipped without it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::eventually;
+use rotabase_tests::command::verify;
 use rotabase_tests::load::connect;
 use rotabase_tests::net::{Net, psql_on_host};
 use rotabase_tests::register::{History, INITIAL, Span, Value, check_session};
+use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
@@ -87,10 +88,6 @@ impl Lab {
             if asked.out.trim() == "48" { Ok(()) } else { Err(format!("{asked:?}")) }
         });
     }
-}
-
-fn register_id(register: usize) -> String {
-    format!("00000000-0000-4000-8000-{register:012}")
 }
 
 /// The recorded operations of all clients.
@@ -172,7 +169,7 @@ impl Record {
         seen: &mut Vec<(usize, Value)>,
     ) -> bool {
         let value = 1 + self.next_value.fetch_add(1, Ordering::Relaxed);
-        let id = register_id(register);
+        let id = uuid(register);
         let sql = format!("UPDATE rotations SET name = '{value}' WHERE id = '{id}'");
         let asked = clock.now();
         let told = client.batch_execute(&sql).await;
@@ -205,7 +202,7 @@ impl Record {
         role: Role,
         seen: &mut Vec<(usize, Value)>,
     ) -> bool {
-        let id = register_id(register);
+        let id = uuid(register);
         let sql = format!("SELECT name FROM rotations WHERE id = '{id}'");
         let asked = clock.now();
         let rows = match client.query(&sql, &[]).await {
@@ -239,7 +236,7 @@ impl Record {
 fn versions(server: &Server) -> BTreeMap<(usize, Value), u64> {
     let sql = "SELECT aggregate_id, version, payload->>'name' FROM events WHERE aggregate_type = 'Rotation';";
     let mut versions = BTreeMap::new();
-    for line in server.psql(sql).expect_success().lines() {
+    for line in server.run(sql).lines() {
         let words: Vec<&str> = line.split('|').collect();
         let register = words[0][24..].parse().expect("a register");
         let (version, value) =
@@ -261,7 +258,7 @@ fn check_cut_off(server: &Server) {
         assert!(refused.err.contains("57P03"), "{sql}: {refused:?}");
     }
     let eventual = "SET rotabase.consistency = eventual; SELECT count(*) FROM rotations;";
-    assert_eq!(server.psql(eventual).expect_success(), format!("SET\n{REGISTERS}\n"));
+    assert_eq!(server.run(eventual), format!("SET\n{REGISTERS}\n"));
 }
 
 /// Partitions and heals the network, and kills and restarts servers, while the clients run.
@@ -320,13 +317,13 @@ async fn writes_and_reads_stay_consistent_under_partitions_and_kills() {
         }
     };
     for register in 0..REGISTERS {
-        let id = register_id(register);
+        let id = uuid(register);
         let sql = format!("INSERT INTO rotations (id, name) VALUES ('{id}', '{INITIAL}');");
-        lab.server(1).psql(&sql).expect_success();
+        lab.server(1).run(&sql);
     }
     for replica in [11, 12] {
         // After this strong read, every session on the replica sees the registers.
-        lab.server(replica).psql("SELECT count(*) FROM rotations;").expect_success();
+        lab.server(replica).run("SELECT count(*) FROM rotations;");
     }
     let (record, clock) = (Arc::new(Record::default()), Arc::new(Clock(Instant::now())));
     let mut clients = Vec::new();
@@ -356,10 +353,4 @@ async fn writes_and_reads_stay_consistent_under_partitions_and_kills() {
         assert!(server.terminate().success(), "host {host} did not stop");
         verify(&data);
     }
-}
-
-fn verify(data: &Path) {
-    let mut program = std::process::Command::new(binary());
-    let program = program.arg("verify").arg("--data").arg(data);
-    rotabase_tests::tool::run(program, "").expect_success();
 }

@@ -2,11 +2,10 @@
 
 use futures::StreamExt as _;
 use futures::future::join_all;
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::{self, Server};
 use tokio::runtime::Runtime;
 use tokio_postgres::{Client, Statement};
-
-use super::transactions::TestClient;
 
 const ADD_LEG: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, \
     arrival_airport, departure_time, arrival_time) \
@@ -156,7 +155,7 @@ fn kill_leaves_a_prefix_of_pipelined_statements() {
         assert!(acknowledged >= kill_after);
         server = Server::start_on(&data, &[]);
         let minutes = "SELECT extract(epoch FROM departure_time - '2026-01-01 00:00Z')::int / 60 FROM legs ORDER BY 1";
-        let there = server.psql(minutes).expect_success();
+        let there = server.run(minutes);
         let there: Vec<i64> = there.lines().map(|minute| minute.parse().unwrap()).collect();
         let count = i64::try_from(there.len()).unwrap();
         assert_eq!(there, (0..count).collect::<Vec<_>>(), "one is missing before a later one");

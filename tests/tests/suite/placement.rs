@@ -9,7 +9,7 @@ use rotabase_tests::load::WriteLog;
 fn votes(cluster: &Cluster, asked: usize) -> String {
     let sql = "SELECT string_agg(node || ':' || n, ' ' ORDER BY node) FROM \
         (SELECT node, count(*) AS n FROM rotabase.replicas WHERE role <> 'learner' GROUP BY node) AS votes;";
-    cluster.node(asked).psql(sql).expect_success().trim().to_owned()
+    cluster.node(asked).run(sql).trim().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -31,7 +31,7 @@ async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
     assert_eq!(votes(&cluster, 4), "2:16 3:16 4:16");
     let drained =
         "SELECT node, role, shards_led, shards_voted, draining FROM rotabase.nodes WHERE node = 1;";
-    assert_eq!(cluster.node(4).psql(drained).expect_success(), "1|learner|0|0|t\n");
+    assert_eq!(cluster.node(4).run(drained), "1|learner|0|0|t\n");
     told.wait_for_more(100).await;
     // A drained node accepts statements until it is removed.
     cluster.command(2, &["remove", "1"]).expect_success();
@@ -47,7 +47,7 @@ async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
     let (status, body) = cluster.node(1).http("/readyz");
     assert!(status.contains("503") && body.contains("removed"), "{status} {body}");
     let old = "SET rotabase.consistency = eventual; SELECT count(*) >= 200 FROM rotations;";
-    assert_eq!(cluster.node(1).psql(old).expect_success(), "SET\nt\n");
+    assert_eq!(cluster.node(1).run(old), "SET\nt\n");
     told.stop(clients).await;
     println!("{} unknown, {} refused", told.unknown.len(), told.refused.len());
     for node in 2..=4 {
@@ -65,13 +65,12 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
     });
     let copies =
         "SELECT node FROM rotabase.replicas WHERE shard = 5 AND role <> 'learner' ORDER BY node;";
-    let before: Vec<String> =
-        cluster.node(1).psql(copies).expect_success().lines().map(str::to_owned).collect();
+    let before: Vec<String> = cluster.node(1).run(copies).lines().map(str::to_owned).collect();
     let from = before[0].clone();
     let to = (1..=4).map(|it| it.to_string()).find(|it| !before.contains(it)).expect("one learns");
     let moved = cluster.command(3, &["move-shard", "5", &from, &to]);
     moved.expect_success();
-    let after = cluster.node(3).psql(copies).expect_success();
+    let after = cluster.node(3).run(copies);
     assert!(after.lines().any(|it| it == to) && !after.lines().any(|it| it == from), "{after}");
     for (arguments, error) in [
         (["move-shard", "5", &from, &to], "is already a voter in shard 5"),
@@ -86,7 +85,7 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
     cluster.command(1, &["undrain", "4"]).expect_success();
     assert_eq!(votes(&cluster, 4), "1:12 2:12 3:12 4:12");
     let placed = "SELECT bool_and(placed = (role <> 'learner')), count(*) FROM rotabase.replicas;";
-    assert_eq!(cluster.node(2).psql(placed).expect_success(), "t|64\n");
+    assert_eq!(cluster.node(2).run(placed), "t|64\n");
     // With one voter per shard, draining a node moves its shards to the others.
     cluster.command(2, &["voters", "1"]).expect_success();
     cluster.command(2, &["drain", "2"]).expect_success();
@@ -99,6 +98,6 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
     });
     let needed = cluster.command(1, &["remove", "1"]);
     assert!(!needed.success && needed.err.contains("drain the node first"), "{needed:?}");
-    cluster.node(2).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
-    assert_eq!(cluster.node(1).psql("SELECT code FROM airports;").expect_success(), "FRA\n");
+    cluster.node(2).run("INSERT INTO airports (code) VALUES ('FRA');");
+    assert_eq!(cluster.node(1).run("SELECT code FROM airports;"), "FRA\n");
 }

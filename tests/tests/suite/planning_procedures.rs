@@ -1,9 +1,8 @@
 //! Tests of the planning procedures `delay_leg`, `chain_open_legs` and `assign_open_rotations`.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
-
-use super::transactions::TestClient;
 
 const R1: &str = "00000000-0000-4000-8000-000000000001";
 const R2: &str = "00000000-0000-4000-8000-000000000002";
@@ -40,13 +39,13 @@ async fn assigned() -> (Server, TestClient) {
             leg(Some(*rotation), *number, (*from, *to), (*start, *end))
         })
         .collect();
-    server.psql(&format!(
+    server.run(&format!(
         "INSERT INTO airports (code, minimum_ground_time, time_zone) VALUES ('FRA', '30 minutes', 'Europe/Berlin'), ('MUC', '20 minutes', NULL);
          INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time) VALUES ('D-AIZA', '320', '25 minutes');
          INSERT INTO rotations (id, name) VALUES ('{R1}', 'R1'), ('{R2}', 'R2');
          INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-AIZA', 'R1'), ('D-AIZA', 'R2');
          {legs}"
-    )).expect_success();
+    ));
     let talk = TestClient::to(&server).await;
     (server, talk)
 }

@@ -1,8 +1,7 @@
 //! Tests of the built-in planning views.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// An airplane with two rotations, an airplane with none, an open leg, and a leg operated by another carrier.
 const SCHEDULE: &str = "
@@ -86,7 +85,7 @@ async fn rotations_with_the_same_first_departure_are_ordered_by_id() {
 #[tokio::test]
 async fn planning_views_span_all_rotations_of_an_airplane() {
     let server = Server::start();
-    server.psql(SCHEDULE).expect_success();
+    server.run(SCHEDULE);
     let talk = TestClient::to(&server).await;
     let legs = "SELECT registration, flight_number, local_departure, local_arrival, ground_time_before FROM airplane_legs ORDER BY departure_time";
     let expected = [
@@ -120,7 +119,7 @@ async fn planning_views_span_all_rotations_of_an_airplane() {
 #[tokio::test]
 async fn planning_views_support_time_travel() {
     let server = Server::start();
-    server.psql(SCHEDULE).expect_success();
+    server.run(SCHEDULE);
     let talk = TestClient::to(&server).await;
     let then = talk.one("SELECT clock_timestamp()").await;
     talk.run("DELETE FROM legs").await;
@@ -134,7 +133,7 @@ async fn planning_views_support_time_travel() {
 #[tokio::test]
 async fn select_on_legs_grants_access_to_planning_views() {
     let server = Server::start();
-    server.psql(SCHEDULE).expect_success();
+    server.run(SCHEDULE);
     let talk = TestClient::to(&server).await;
     talk.run("CREATE ROLE planner; CREATE ROLE guest; GRANT SELECT ON legs TO planner").await;
     talk.run("SET ROLE planner").await;
@@ -155,7 +154,7 @@ async fn select_on_legs_grants_access_to_planning_views() {
 #[tokio::test]
 async fn user_view_shadows_a_planning_view() {
     let server = Server::start();
-    server.psql(SCHEDULE).expect_success();
+    server.run(SCHEDULE);
     let talk = TestClient::to(&server).await;
     talk.run("CREATE VIEW open_legs AS SELECT 'mine' AS whose").await;
     talk.run("CREATE VIEW airplane_legs AS SELECT 7 AS seven").await;
@@ -174,7 +173,7 @@ async fn user_view_shadows_a_planning_view() {
 #[tokio::test]
 async fn filters_on_planning_views_use_indexes() {
     let server = Server::start();
-    server.psql(
+    server.run(
         "INSERT INTO rotations (id, name) SELECT ('00000000-0000-4000-8000-' || lpad(n::text, 12, '0'))::uuid, 'R' || n FROM generate_series(1, 200) n;
          INSERT INTO airplanes (registration, aircraft_type) SELECT 'D-' || n, '320' FROM generate_series(1, 200) n;
          INSERT INTO airplane_rotations (registration, rotation) SELECT 'D-' || n, 'R' || n FROM generate_series(1, 200) n;
@@ -182,7 +181,7 @@ async fn filters_on_planning_views_use_indexes() {
          SELECT ('00000000-0000-4000-8000-' || lpad(r::text, 12, '0'))::uuid, 'LH', r, date '2026-11-01' + d, 'FRA', 'FRA',
                 timestamptz '2026-11-01 08:00Z' + d * interval '1 day', timestamptz '2026-11-01 10:00Z' + d * interval '1 day', '744'
          FROM generate_series(1, 200) r, generate_series(1, 100) d;",
-    ).expect_success();
+    );
     let talk = TestClient::to(&server).await;
     // Wait until the rows are visible, because the planner uses their count.
     assert_eq!(talk.one("SELECT count(*) FROM legs").await, "20000");

@@ -6,10 +6,12 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
+use rotabase_tests::client;
+use rotabase_tests::client::cells;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::pooler::Pooler;
 use rotabase_tests::server::Server;
-use tokio_postgres::{Client, Error, NoTls, SimpleQueryMessage};
+use tokio_postgres::{Client, Error, SimpleQueryMessage};
 
 /// The number of reading connections.
 const READERS: usize = 4;
@@ -33,9 +35,7 @@ impl Place {
     async fn connect(&self) -> Client {
         let number = usize::try_from(self.next.fetch_add(1, Ordering::Relaxed)).unwrap();
         let conninfo = &self.conninfos[number % self.conninfos.len()];
-        let (client, connection) = tokio_postgres::connect(conninfo, NoTls).await.unwrap();
-        tokio::spawn(connection);
-        client
+        client::connect(conninfo).await
     }
 
     async fn pool(&self, connections: usize) -> Vec<Client> {
@@ -185,11 +185,7 @@ fn state(error: &Error) -> String {
 
 /// Returns the first value of the first row, if any.
 async fn value(client: &Client, sql: &str) -> Option<String> {
-    let answer = client.simple_query(sql).await.unwrap();
-    answer.iter().find_map(|message| match message {
-        SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
-        _ => None,
-    })
+    cells(client, sql, "NULL").await.unwrap().concat().into_iter().next()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -169,7 +169,7 @@ fn put(message: &str, out: &mut BytesMut) {
 #[test]
 fn portals_and_cursors_share_one_namespace() {
     let (server, postgres) = (Server::start(), Postgres::start());
-    postgres.psql(include_str!("../../slt/postgres/schema.sql")).expect_success();
+    postgres.run(include_str!("../../slt/postgres/schema.sql"));
     let (mut ours, mut theirs) =
         (TestClient::connect(server.port), TestClient::connect(postgres.port));
     for messages in CONVERSATIONS {

@@ -1,10 +1,9 @@
 //! Privileges on tables and views, compared statement by statement with PostgreSQL 15.
 
+use rotabase_tests::client::{TestClient, cells, connect};
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
-use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
-
-use super::transactions::TestClient;
+use tokio_postgres::Client;
 
 /// The parts of Rotabase's schema that the scripts use.
 const POSTGRES_SCHEMA: &str = "
@@ -18,35 +17,22 @@ const SETUP: &str = "
     INSERT INTO rotations (name) VALUES ('JFK');
     CREATE ROLE anna; CREATE ROLE ben; CREATE ROLE author SUPERUSER;";
 
-pub(super) async fn connect(conninfo: &str) -> Client {
-    let (client, connection) = tokio_postgres::connect(conninfo, NoTls).await.unwrap();
-    tokio::spawn(connection);
-    client
-}
-
 /// The rows of a statement or its SQLSTATE. Errors about views also include the message.
 async fn outcome(client: &Client, sql: &str) -> String {
-    let messages = match client.simple_query(sql).await {
-        Ok(messages) => messages,
+    match cells(client, sql, "null").await {
+        Ok(rows) => format!("{rows:?}"),
         Err(error) => {
             let error = error.as_db_error().unwrap_or_else(|| panic!("{sql}: {error:?}"));
             let message = Some(error.message()).filter(|it| it.contains("for view"));
-            return format!("{} {}", error.code().code(), message.unwrap_or_default());
+            format!("{} {}", error.code().code(), message.unwrap_or_default())
         }
-    };
-    let values = messages.iter().filter_map(|message| match message {
-        SimpleQueryMessage::Row(row) => {
-            Some((0..row.len()).map(|at| row.get(at).unwrap_or("null")).collect::<Vec<_>>())
-        }
-        _ => None,
-    });
-    format!("{:?}", values.collect::<Vec<_>>())
+    }
 }
 
 /// Runs each line as `role: statement` on both servers and compares the outcomes.
 async fn compare(script: &str) {
     let (server, postgres) = (Server::start(), Postgres::start());
-    postgres.psql(POSTGRES_SCHEMA).expect_success();
+    postgres.run(POSTGRES_SCHEMA);
     let clients = [server.connect().await, connect(&postgres.conninfo()).await];
     for client in &clients {
         client.batch_execute(SETUP).await.unwrap();
@@ -253,8 +239,8 @@ async fn a_view_of_an_earlier_release_keeps_its_readers() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
-    server.psql(SETUP).expect_success();
-    server.psql("GRANT SELECT ON airports TO ben").expect_success();
+    server.run(SETUP);
+    server.run("GRANT SELECT ON airports TO ben");
     assert!(server.terminate().success());
     let file = data.join("catalog.json");
     let mut catalog: serde_json::Value =

@@ -1,17 +1,16 @@
 //! Tests of `CALL` and of procedures in the system catalogs.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, postgres_program};
 use tokio_postgres::types::Type;
-
-use super::transactions::TestClient;
 
 const NOBODYS: &str = "00000000-0000-4000-8000-00000000dead";
 
 #[test]
 fn tools_show_procedures() {
     let server = Server::start();
-    let listed = server.psql("\\df undo\n\\df delay_leg").expect_success();
+    let listed = server.run("\\df undo\n\\df delay_leg");
     let undo = "public|undo||VARIADIC changes uuid[]|proc";
     assert!(listed.contains(undo), "{listed}");
     assert!(listed.contains("public|delay_leg||leg_id uuid, by interval|proc"), "{listed}");

@@ -1,8 +1,7 @@
 //! Runs the scripts in `tests/psql/` on Rotabase and PostgreSQL 15, and compares rows, command tags, notices and
 //! errors.
 
-use std::path::Path;
-
+use rotabase_tests::files::in_repository;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::ProgramOutput;
@@ -35,14 +34,12 @@ fn assert_same(ours: &[&str], theirs: &[&str], script: &str) {
 #[test]
 fn psql_output_matches_postgresql() {
     let postgres = Postgres::start();
-    let directory =
-        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
-            .join("psql");
+    let directory = in_repository("tests/psql");
     for script in ["cursors", "truncate", "definitions"] {
         let text = std::fs::read_to_string(directory.join(script).with_extension("sql")).unwrap();
         let text = format!("{SETTINGS}{text}");
         let server = Server::start();
-        postgres.psql(SCHEMA).expect_success();
+        postgres.run(SCHEMA);
         let (ours, theirs) = (server.psql(&text), postgres.psql(&text));
         let (ours, theirs) = (said(&ours), said(&theirs));
         assert_same(&ours.1, &theirs.1, script);

@@ -2,11 +2,10 @@
 
 use futures::future::{join_all, try_join_all};
 use rotabase_tests::cluster::Cluster;
+use rotabase_tests::schedule::{R1, R2, leg};
 use rotabase_tests::server::Server;
 use tokio_postgres::Client;
 use tokio_postgres::types::ToSql;
-
-use super::transactions::{R1, R2, leg};
 
 /// The number of times that each client runs a statement.
 const TIMES: usize = 12;

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::random_select::random_select;
-use rotabase_tests::schedule;
 use rotabase_tests::server::Server;
-use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+use rotabase_tests::{client, schedule};
+use tokio_postgres::{Client, SimpleQueryMessage};
 
 const SEEDS: std::ops::Range<u64> = 10_000..10_600;
 const SCHEMA: &str = include_str!("../../slt/postgres/schema.sql");
@@ -59,8 +59,7 @@ async fn outcome(client: &Client, sql: &str) -> Vec<String> {
 }
 
 async fn connect(conninfo: &str) -> Client {
-    let (client, connection) = tokio_postgres::connect(conninfo, NoTls).await.unwrap();
-    tokio::spawn(connection);
+    let client = client::connect(conninfo).await;
     client.batch_execute("SET timezone = 'UTC'; SET statement_timeout = '8s'").await.unwrap();
     client
 }
@@ -76,14 +75,14 @@ fn fill(server: &Server, postgres: &Postgres) {
          arrival_time, aircraft_type) VALUES ('RB', 901, 'A', '2026-03-28', 'AKL', 'SYD', '2026-03-27 18:00Z', '2026-03-27 21:40Z', '320'),
          ('RB', 901, '', '2026-03-28', 'AKL', 'SYD', '2026-03-27 18:00Z', '2026-03-27 21:40Z', NULL);",
     );
-    server.psql(&script).expect_success();
-    postgres.psql(SCHEMA).expect_success();
+    server.run(&script);
+    postgres.run(SCHEMA);
     // Copy Rotabase's rows to PostgreSQL, including their versions.
     let directory = tempfile::tempdir().unwrap();
     for table in ["airports", "rotations", "airplanes", "legs"] {
         let file = directory.path().join(table);
-        server.psql(&format!("\\copy {table} to '{}'\n", file.display())).expect_success();
-        postgres.psql(&format!("\\copy {table} from '{}'\n", file.display())).expect_success();
+        server.run(&format!("\\copy {table} to '{}'\n", file.display()));
+        postgres.run(&format!("\\copy {table} from '{}'\n", file.display()));
     }
 }
 

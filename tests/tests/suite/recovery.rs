@@ -1,21 +1,15 @@
 //! `recover`, `restore` and `verify` on logs that hold only part of a transaction.
 
-use std::path::Path;
 use std::process::Command;
 
 use rotabase_tests::cluster::{Cluster, eventually, free_port};
-use rotabase_tests::server::{Server, binary, make_sharded};
-use rotabase_tests::tool::{self, ProgramOutput};
-
-use super::released::unpack;
-
-fn rotabase(arguments: &[&str], data: &Path) -> ProgramOutput {
-    tool::run(Command::new(binary()).args(arguments).arg("--data").arg(data), "")
-}
+use rotabase_tests::command::{offline, rotabase};
+use rotabase_tests::files::unpack;
+use rotabase_tests::server::{Server, make_sharded};
+use rotabase_tests::tool;
 
 fn back_up(server: &Server, to: &str) {
-    let arguments = ["backup", "--from", &server.conninfo(), "--to", to];
-    tool::run(Command::new(binary()).args(arguments), "").expect_success();
+    rotabase(&["backup", "--from", &server.conninfo(), "--to", to]).expect_success();
 }
 
 fn insert(name: &str) -> String {
@@ -65,11 +59,11 @@ fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
     cluster.kill(1);
 
     let data = cluster.data(3);
-    rotabase(&["verify"], &data).expect_success();
-    assert!(rotabase(&["recover"], &data).out.contains("with --yes: dropped transaction"));
-    let report = rotabase(&["recover", "--yes"], &data).expect_success();
+    offline(&["verify"], &data).expect_success();
+    assert!(offline(&["recover"], &data).out.contains("with --yes: dropped transaction"));
+    let report = offline(&["recover", "--yes"], &data).expect_success();
     assert_eq!(report.matches("dropped transaction").count(), 1, "{report}");
-    rotabase(&["verify"], &data).expect_success();
+    offline(&["verify"], &data).expect_success();
     let usual = ["--peer", cluster.peer(3), "--join", cluster.peer(1)];
     let refused = Server::try_start_on(&data, &usual).expect_err("the node is no member");
     assert!(refused.contains("without --join") && refused.contains("only copy"), "{refused}");
@@ -83,7 +77,7 @@ fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
 
     let (backup, restored) = (data.with_extension("backup"), data.with_extension("restored"));
     back_up(&recovered, backup.to_str().unwrap());
-    rotabase(&["restore", "--from", backup.to_str().unwrap()], &restored).expect_success();
+    offline(&["restore", "--from", backup.to_str().unwrap()], &restored).expect_success();
     assert_eq!(query(&Server::start_on(&restored, &[]), NAMES), names);
 }
 
@@ -92,10 +86,10 @@ fn torn_directory_and_backup_of_91ed30c_keep_all_later_writes() {
     let directory = tempfile::tempdir().unwrap();
     unpack("91ed30c/torn.tar.gz", directory.path());
     let path = |name: &str| directory.path().join(name);
-    let verified = rotabase(&["verify"], &path("data"));
+    let verified = offline(&["verify"], &path("data"));
     assert!(!verified.success && verified.out.matches("is torn").count() == 2, "{verified:?}");
     let restored =
-        rotabase(&["restore", "--from", path("backup").to_str().unwrap()], &path("restored"));
+        offline(&["restore", "--from", path("backup").to_str().unwrap()], &path("restored"));
     assert!(!restored.success && restored.err.contains("not restored whole"), "{restored:?}");
 
     tool::run(Command::new("cp").arg("-a").arg(path("data")).arg(path("member")), "")
@@ -118,7 +112,7 @@ fn torn_directory_and_backup_of_91ed30c_keep_all_later_writes() {
         );
         assert_eq!(rows, "before|60|0\nbuilt upon|24|1\nindependent|3|0\nlater|60|0\n");
         assert!(server.terminate().success());
-        rotabase(&["verify"], &path(name)).expect_success();
+        offline(&["verify"], &path(name)).expect_success();
     }
 }
 
@@ -128,7 +122,7 @@ fn restore_refuses_a_target_outside_the_backup() {
     let path = |name: &str| directory.path().join(name);
     let location = path("backup").to_str().unwrap().to_owned();
     let restore = |until: &str, name| {
-        rotabase(&["restore", "--from", &location, "--until", until], &path(name))
+        offline(&["restore", "--from", &location, "--until", until], &path(name))
     };
     let write = |server: &Server| {
         query(server, &format!("{} SHOW rotabase.position;", insert("r"))).trim().to_owned()

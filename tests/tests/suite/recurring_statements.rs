@@ -1,9 +1,9 @@
 //! A statement that recurs runs from a template, and on the connection's task if it is quick. Neither may be observable.
 
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::{R1, leg};
 use rotabase_tests::server::Server;
 use tokio_postgres::types::Type;
-
-use super::transactions::{R1, TestClient, leg};
 
 /// The number of executions after which a statement certainly has a template.
 const WARM_UP: usize = 5;

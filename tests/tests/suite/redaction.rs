@@ -1,10 +1,10 @@
 //! Passwords, the statements of other roles and unreadable rows appear in no view, log line, notice or error.
 
+use rotabase_tests::client::TestClient;
+use rotabase_tests::files::in_repository;
 use rotabase_tests::postgres::Postgres;
+use rotabase_tests::schedule::{R1, leg, two_clients};
 use rotabase_tests::server::Server;
-
-use super::privileges::connect;
-use super::transactions::{R1, TestClient, leg, two};
 
 /// Queries for the session of role `anna`. They return only values that are equal on both servers.
 const ACTIVITY: [&str; 5] = [
@@ -21,13 +21,13 @@ const ACTIVITY: [&str; 5] = [
 
 /// The results of [`ACTIVITY`] for an unrelated role, a member of `anna` and a superuser.
 async fn activity(conninfo: &str) -> Vec<Vec<String>> {
-    let talk = TestClient(connect(conninfo).await);
+    let talk = TestClient::open(conninfo).await;
     talk.run(
         "CREATE ROLE anna LOGIN; CREATE ROLE guest; CREATE ROLE deputy IN ROLE anna;
          CREATE VIEW activity AS SELECT usename, query FROM pg_stat_activity; GRANT SELECT ON activity TO PUBLIC",
     )
     .await;
-    let anna = TestClient(connect(&conninfo.replace("user=rotabase", "user=anna")).await);
+    let anna = TestClient::open(&conninfo.replace("user=rotabase", "user=anna")).await;
     anna.run("SELECT 'private'").await;
     while talk
         .one("SELECT wait_event FROM pg_stat_activity WHERE usename = 'anna'")
@@ -95,7 +95,7 @@ async fn passwords_appear_in_no_view_and_no_log_line() {
 
 #[tokio::test]
 async fn undo_checks_privileges_before_it_describes_an_obstacle() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let last = "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1";
     one.run("UPDATE airports SET minimum_ground_time = '1 hour' WHERE code = 'FRA'").await;
     let undo = format!("CALL undo('{}')", one.one(last).await);
@@ -119,7 +119,7 @@ async fn undo_checks_privileges_before_it_describes_an_obstacle() {
 
 #[tokio::test]
 async fn errors_and_notices_describe_stored_legs_only_to_their_readers() {
-    let (server, one, other) = two().await;
+    let (server, one, other) = two_clients().await;
     one.run("CREATE ROLE loader; GRANT INSERT ON legs TO loader").await;
     other.run("SET ROLE loader").await;
     let script = "SET ROLE loader; SET rotabase.verdict = on;\n";
@@ -137,9 +137,9 @@ async fn errors_and_notices_describe_stored_legs_only_to_their_readers() {
         assert_eq!(printed.err.contains("violation appeared"), can_read, "{}", printed.err);
         assert_eq!(printed.err.contains("permission denied"), !can_read, "{}", printed.err);
 
-        let file = "data/ssim/example_local.ssim";
-        let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it");
-        let printed = server.psql(&format!("SET ROLE loader;\n\\copy ssim from '{tests}/{file}'"));
+        let file = in_repository("tests/data/ssim/example_local.ssim");
+        let printed =
+            server.psql(&format!("SET ROLE loader;\n\\copy ssim from '{}'", file.display()));
         assert_eq!(printed.err.contains(" unchanged; "), can_read, "{}", printed.err);
         printed.expect_success();
         one.run("GRANT SELECT ON legs TO loader").await;

@@ -1,14 +1,11 @@
 //! References between tables hold for every pair of a writer and a deleter, in both commit orders.
 
-use std::process::Command;
-
+use rotabase_tests::client::{TestClient, state};
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool;
-use tempfile::TempDir;
+use rotabase_tests::schedule::R1;
+use rotabase_tests::server::Server;
 
-use super::lock_conflicts::{PAUSE, attempt, session, state};
-use super::transactions::{R1, TestClient};
+use super::lock_conflicts::PAUSE;
 
 const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
 
@@ -46,15 +43,6 @@ const DELETERS: [&str; 4] = [
     "DELETE FROM airplanes",
 ];
 
-/// A server with 16 shards, and its directory.
-pub(super) fn sixteen_shards() -> (Server, TempDir) {
-    let directory = tempfile::tempdir().unwrap();
-    let data = directory.path().join("data");
-    let mut init = Command::new(binary());
-    tool::run(init.args(["init", "--shards", "16", "--data"]).arg(&data), "").expect_success();
-    (Server::start_on(&data, &[]), directory)
-}
-
 /// An airplane without a rotation, a rotation with one leg, and an open leg.
 struct Schedule {
     /// The change that created the rotation and its leg.
@@ -90,7 +78,7 @@ impl Schedule {
         let text = text.replace("{UNASSIGNED}", &self.unassigned);
         match text.split_once('\n') {
             Some((copy, input)) => state(talk.copy(copy, input).await),
-            None => attempt(talk, &text.replace("{COLUMNS}", LEG_COLUMNS)).await,
+            None => talk.attempt(&text.replace("{COLUMNS}", LEG_COLUMNS)).await,
         }
     }
 }
@@ -104,13 +92,13 @@ async fn overlap([one, other]: [&TestClient; 2], statements: [&str; 2], level: &
         assert_eq!(schedule.run(talk, statement).await, "00000", "{case}");
     }
     one.run("COMMIT").await;
-    let second = attempt(other, "COMMIT").await;
+    let second = other.attempt("COMMIT").await;
     assert!(["00000", "40001"].contains(&second.as_str()), "{case}: {second}");
     assert_eq!(one.one(DANGLING).await, "0|0|0|0", "{case}");
 }
 
 async fn transactions_keep_references(servers: [&Server; 2], levels: &[&str], writers: &[&str]) {
-    let (one, other) = (session(servers[0]).await, session(servers[1]).await);
+    let (one, other) = (TestClient::strong(servers[0]).await, TestClient::strong(servers[1]).await);
     for level in levels {
         for writer in writers {
             for deleter in DELETERS {
@@ -122,7 +110,7 @@ async fn transactions_keep_references(servers: [&Server; 2], levels: &[&str], wr
 }
 
 async fn single_statements_keep_references(servers: [&Server; 2], writers: &[&str]) {
-    let (one, other) = (session(servers[0]).await, session(servers[1]).await);
+    let (one, other) = (TestClient::strong(servers[0]).await, TestClient::strong(servers[1]).await);
     for writer in writers {
         for deleter in DELETERS {
             let schedule = Schedule::reset(&one).await;
@@ -151,7 +139,7 @@ async fn references_hold_on_one_shard() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn references_hold_on_sixteen_shards() {
-    let (server, _directory) = sixteen_shards();
+    let server = Server::start_with_shards(16);
     single_statements_keep_references([&server; 2], &WRITERS).await;
     transactions_keep_references([&server; 2], &LEVELS, &WRITERS).await;
 }
@@ -168,7 +156,7 @@ async fn references_hold_on_a_cluster() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deleting_a_rotation_cascades_to_an_assignment_of_the_same_statement() {
     let server = Server::start_sharded();
-    let talk = session(&server).await;
+    let talk = TestClient::strong(&server).await;
     for writer in &WRITERS[..3] {
         let both = format!("WITH assigned AS ({writer}) DELETE FROM rotations");
         for text in [both.clone(), format!("BEGIN; {both}; COMMIT")] {

@@ -8,6 +8,7 @@ use std::process::Command;
 
 use futures::TryStreamExt as _;
 use rotabase_tests::cluster::eventually;
+use rotabase_tests::files::{in_repository, read, unpack, with_extension};
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 use tempfile::TempDir;
@@ -15,14 +16,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{Error, NoTls};
 
 fn archives() -> PathBuf {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
-    Path::new(&tests).join("data/released")
-}
-
-pub(super) fn unpack(archive: &str, to: &Path) {
-    let archive = archives().join(archive);
-    let status = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(to).status();
-    assert!(status.expect("tar is there").success());
+    in_repository("tests/data/released")
 }
 
 /// Counts the occurrences of each CSV row, for comparing rows in any order. Omits a last column named `detail`, which is
@@ -37,25 +31,16 @@ fn lines(text: &str) -> BTreeMap<Vec<&str>, u32> {
     counted
 }
 
-fn read(path: &Path) -> String {
-    std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
-
-/// Lists the files with an extension. A missing directory has none.
-fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(directory).into_iter().flatten();
-    let paths = entries.map(|entry| entry.unwrap().path());
-    paths.filter(|path| path.extension().is_some_and(|it| it == extension)).collect()
-}
-
 /// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
 async fn compare_rows(server: &Server, expected: &Path) -> usize {
     let client = server.connect().await;
     client.batch_execute("SET rotabase.consistency = 'strong'").await.unwrap();
-    let mut paths = [files(expected, "csv"), files(&expected.join("questions"), "csv")].concat();
+    let mut paths =
+        [with_extension(expected, "csv"), with_extension(&expected.join("questions"), "csv")]
+            .concat();
     let scenarios = expected.join("scenarios");
     for scenario in std::fs::read_dir(&scenarios).into_iter().flatten() {
-        paths.extend(files(&scenario.unwrap().path(), "csv"));
+        paths.extend(with_extension(&scenario.unwrap().path(), "csv"));
     }
     let mut compared = 0;
     for path in paths {
@@ -101,7 +86,7 @@ fn without_added_keys(row: &str) -> String {
 
 /// Resumes the leg feed at each saved position. One without saved rows belongs to another history.
 async fn compare_feed(server: &Server, release: &str, expected: &Path) {
-    let positions = files(&expected.join("feed"), "position");
+    let positions = with_extension(&expected.join("feed"), "position");
     assert!(!positions.is_empty());
     for path in positions {
         let mut shown = feed_after(server, read(&path).trim()).await;
@@ -214,16 +199,16 @@ fn released_schedule_reloads_its_export_without_changes() {
     unpack("alone.tar.gz", directory.path());
     let server = Server::start_on(&directory.path().join("alone"), &[]);
     let file = directory.path().join("out.ssim");
-    server.psql(&format!("\\copy ssim to '{}'\n", file.display())).expect_success();
+    server.run(&format!("\\copy ssim to '{}'\n", file.display()));
     let ids = "SELECT id, rotation_id, departure_time FROM legs ORDER BY id;";
-    let before = server.psql(ids).expect_success();
+    let before = server.run(ids);
     assert!(before.lines().count() > 100);
     for _ in 0..2 {
         let copy = format!("\\copy ssim from '{}' with (replace)\n", file.display());
         let printed = server.psql(&copy);
         assert!(printed.err.contains(": 0 new, 0 re-timed, 0 cancelled, "), "{}", printed.err);
         printed.expect_success();
-        assert!(server.psql(ids).expect_success() == before, "other legs than before");
+        assert!(server.run(ids) == before, "other legs than before");
     }
 }
 
@@ -278,7 +263,7 @@ async fn check_clusters(release: &'static str) {
         }
         fixture.check_writes(&servers[0]);
         for server in &servers[full_nodes..] {
-            server.psql("INSERT INTO rotations (name) VALUES ('written');").expect_success();
+            server.run("INSERT INTO rotations (name) VALUES ('written');");
         }
         let written = servers[1].psql("SELECT count(*) FROM rotations WHERE name = 'written';");
         assert_eq!(written.expect_success(), format!("{}\n", nodes - full_nodes));

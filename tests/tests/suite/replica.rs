@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use rotabase_tests::certificates;
-use rotabase_tests::schedule;
+use rotabase_tests::command::verify;
+use rotabase_tests::schedule::CONTENTS;
 use rotabase_tests::server::{self, DEADLINE, Server};
-use rotabase_tests::tool;
+use rotabase_tests::{certificates, schedule, tool};
 use tempfile::TempDir;
 use tokio_postgres::Client;
 
@@ -41,20 +41,6 @@ impl World {
     }
 }
 
-/// Dumps the whole schedule, including its events.
-fn shown(server: &Server) -> String {
-    let script = "SELECT * FROM airports ORDER BY code; SELECT * FROM airplanes ORDER BY registration; \
-        SELECT * FROM rotations ORDER BY id; SELECT * FROM legs ORDER BY id; \
-        SELECT * FROM schedule_violations ORDER BY kind, leg_id, other_leg_id; \
-        SELECT * FROM events ORDER BY shard, position;";
-    server.psql(script).expect_success()
-}
-
-fn verify(data: &Path) {
-    let mut program = Command::new(server::binary());
-    tool::run(program.arg("verify").arg("--data").arg(data), "").expect_success();
-}
-
 /// Waits until a condition holds.
 fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     let until = Instant::now() + DEADLINE;
@@ -75,22 +61,21 @@ async fn refused(client: &Client, sql: &str) -> (String, String, String) {
 async fn replica_mirrors_the_primary_and_rejects_writes() {
     let world = World::new();
     let primary = world.primary();
-    primary.psql(&schedule::insert_script(6, 6, 2)).expect_success();
+    primary.run(&schedule::insert_script(6, 6, 2));
     primary
-        .psql("CREATE ROLE planner LOGIN PASSWORD 'secret'; CREATE VIEW long AS SELECT id FROM rotations WHERE legs > 3;")
-        .expect_success();
+        .run("CREATE ROLE planner LOGIN PASSWORD 'secret'; CREATE VIEW long AS SELECT id FROM rotations WHERE legs > 3;");
     // A new replica catches up before it starts serving.
     let replica = world.replica("replica", &[&primary]);
     let eventual = "SET rotabase.consistency = eventual; SELECT count(*) FROM legs; SELECT count(*) FROM long;";
-    assert_eq!(replica.psql(eventual).expect_success(), "SET\n36\n6\n");
-    assert_eq!(shown(&replica), shown(&primary));
-    primary.psql("UPDATE rotations SET name = 'renamed' WHERE name = 'R1';").expect_success();
-    assert_eq!(shown(&replica), shown(&primary));
+    assert_eq!(replica.run(eventual), "SET\n36\n6\n");
+    assert_eq!(replica.run(CONTENTS), primary.run(CONTENTS));
+    primary.run("UPDATE rotations SET name = 'renamed' WHERE name = 'R1';");
+    assert_eq!(replica.run(CONTENTS), primary.run(CONTENTS));
     // A transaction over many shards.
     let many = "BEGIN; UPDATE rotations SET name = name || '.'; UPDATE airports SET minimum_ground_time = '1 hour'; \
         UPDATE legs SET rotation_id = NULL WHERE flight_number < 9; COMMIT;";
-    primary.psql(many).expect_success();
-    assert_eq!(shown(&replica), shown(&primary));
+    primary.run(many);
+    assert_eq!(replica.run(CONTENTS), primary.run(CONTENTS));
 
     let client = replica.connect().await;
     let shown = client
@@ -122,7 +107,7 @@ async fn replica_mirrors_the_primary_and_rejects_writes() {
     assert_eq!(refused(&client, "SET transaction_read_only = off").await.0, "0A000");
 
     // Roles and views are replicated too.
-    primary.psql("ALTER ROLE planner PASSWORD 'other'; DROP VIEW long;").expect_success();
+    primary.run("ALTER ROLE planner PASSWORD 'other'; DROP VIEW long;");
     eventually("the dropped view's end", || !replica.psql("SELECT * FROM long;").success);
     let conninfo =
         format!("host=127.0.0.1 port={} user=planner password=other dbname=rotabase", replica.port);
@@ -184,7 +169,7 @@ async fn a_replica_outlives_kills_of_both_sides() {
     let world = World::new();
     let mut primary = world.primary();
     let port = primary.port;
-    primary.psql(&schedule::insert_script(3, 4, 0)).expect_success();
+    primary.run(&schedule::insert_script(3, 4, 0));
     let mut replica = world.replica("replica", &[&primary]);
     for round in 0..3 {
         let writer = primary.connect().await;
@@ -217,7 +202,7 @@ async fn a_replica_outlives_kills_of_both_sides() {
 
         primary = Server::try_start_at(port, &world.data("primary"), &[]).unwrap();
         eventually("freshness", || replica.http("/readyz?max_lag=500ms").0.contains("200"));
-        assert_eq!(shown(&replica), shown(&primary));
+        assert_eq!(replica.run(CONTENTS), primary.run(CONTENTS));
     }
     assert!(replica.terminate().success());
     verify(&world.data("replica"));
@@ -227,14 +212,14 @@ async fn a_replica_outlives_kills_of_both_sides() {
 async fn replicas_cascade_and_report_their_lag() {
     let world = World::new();
     let primary = world.primary();
-    primary.psql(&schedule::insert_script(2, 4, 0)).expect_success();
+    primary.run(&schedule::insert_script(2, 4, 0));
     let first = world.replica("first", &[&primary]);
     let second = world.replica("second", &[&first]);
-    assert_eq!(shown(&second), shown(&primary));
+    assert_eq!(second.run(CONTENTS), primary.run(CONTENTS));
     let client = second.connect().await;
     // A change reaches the cascading replica.
-    primary.psql("UPDATE legs SET departure_time = departure_time + interval '1 minute' WHERE flight_number = 1;").expect_success();
-    assert_eq!(shown(&second), shown(&primary));
+    primary.run("UPDATE legs SET departure_time = departure_time + interval '1 minute' WHERE flight_number = 1;");
+    assert_eq!(second.run(CONTENTS), primary.run(CONTENTS));
     let (_, _, hint) = refused(&client, "DELETE FROM legs").await;
     assert!(hint.contains(&primary.address()), "{hint}");
     let lag = "SELECT bool_and(lag_events = 0 AND lag < '10 seconds') FROM rotabase.projections";
@@ -254,7 +239,7 @@ async fn replicas_cascade_and_report_their_lag() {
     let third = world.replica("third", &[&second, &primary]);
     drop(client);
     drop(second);
-    primary.psql("INSERT INTO rotations (name) VALUES ('late');").expect_success();
+    primary.run("INSERT INTO rotations (name) VALUES ('late');");
     eventually("following the other", || {
         third.psql_with(&["-At"], "SET rotabase.consistency = eventual; SELECT count(*) FROM rotations WHERE name = 'late';").out.ends_with("1\n")
     });
@@ -281,9 +266,7 @@ fn replica_and_primary_directories_are_not_interchangeable() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_superuser_may_follow_the_logs() {
     let server = Server::start();
-    server
-        .psql("CREATE ROLE reader LOGIN PASSWORD 'secret'; GRANT SELECT ON events TO reader;")
-        .expect_success();
+    server.run("CREATE ROLE reader LOGIN PASSWORD 'secret'; GRANT SELECT ON events TO reader;");
     let conninfo =
         format!("host=127.0.0.1 port={} user=reader password=secret dbname=rotabase", server.port);
     let (client, connection) =
@@ -327,7 +310,7 @@ async fn replica_and_upstream_use_mutual_tls() {
     };
     let ours = with("node", "ours", &[]);
     let primary = Server::start_on(&world.data("primary"), &borrowed(&ours));
-    primary.psql(&schedule::insert_script(3, 4, 1)).expect_success();
+    primary.run(&schedule::insert_script(3, 4, 1));
     let address = primary.address();
     let follow = ["--replica-of", &address];
 
@@ -336,9 +319,9 @@ async fn replica_and_upstream_use_mutual_tls() {
     let of_first = first.address();
     let ours = with("node", "ours", &["--replica-of", &of_first]);
     let second = Server::start_on(&world.data("second"), &borrowed(&ours));
-    primary.psql("UPDATE rotations SET name = name || '!';").expect_success();
-    assert_eq!(shown(&first), shown(&primary));
-    assert_eq!(shown(&second), shown(&primary));
+    primary.run("UPDATE rotations SET name = name || '!';");
+    assert_eq!(first.run(CONTENTS), primary.run(CONTENTS));
+    assert_eq!(second.run(CONTENTS), primary.run(CONTENTS));
 
     let told = |name: &str, arguments: &[String]| complaint(&world.data(name), arguments);
     let stranger = told("stranger", &with("stranger", "ours", &follow));
@@ -358,7 +341,7 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     let world = World::new();
     let mut primary = world.primary();
     let port = primary.port;
-    primary.psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
+    primary.run("INSERT INTO airports (code) VALUES ('FRA');");
     assert!(primary.terminate().success());
     let copy = |from: &str, to: &str| {
         let mut program = Command::new("cp");
@@ -373,8 +356,8 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
             "INSERT INTO rotations (name) SELECT '{prefix}' || g FROM generate_series(1, 50) g;"
         )
     };
-    primary.psql(&many("lost ")).expect_success();
-    assert_eq!(shown(&replica), shown(&primary));
+    primary.run(&many("lost "));
+    assert_eq!(replica.run(CONTENTS), primary.run(CONTENTS));
     let ready = |says: &str| {
         let (status, body) = replica.http("/readyz");
         status.contains("503") && body.contains("restore from a backup") && body.contains(says)
@@ -385,7 +368,7 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     eventually("the replica reports the shorter log", || ready("log is shorter"));
     // The restored primary's log becomes long enough again, but with different entries.
     for round in 0..3 {
-        primary.psql(&many(&format!("new {round}."))).expect_success();
+        primary.run(&many(&format!("new {round}.")));
     }
     eventually("that it has something else", || {
         ready("differs between the upstream and this replica")
@@ -393,5 +376,5 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     let count = "SET rotabase.consistency = eventual; SELECT count(*) FROM rotations WHERE name LIKE 'new%';";
     assert_eq!(replica.psql_with(&["-At"], count).expect_success(), "SET\n0\n");
     let rebuilt = world.replica("anew", &[&primary]);
-    assert_eq!(shown(&rebuilt), shown(&primary));
+    assert_eq!(rebuilt.run(CONTENTS), primary.run(CONTENTS));
 }

@@ -2,10 +2,9 @@
 
 use std::process::Command;
 
-use rotabase_tests::certificates;
-use rotabase_tests::cluster::{eventually, free_port};
+use rotabase_tests::cluster::free_port;
 use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool;
+use rotabase_tests::{certificates, tool};
 
 const INSERT: &str = "INSERT INTO airports (code) VALUES ('FRA');";
 const STORED: &str = "SET rotabase.consistency = session; SELECT code FROM airports ORDER BY code;";
@@ -15,25 +14,22 @@ fn a_replica_that_restarts_without_its_upstream_serves_its_data() {
     let directory = tempfile::tempdir().unwrap();
     let (upstream, data) = (directory.path().join("primary"), directory.path().join("replica"));
     let mut primary = Server::try_start_at(free_port(), &upstream, &[]).unwrap();
-    primary.psql(INSERT).expect_success();
+    primary.run(INSERT);
     let arguments = ["--replica-of", &primary.address()];
     let mut replica = Server::start_on(&data, &arguments);
     primary.kill();
     assert!(replica.terminate().success());
 
     let replica = Server::start_on(&data, &arguments);
-    assert_eq!(replica.psql(STORED).expect_success(), "SET\nFRA\n");
+    assert_eq!(replica.run(STORED), "SET\nFRA\n");
     assert!(replica.http("/readyz").0.contains("200"));
     assert!(replica.http("/readyz?max_lag=3600").0.contains("200"), "the lag is known");
     assert!(replica.http("/readyz?max_lag=1ms").0.contains("503"));
     assert!(replica.http("/metrics").1.contains("rotabase_replica_connected 0"));
 
     let primary = Server::try_start_at(primary.port, &upstream, &[]).unwrap();
-    primary.psql("INSERT INTO airports (code) VALUES ('MUC');").expect_success();
-    eventually("the replica follows again", || {
-        let rows = replica.psql(STORED).out;
-        (rows == "SET\nFRA\nMUC\n").then_some(()).ok_or(rows)
-    });
+    primary.run("INSERT INTO airports (code) VALUES ('MUC');");
+    replica.wait_for_output(STORED, "SET\nFRA\nMUC\n");
 }
 
 #[test]
@@ -46,13 +42,13 @@ fn a_replica_follows_an_upstream_that_requires_tls() {
     let key = format!("tls_key={}", file("server.key"));
     let primary =
         Server::start_with(&["--set", &certificate, "--set", &key, "--set", "tls_required=true"]);
-    primary.psql(INSERT).expect_success();
+    primary.run(INSERT);
     let (address, data) = (primary.address(), directory.path().join("replica"));
     let (ours, others) = (file("ours.crt"), file("others.crt"));
     for more in [&[][..], &["--replica-ca", &ours]] {
         let replica = Server::start_on(&data, &[&["--replica-of", &address], more].concat());
         // A strong read contacts the upstream.
-        assert_eq!(replica.psql("SELECT code FROM airports;").expect_success(), "FRA\n");
+        assert_eq!(replica.run("SELECT code FROM airports;"), "FRA\n");
     }
     Server::start_on(&data, &["--replica-of", &address, "--replica-ca", &others])
         .wait_for_log("UnknownIssuer");

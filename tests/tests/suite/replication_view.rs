@@ -5,7 +5,7 @@ use rotabase_tests::server::Server;
 
 fn wait_for_rows(server: &Server, sql: &str, expected: &str) {
     eventually(&format!("{sql} returns {expected:?}"), || {
-        let rows = server.psql(sql).expect_success();
+        let rows = server.run(sql);
         if rows == expected { Ok(()) } else { Err(rows) }
     });
 }
@@ -16,12 +16,12 @@ fn a_replica_is_listed_while_it_is_connected() {
         pg_wal_lsn_diff(pg_current_wal_lsn(), sent_lsn) FROM pg_stat_replication";
     const ROW: &str = "rotabase|rotabase replica|127.0.0.1|streaming|async|0\n";
     let primary = Server::start_sharded();
-    primary.psql("INSERT INTO airports (code) VALUES ('FRA'); CREATE ROLE anna").expect_success();
-    assert_eq!(primary.psql(SQL).expect_success(), "");
+    primary.run("INSERT INTO airports (code) VALUES ('FRA'); CREATE ROLE anna");
+    assert_eq!(primary.run(SQL), "");
 
     let mut replica = Server::start_with(&["--replica-of", &primary.address()]);
     wait_for_rows(&primary, SQL, ROW);
-    primary.psql("INSERT INTO airports (code) VALUES ('MUC'), ('HAM')").expect_success();
+    primary.run("INSERT INTO airports (code) VALUES ('MUC'), ('HAM')");
     wait_for_rows(&primary, SQL, ROW);
     let unprivileged = format!("SET ROLE anna; {SQL}");
     wait_for_rows(&primary, &unprivileged, "SET\nrotabase|rotabase replica||||\n");

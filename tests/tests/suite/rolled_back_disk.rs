@@ -9,14 +9,6 @@ use rotabase_tests::tool;
 const VERBOSE: [&str; 5] = ["-At", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"];
 const REMOVE: &str = "rotabase cluster remove 3 --peer 127.0.0.1:";
 
-/// Retries a script across leader changes, and returns its output.
-fn run(server: &Server, script: &str) -> String {
-    eventually(script, || {
-        let printed = server.psql(script);
-        if printed.success { Ok(printed.out) } else { Err(printed.err) }
-    })
-}
-
 /// Waits until a node is ready or reports a rollback. Returns whether it reports one.
 fn reports_rollback(server: &Server) -> bool {
     eventually("the node has caught up or reports a rollback", || {
@@ -39,11 +31,10 @@ fn a_rolled_back_member_stops_voting_and_prints_how_to_replace_it() {
     // If every leader happens to change during the restore, the node catches up instead. The test then repeats it.
     let is_detected = (0..5).any(|_| {
         cluster.wait_for_voters(&[1, 2, 3]);
-        run(
-            cluster.node(1),
-            "INSERT INTO rotations (name) SELECT 'r' FROM generate_series(1, 64);",
-        );
-        run(cluster.node(3), "SELECT count(*) FROM rotations;");
+        cluster
+            .node(1)
+            .retry("INSERT INTO rotations (name) SELECT 'r' FROM generate_series(1, 64);");
+        cluster.node(3).retry("SELECT count(*) FROM rotations;");
         cluster.stop(3);
         std::fs::remove_dir_all(&data).unwrap();
         tool::run(Command::new("cp").arg("-a").arg(&snapshot).arg(&data), "").expect_success();
@@ -67,7 +58,7 @@ fn a_rolled_back_member_stops_voting_and_prints_how_to_replace_it() {
     assert!(printed.err.contains("57P03"), "{printed:?}");
 
     cluster.restart(2);
-    let count = run(cluster.node(1), "SELECT count(*) FROM rotations;");
+    let count = cluster.node(1).retry("SELECT count(*) FROM rotations;");
     cluster.stop(3);
     eventually("node 3 is removed", || {
         let printed = cluster.command(1, &["remove", "3"]);
@@ -76,7 +67,7 @@ fn a_rolled_back_member_stops_voting_and_prints_how_to_replace_it() {
     std::fs::remove_dir_all(&data).unwrap();
     cluster.restart(3);
     cluster.wait_for_voters(&[1, 2, 4]);
-    assert_eq!(run(cluster.node(3), "SELECT count(*) FROM rotations;"), count);
+    assert_eq!(cluster.node(3).retry("SELECT count(*) FROM rotations;"), count);
 }
 
 #[test]

@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 use rotabase_tests::server::Server;
 use tokio_postgres::Client;
-
-use super::transactions::{R1, R2, TestClient, leg, two};
 
 /// The time that a lock is held to show that a statement waits.
 const A_WHILE: Duration = Duration::from_millis(300);
@@ -32,7 +32,7 @@ async fn waits_for(one: &TestClient, end: &str, other: &TestClient, sql: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn row_lock_blocks_only_the_locked_row() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run(&leg(Some(R1), 2, 10, "MUC", "FRA")).await;
     for end in ["COMMIT", "ROLLBACK"] {
         one.run_all(&["BEGIN", "SELECT * FROM airports WHERE code = 'FRA' FOR UPDATE"]).await;
@@ -56,7 +56,7 @@ async fn row_lock_blocks_only_the_locked_row() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nowait_skip_locked_and_lock_timeout_avoid_waiting() {
-    let (server, one, other) = two().await;
+    let (server, one, other) = two_clients().await;
     one.run_all(&["BEGIN", "SELECT * FROM airports WHERE code = 'FRA' FOR UPDATE"]).await;
     let error = other.refused("SELECT * FROM airports FOR UPDATE NOWAIT", "55P03").await;
     assert_eq!(error.message(), "could not obtain lock on row in relation \"airports\"");
@@ -76,7 +76,7 @@ async fn nowait_skip_locked_and_lock_timeout_avoid_waiting() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deadlock_aborts_exactly_one_transaction() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let lock = |code: &str| format!("SELECT * FROM airports WHERE code = '{code}' FOR UPDATE");
     one.run_all(&["BEGIN", &lock("FRA")]).await;
     other.run_all(&["BEGIN", &lock("MUC")]).await;

@@ -4,6 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::Command;
 
+use rotabase_tests::files::{in_repository, read};
 use rotabase_tests::pooler::Pooler;
 use rotabase_tests::server::{DEADLINE, Server};
 use rotabase_tests::tool::{self, ProgramOutput};
@@ -14,7 +15,7 @@ const SET: &str = "SET rotabase.scenario = 'a';";
 
 fn with_scenario() -> Server {
     let server = Server::start();
-    server.psql(&(schedule() + "CALL create_scenario('a');")).expect_success();
+    server.run(&(schedule() + "CALL create_scenario('a');"));
     server
 }
 
@@ -27,7 +28,7 @@ fn a_rollback_warns_if_it_reverts_a_set_of_the_scenario() {
     let server = with_scenario();
     let to_plan = Some("the plan instead of scenario \"a\"");
     let keyed = "SET rotabase.idempotency_key = 'k'; INSERT INTO rotations (name) VALUES ('r');";
-    server.psql(keyed).expect_success();
+    server.run(keyed);
     for (script, expected) in [
         (format!("BEGIN; {SET} SELECT FROM legs; ROLLBACK;"), to_plan),
         (format!("BEGIN; {SET} SELECT 1/0; COMMIT;"), to_plan),
@@ -93,8 +94,7 @@ fn the_scenario_is_reported_as_a_parameter_status() {
 
 /// Returns the first code block in `language` of the guide's section on keeping writes out of the plan.
 fn documented(language: &str) -> String {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
-    let page = std::fs::read_to_string(format!("{tests}/../docs/guide/scenarios.md")).unwrap();
+    let page = read(&in_repository("docs/guide/scenarios.md"));
     let section = page.split_once("## Keep writes out of the plan").unwrap().1;
     let block = section.split_once(&format!("```{language}\n")).unwrap().1;
     block.split_once("```").unwrap().0.to_owned()
@@ -103,11 +103,11 @@ fn documented(language: &str) -> String {
 #[test]
 fn the_documented_pgbouncer_configuration_keeps_clients_apart() {
     let server = with_scenario();
-    server.psql(&(documented("sql") + "CALL create_scenario('summer');")).expect_success();
+    server.run(&(documented("sql") + "CALL create_scenario('summer');"));
     let config = documented("ini").replace("7432", &server.port.to_string());
     // Each pool has one connection, which all its clients share.
     let settings = "auth_type = scram-sha-256\nauth_user = rotabase\ndefault_pool_size = 1\n";
-    server.psql("CREATE ROLE planner LOGIN SUPERUSER PASSWORD 'change me';").expect_success();
+    server.run("CREATE ROLE planner LOGIN SUPERUSER PASSWORD 'change me';");
     let pooler = Pooler::start_with_config(&(config + settings));
     let run = |role: &str, script: &str| {
         psql(&format!("{} user={role} password='change me'", pooler.conninfo()), script)
@@ -127,5 +127,5 @@ fn the_documented_pgbouncer_configuration_keeps_clients_apart() {
     let refused =
         run("analyst", &format!("BEGIN; SET LOCAL rotabase.scenario = ''; {}", delete(6)));
     assert!(refused.err.contains("permission denied"), "{refused:?}");
-    assert_eq!(server.psql(count).expect_success(), "6\n");
+    assert_eq!(server.run(count), "6\n");
 }

@@ -1,9 +1,9 @@
 //! Tests of the README's commands. Stubs replace cargo and the package manager, so nothing is built or installed.
 
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rotabase_tests::files::in_repository;
 use rotabase_tests::server::binary;
 use rotabase_tests::tool::{self, ProgramOutput};
 
@@ -21,14 +21,10 @@ const STUBS: [(&str, &str); 7] = [
     ("cargo-nextest", "exit 1"),
 ];
 
-fn root() -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("..")
-}
-
 /// Runs the command below a marker of the README, with more arguments. Returns its output and the recorded calls, in
 /// which `TARGET` replaces the target directory.
 fn run(marker: &str, arguments: &str, variables: &[(&str, &str)]) -> (ProgramOutput, String) {
-    let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
+    let readme = std::fs::read_to_string(in_repository("README.md")).unwrap();
     let (_, rest) = readme.split_once(&format!("<!-- {marker} command -->\n```sh\n")).unwrap();
     let (line, _) = rest.split_once("\n```").unwrap();
     assert!(!line.contains('\n'), "the command has several lines: {line}");
@@ -47,7 +43,7 @@ fn run(marker: &str, arguments: &str, variables: &[(&str, &str)]) -> (ProgramOut
     std::fs::create_dir_all(&profile).unwrap();
     symlink(binary(), profile.join("rotabase")).unwrap();
     let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("{line} {arguments}")]).current_dir(root()).env_clear();
+    shell.args(["-c", &format!("{line} {arguments}")]).current_dir(in_repository("")).env_clear();
     shell.env("PATH", format!("{}:/usr/bin:/bin", stubs.display())).env("VERSION", "7.8.3-2");
     shell.env("CARGO_TARGET_DIR", &target).env("CALLS", &calls).envs(variables.iter().copied());
     let printed = tool::run(&mut shell, "");
@@ -113,7 +109,7 @@ fn the_test_command_runs_selected_tests_on_another_server() {
 
 #[test]
 fn the_image_contains_the_optimised_server() {
-    let file = std::fs::read_to_string(root().join("packaging/container/Containerfile")).unwrap();
+    let file = std::fs::read_to_string(in_repository("packaging/container/Containerfile")).unwrap();
     assert!(file.contains("RUN cargo build --release --locked --bin rotabase "), "{file}");
     assert!(file.contains("COPY --from=build /rotabase/target/release/rotabase "), "{file}");
 }

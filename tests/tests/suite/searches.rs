@@ -1,9 +1,9 @@
 //! Tests of scans that search the packed copy of `legs`: their results, the rows that they examine, and the reads that
 //! they record.
 
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::two_clients;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 const FILL: &str = "
     INSERT INTO rotations (id, name) SELECT md5(n::text)::uuid, 'R' || n FROM generate_series(0, 79) AS n;
@@ -263,7 +263,7 @@ async fn subqueries_in_the_filter_of_an_aggregated_scan_match_row_execution() {
 
 #[tokio::test]
 async fn cast_to_character_ignores_trailing_spaces_on_every_access_path() {
-    let (_server, client, _) = super::transactions::two().await;
+    let (_server, client, _) = two_clients().await;
     client.run("INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
         SELECT 'XX', g, '2027-01-01', CASE WHEN g < 3 THEN 'HAM' ELSE 'CGN' END, 'JFK', '2027-01-01 10:00Z', '2027-01-01 11:00Z'
         FROM generate_series(1, 3000) g").await;

@@ -1,9 +1,8 @@
 //! SERIALIZABLE checks the reads of every relation, function, procedure and COPY.
 
 use futures::TryStreamExt as _;
-
-use super::lock_conflicts::attempt;
-use super::transactions::{R1, R2, TestClient, leg, two};
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 
 const BEGIN: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE";
 
@@ -14,7 +13,7 @@ const RETIME: &str = "UPDATE legs SET arrival_time = arrival_time - interval '1 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_relation_and_function_over_the_schedule_counts_as_read() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let change = one.one("SELECT id FROM changes LIMIT 1").await;
     for source in [
         "changes",
@@ -31,13 +30,13 @@ async fn every_relation_and_function_over_the_schedule_counts_as_read() {
     ] {
         one.run_all(&[BEGIN, &format!("SELECT count(*) FROM {source}"), UNRELATED]).await;
         other.run(RETIME).await;
-        assert_eq!(attempt(&one, "COMMIT").await, "40001", "{source}");
+        assert_eq!(one.attempt("COMMIT").await, "40001", "{source}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_guard_on_changes_conflicts_only_with_changes_that_it_selects() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let guarded = async |talk: &TestClient, key: &str, name: &str| {
         let insert = format!(
             "INSERT INTO rotations (name) SELECT '{name}'
@@ -49,13 +48,13 @@ async fn a_guard_on_changes_conflicts_only_with_changes_that_it_selects() {
         guarded(&one, keys[0], "first").await;
         guarded(&other, keys[1], "second").await;
         one.run("COMMIT").await;
-        assert_eq!(attempt(&other, "COMMIT").await, expected, "{keys:?}");
+        assert_eq!(other.attempt("COMMIT").await, expected, "{keys:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn procedures_and_derived_values_count_as_read() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let id = one.one("SELECT id FROM legs").await;
     let delay = format!("CALL delay_leg('{id}', '30 minutes')");
     for (reading, writing) in [
@@ -77,7 +76,7 @@ async fn procedures_and_derived_values_count_as_read() {
     ] {
         one.run_all(&[BEGIN, reading, UNRELATED]).await;
         other.run(writing).await;
-        assert_eq!(attempt(&one, "COMMIT").await, "40001", "{reading}");
+        assert_eq!(one.attempt("COMMIT").await, "40001", "{reading}");
     }
     // A delay does not depend on other rotations.
     one.run_all(&[BEGIN, &delay]).await;
@@ -87,7 +86,7 @@ async fn procedures_and_derived_values_count_as_read() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_counts_as_read() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run_all(&[BEGIN, UNRELATED]).await;
     let export = one.0.copy_out("COPY ssim TO STDOUT").await.unwrap();
     export.try_collect::<Vec<_>>().await.unwrap();
@@ -101,6 +100,6 @@ async fn copy_counts_as_read() {
         one.run_all(&[BEGIN, UNRELATED]).await;
         one.copy(&format!("COPY {copy}"), input).await.unwrap();
         other.run(writing).await;
-        assert_eq!(attempt(&one, "COMMIT").await, "40001", "{copy}");
+        assert_eq!(one.attempt("COMMIT").await, "40001", "{copy}");
     }
 }

@@ -1,20 +1,11 @@
 //! Tests of concurrent sessions on one node: advisory locks, cancelling and terminating, and shared plans.
 
+use rotabase_tests::client::sqlstate;
 use rotabase_tests::server::Server;
-use tokio_postgres::{Client, NoTls};
-
-async fn connect(server: &Server) -> Client {
-    let (client, connection) = tokio_postgres::connect(&server.conninfo(), NoTls).await.unwrap();
-    tokio::spawn(connection);
-    client
-}
+use tokio_postgres::Client;
 
 async fn value<T: for<'a> tokio_postgres::types::FromSql<'a>>(client: &Client, sql: &str) -> T {
     client.query_one(sql, &[]).await.unwrap().get(0)
-}
-
-fn state(error: &tokio_postgres::Error) -> &str {
-    error.as_db_error().map_or("connection", |error| error.code().code())
 }
 
 /// Waits until some session is blocked on a lock.
@@ -28,7 +19,7 @@ async fn until_blocked(client: &Client) {
 async fn an_advisory_lock_is_waited_for_until_its_session_ends() {
     let server = Server::start();
     let (first, second, third) =
-        (connect(&server).await, connect(&server).await, connect(&server).await);
+        (server.connect().await, server.connect().await, server.connect().await);
     first.batch_execute("SELECT pg_advisory_lock(7)").await.unwrap();
     assert!(!value::<bool>(&second, "SELECT pg_try_advisory_lock(7)").await);
     let pid: i32 = value(&second, "SELECT pg_backend_pid()").await;
@@ -48,7 +39,7 @@ async fn an_advisory_lock_is_waited_for_until_its_session_ends() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transaction_advisory_lock_is_released_at_its_end() {
     let server = Server::start();
-    let (mut first, second) = (connect(&server).await, connect(&server).await);
+    let (mut first, second) = (server.connect().await, server.connect().await);
     for commit in [true, false] {
         let block = first.transaction().await.unwrap();
         block.batch_execute("SELECT pg_advisory_xact_lock(1, 2)").await.unwrap();
@@ -66,22 +57,22 @@ async fn transaction_advisory_lock_is_released_at_its_end() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiting_for_a_lock_ends_with_a_timeout_a_cancel_and_a_deadlock() {
     let server = Server::start();
-    let (first, second) = (connect(&server).await, connect(&server).await);
+    let (first, second) = (server.connect().await, server.connect().await);
     first.batch_execute("SELECT pg_advisory_lock(1)").await.unwrap();
     let error = second
         .batch_execute("SET lock_timeout = '1ms'; SELECT pg_advisory_lock(1)")
         .await
         .unwrap_err();
-    assert_eq!(state(&error), "55P03");
+    assert_eq!(sqlstate(&error), "55P03");
     second.batch_execute("RESET lock_timeout; SELECT pg_advisory_lock(2)").await.unwrap();
     let pid: i32 = value(&second, "SELECT pg_backend_pid()").await;
     let waiting = tokio::spawn(async move {
         let error = second.batch_execute("SELECT pg_advisory_lock(1)").await.unwrap_err();
-        (state(&error).to_owned(), second)
+        (sqlstate(&error).to_owned(), second)
     });
     until_blocked(&first).await;
     let error = first.batch_execute("SELECT pg_advisory_lock(2)").await.unwrap_err();
-    assert_eq!(state(&error), "40P01");
+    assert_eq!(sqlstate(&error), "40P01");
     assert!(value::<bool>(&first, &format!("SELECT pg_cancel_backend({pid})")).await);
     assert_eq!(waiting.await.unwrap().0, "57014");
 }
@@ -89,7 +80,7 @@ async fn waiting_for_a_lock_ends_with_a_timeout_a_cancel_and_a_deadlock() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pg_terminate_backend_ends_another_session() {
     let server = Server::start();
-    let (first, second) = (connect(&server).await, connect(&server).await);
+    let (first, second) = (server.connect().await, server.connect().await);
     let pid: i32 = value(&second, "SELECT pg_backend_pid()").await;
     assert!(value::<bool>(&first, &format!("SELECT pg_terminate_backend({pid})")).await);
     let error = loop {
@@ -97,7 +88,7 @@ async fn pg_terminate_backend_ends_another_session() {
             break error;
         }
     };
-    assert!(second.is_closed() || state(&error) == "57P01", "{error}");
+    assert!(second.is_closed() || sqlstate(&error) == "57P01", "{error}");
     while value::<i64>(&first, "SELECT count(*) FROM pg_stat_activity").await > 1 {
         tokio::task::yield_now().await;
     }
@@ -110,7 +101,7 @@ async fn shared_plans_respect_session_settings() {
                         extract(epoch FROM timestamptz '2026-01-01 00:00')::bigint - 1767225600, \
                         (SELECT count(*) FROM known)";
     let server = Server::start();
-    let owner = connect(&server).await;
+    let owner = server.connect().await;
     owner
         .batch_execute("CREATE VIEW known AS SELECT 1 AS n")
         .await
@@ -122,7 +113,7 @@ async fn shared_plans_respect_session_settings() {
         ("SET timezone = 'Asia/Tokyo'", (1, -9 * 3600, 1)),
         ("SET datestyle = 'ISO, MDY'", (1, 0, 1)),
     ] {
-        let client = connect(&server).await;
+        let client = server.connect().await;
         client.batch_execute(settings).await.unwrap();
         let prepared = client.prepare(TEXT).await.unwrap();
         kept.push((client, prepared, expected));

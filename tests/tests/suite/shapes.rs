@@ -5,10 +5,11 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use postgres_protocol::message::frontend;
+use rotabase_tests::client;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use tokio_postgres::error::DbError;
-use tokio_postgres::{Client, Error, NoTls};
+use tokio_postgres::{Client, Error};
 
 async fn value<T: for<'a> tokio_postgres::types::FromSql<'a>>(client: &Client, sql: &str) -> T {
     client.query_one(sql, &[]).await.unwrap().get(0)
@@ -190,9 +191,8 @@ async fn named(client: &Client, sql: &str) -> [Option<String>; 5] {
 #[tokio::test]
 async fn constraint_error_fields_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
-    postgres.psql(include_str!("../../slt/postgres/schema.sql")).expect_success();
-    let (theirs, connection) = tokio_postgres::connect(&postgres.conninfo(), NoTls).await.unwrap();
-    tokio::spawn(connection);
+    postgres.run(include_str!("../../slt/postgres/schema.sql"));
+    let theirs = client::connect(&postgres.conninfo()).await;
     let ours = server.connect().await;
     let leg = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                departure_time, arrival_time, rotation_id) VALUES";

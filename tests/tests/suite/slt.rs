@@ -7,6 +7,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use rotabase_tests::files::{in_repository, with_extension};
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use sqllogictest::{ColumnType, DBOutput, QueryExpect, Record, Runner, StatementExpect};
@@ -127,13 +128,7 @@ impl Connection {
 }
 
 fn files(directory: &str) -> Vec<PathBuf> {
-    let directory =
-        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
-            .join(directory);
-    let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let mut files: Vec<PathBuf> =
-        entries.filter(|path| path.extension().is_some_and(|it| it == "slt")).collect();
-    files.sort();
+    let files = with_extension(&in_repository("tests").join(directory), "slt");
     assert!(!files.is_empty());
     files
 }
@@ -159,13 +154,12 @@ async fn slt_files_pass() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn shared_slt_files_pass_on_both_servers() {
     let postgres = Postgres::start();
-    let schema = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
-        .join("slt/postgres/schema.sql");
+    let schema = in_repository("tests/slt/postgres/schema.sql");
     let schema = std::fs::read_to_string(schema).unwrap();
     let mut failures = Vec::new();
     for file in files("slt/postgres") {
         let server = Server::start();
-        postgres.psql(&schema).expect_success();
+        postgres.run(&schema);
         failures.extend(run(&postgres.conninfo(), "postgres", &file).await);
         failures.extend(run(&server.conninfo(), "rotabase", &file).await);
         failures.extend(differences(&server, &postgres, &file).await);

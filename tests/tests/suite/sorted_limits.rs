@@ -1,8 +1,7 @@
 //! Tests of `ORDER BY .. LIMIT` where a scan of `legs` supplies the order only in part or through a join.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// 6,000 legs, of which two share each departure time and 100 each day of origin. A fifth has no rotation.
 const FILL: &str = "

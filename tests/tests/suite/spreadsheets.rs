@@ -1,6 +1,7 @@
 //! Tests COPY with files as spreadsheets and people write them. Either the right values load, or the error names the
 //! cause.
 
+use rotabase_tests::client::copy;
 use rotabase_tests::server::Server;
 
 const ROTATION: &str = "00000000-0000-4000-8000-000000000001";
@@ -68,7 +69,7 @@ fn copied(server: &Server, copy: &str, input: &str, question: &str) -> (String, 
 #[test]
 fn header_is_recognised_in_all_common_forms() {
     let server = Server::start();
-    server.psql(BEFORE).expect_success();
+    server.run(BEFORE);
     for (target, heading, row, question, answer) in TARGETS {
         let quoted = |line: &str| {
             line.split(',').map(|it| format!("\"{it}\"")).collect::<Vec<_>>().join(",")
@@ -141,7 +142,6 @@ fn rows_of_released_exports_load_without_a_heading() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_reads_utf16_and_legacy_encodings() {
-    use futures::SinkExt as _;
     let server = Server::start();
     let client = server.connect().await;
     let text = "name\nZürich 1\n";
@@ -159,10 +159,7 @@ async fn copy_reads_utf16_and_legacy_encodings() {
     ];
     for (options, input, expected) in cases {
         let sql = format!("COPY rotations FROM STDIN (FORMAT csv, HEADER{options})");
-        let sink = client.copy_in(&sql).await.unwrap();
-        futures::pin_mut!(sink);
-        sink.send(bytes::Bytes::from(input)).await.unwrap();
-        match (sink.finish().await, expected) {
+        match (copy(&client, &sql, &input).await, expected) {
             (Ok(rows), Ok(name)) => {
                 assert_eq!(rows, 1);
                 let deleted = "DELETE FROM rotations RETURNING name";
@@ -182,13 +179,11 @@ async fn copy_reads_utf16_and_legacy_encodings() {
 #[test]
 fn on_conflict_updates_or_ignores_existing_rows() {
     let server = Server::start();
-    server.psql(BEFORE).expect_success();
-    server
-        .psql(&format!(
-            "INSERT INTO airports VALUES ('FRA', '45 min'), ('MUC', '30 min');
+    server.run(BEFORE);
+    server.run(&format!(
+        "INSERT INTO airports VALUES ('FRA', '45 min'), ('MUC', '30 min');
              UPDATE airplanes SET rotation_id = '{ROTATION}', aircraft_type = '320';"
-        ))
-        .expect_success();
+    ));
     let airports =
         "SELECT string_agg(code || ' ' || minimum_ground_time, ', ' ORDER BY code) FROM airports";
     let input = "FRA,00:50\nHAM,00:20";
@@ -217,7 +212,7 @@ fn on_conflict_updates_or_ignores_existing_rows() {
     // The same works outside a transaction.
     let script =
         "COPY airports FROM STDIN (FORMAT csv, ON_CONFLICT update);\nFRA,00:55\nFRB,00:55\n\\.\n";
-    assert_eq!(server.psql(script).expect_success(), "COPY 2\n");
+    assert_eq!(server.run(script), "COPY 2\n");
     let found = server.psql("SELECT minimum_ground_time FROM airports WHERE code = 'FRA'");
     assert_eq!(found.expect_success(), "00:55:00\n");
 }
@@ -225,15 +220,11 @@ fn on_conflict_updates_or_ignores_existing_rows() {
 #[test]
 fn reloaded_export_does_not_overwrite_newer_changes() {
     let server = Server::start();
-    server.psql(BEFORE).expect_success();
-    server
-        .psql("INSERT INTO airports VALUES ('FRA', '45 min'), ('MUC', '30 min')")
-        .expect_success();
-    let out = server.psql("COPY airports TO STDOUT (FORMAT csv, HEADER)").expect_success();
+    server.run(BEFORE);
+    server.run("INSERT INTO airports VALUES ('FRA', '45 min'), ('MUC', '30 min')");
+    let out = server.run("COPY airports TO STDOUT (FORMAT csv, HEADER)");
     let edited = out.trim_end().replace("00:30:00", "00:35:00");
-    server
-        .psql("UPDATE airports SET minimum_ground_time = '50 min' WHERE code = 'FRA'")
-        .expect_success();
+    server.run("UPDATE airports SET minimum_ground_time = '50 min' WHERE code = 'FRA'");
     let copy = "airports FROM STDIN (FORMAT csv, HEADER, ON_CONFLICT update)";
     let airports = "SELECT code, minimum_ground_time, revision FROM airports ORDER BY code";
     let (_, err) = copied(&server, copy, &edited, airports);
@@ -245,7 +236,7 @@ fn reloaded_export_does_not_overwrite_newer_changes() {
     assert_eq!(out, "FRA|00:45:00|3\nMUC|00:35:00|2");
 
     // Export legs, edit them and load them again.
-    let legs = server.psql("COPY legs TO STDOUT (FORMAT csv, HEADER)").expect_success();
+    let legs = server.run("COPY legs TO STDOUT (FORMAT csv, HEADER)");
     let copy = "legs FROM STDIN (FORMAT csv, HEADER, ON_CONFLICT update)";
     let question = "SELECT count(*), sum(revision), min(service_type) FROM legs";
     let (before, _) = copied(&server, copy, legs.trim_end(), question);
@@ -258,7 +249,7 @@ fn reloaded_export_does_not_overwrite_newer_changes() {
 #[test]
 fn suspicious_values_cause_warnings() {
     let server = Server::start();
-    server.psql(BEFORE).expect_success();
+    server.run(BEFORE);
     let question = "SELECT code, minimum_ground_time FROM airports ORDER BY 1";
     for (written, read) in [("45", "00:00:45"), ("0045", "00:00:45"), ("0.03125", "00:00:00.03125")]
     {
@@ -293,7 +284,7 @@ fn suspicious_values_cause_warnings() {
 
     // Unregistered airports are listed in a view and reported by COPY.
     let unregistered = "SELECT code, legs FROM unregistered_airports ORDER BY 1";
-    assert_eq!(server.psql(unregistered).expect_success(), "FRA|1\nMUC|1\n");
+    assert_eq!(server.run(unregistered), "FRA|1\nMUC|1\n");
     let (out, _) = copied(&server, "airports FROM STDIN (FORMAT csv)", "FRA,00:45", unregistered);
     assert_eq!(out, "MUC|1");
     let leg = leg.replace("01.12.2026", "2026-12-01");
@@ -308,7 +299,7 @@ fn suspicious_values_cause_warnings() {
 #[test]
 fn rotation_names_match_despite_spaces_and_case() {
     let server = Server::start();
-    server.psql(BEFORE).expect_success();
+    server.run(BEFORE);
     let question = "SELECT string_agg(name || ' ' || legs, ', ' ORDER BY name) FROM rotations";
     let copy = "leg_rotations FROM STDIN (FORMAT csv)";
     let row = |name: &str| format!("{name},lh ,1,,\u{a0}FRA,2026-12-01");
@@ -326,7 +317,7 @@ fn rotation_names_match_despite_spaces_and_case() {
         copied(&server, "airplane_rotations FROM STDIN (FORMAT csv)", " d-aizb,r 1", airplanes);
     assert_eq!(out, "f", "{err}");
     // An exact name takes precedence. An inexact name that matches two rotations is an error.
-    server.psql("INSERT INTO rotations (name) VALUES ('r1')").expect_success();
+    server.run("INSERT INTO rotations (name) VALUES ('r1')");
     assert_eq!(copied(&server, copy, &row("r1"), question).0, "R1 0, r1 1");
     let (_, err) = copied(&server, copy, &row("R 1"), question);
     assert!(err.contains("rotation name \"R 1\" is ambiguous"), "{err}");

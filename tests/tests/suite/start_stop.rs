@@ -5,10 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use rotabase_tests::certificates;
+use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 use rotabase_tests::tool::{self, ProgramOutput};
 use rotabase_tests::walk::{WalkthroughOutput, walk};
-use rotabase_tests::{certificates, cluster::eventually};
 
 fn psql(conninfo: &str, script: &str) -> ProgramOutput {
     tool::run(Command::new("psql").args(["-XAt", conninfo]), script)
@@ -120,7 +121,7 @@ fn startup_logs_the_state_of_the_data_directory() {
     let mut server = Server::start_on(&data, &[]);
     server.wait_for_log("created a new database in");
     assert_eq!(mode(&data), 0o700);
-    server.psql("INSERT INTO airports (code) VALUES ('FRA'), ('MUC');").expect_success();
+    server.run("INSERT INTO airports (code) VALUES ('FRA'), ('MUC');");
     server.terminate();
     fs::set_permissions(&data, fs::Permissions::from_mode(0o755)).expect("ours");
     let server = Server::start_on(&data, &[]);

@@ -1,9 +1,8 @@
 //! Tests of the optimiser's statistics, and of the plans that depend on them.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// Returns SQL that loads 40 rotations on 20 airplanes. Each rotation flies from the hub `FRA` to an airport of its own
 /// and back on each of `days` days. An airplane's second rotation starts the day after its first one ends.
@@ -23,14 +22,13 @@ fn schedule(days: u32) -> String {
 
 /// Returns the estimated number of rows of a statement.
 fn estimate(server: &Server, statement: &str) -> f64 {
-    let plan = server.psql(&format!("EXPLAIN {statement}")).expect_success();
+    let plan = server.run(&format!("EXPLAIN {statement}"));
     plan.split_once("rows=").unwrap().1.split_once(' ').unwrap().0.parse().unwrap()
 }
 
 /// Checks that the estimate for a condition on `legs` is within a factor of 3 of the true count.
 fn check_estimate(server: &Server, condition: &str) -> Result<(), String> {
-    let count =
-        server.psql(&format!("SELECT count(*) FROM legs WHERE {condition}")).expect_success();
+    let count = server.run(&format!("SELECT count(*) FROM legs WHERE {condition}"));
     let actual: f64 = count.trim().parse().unwrap();
     let estimated = estimate(server, &format!("SELECT id FROM legs WHERE {condition}"));
     let is_close = (actual / 3.0..=actual * 3.0).contains(&estimated);
@@ -40,7 +38,7 @@ fn check_estimate(server: &Server, condition: &str) -> Result<(), String> {
 #[test]
 fn estimates_follow_the_data() {
     let server = Server::start();
-    server.psql(&schedule(50)).expect_success();
+    server.run(&schedule(50));
     for condition in [
         "arrival_airport = 'FRA'",
         "arrival_airport = 'AAC'",
@@ -51,14 +49,14 @@ fn estimates_follow_the_data() {
     ] {
         check_estimate(&server, condition).unwrap();
     }
-    server.psql("UPDATE legs SET aircraft_type = '320'").expect_success();
+    server.run("UPDATE legs SET aircraft_type = '320'");
     check_estimate(&server, "aircraft_type = '320'").unwrap();
 }
 
 #[test]
 fn a_large_table_is_sampled_in_the_background() {
     let server = Server::start();
-    server.psql(&schedule(330)).expect_success();
+    server.run(&schedule(330));
     eventually("the hub is estimated well", || {
         check_estimate(&server, "leg_sequence = 1 AND arrival_airport = 'FRA'")
     });

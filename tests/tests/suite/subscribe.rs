@@ -5,9 +5,10 @@ use std::pin::Pin;
 use std::process::Command;
 
 use futures::TryStreamExt as _;
-use rotabase_tests::schedule;
+use rotabase_tests::client::sqlstate;
+use rotabase_tests::files::in_repository;
 use rotabase_tests::server::{DEADLINE, Server};
-use rotabase_tests::tool;
+use rotabase_tests::{client, schedule, tool};
 use tokio_postgres::{Client, CopyOutStream, Error, NoTls};
 
 type Place = (i64, i64);
@@ -84,14 +85,10 @@ fn token(places: impl IntoIterator<Item = Place>) -> String {
     if parts.is_empty() { "0".to_owned() } else { parts.join(",") }
 }
 
-fn code(error: &Error) -> &str {
-    error.code().map_or("", |code| code.code())
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stored_events_come_first_and_live_ones_after_in_order_within_each_shard() {
     let server = Server::start_sharded();
-    server.psql(&schedule::insert_script(4, 6, 0)).expect_success();
+    server.run(&schedule::insert_script(4, 6, 0));
     let (reader, writer) = (server.connect().await, server.connect().await);
     let mut rows = Rows::of(&reader, "").await;
     let (mut events, _) = rows.until_heartbeat().await;
@@ -241,7 +238,7 @@ async fn a_subscription_ends_with_a_cancel_a_timeout_and_the_server() {
             break error;
         }
     };
-    assert_eq!(code(&error), "57014");
+    assert_eq!(sqlstate(&error), "57014");
     drop(rows);
 
     client.batch_execute("SET statement_timeout = '200ms'").await.unwrap();
@@ -251,7 +248,7 @@ async fn a_subscription_ends_with_a_cancel_a_timeout_and_the_server() {
             break error;
         }
     };
-    assert_eq!(code(&error), "57014");
+    assert_eq!(sqlstate(&error), "57014");
     assert!(error.as_db_error().unwrap().message().contains("statement timeout"));
     drop(rows);
 
@@ -264,7 +261,7 @@ async fn a_subscription_ends_with_a_cancel_a_timeout_and_the_server() {
             break error;
         }
     };
-    assert_eq!(code(&error), "57P01");
+    assert_eq!(sqlstate(&error), "57P01");
     assert!(stopped.await.unwrap().success());
 }
 
@@ -289,21 +286,20 @@ async fn stalled_subscriber_does_not_block_writers() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_role_needs_to_be_allowed_to_read_events() {
     let server = Server::start();
-    server.psql("CREATE ROLE reader LOGIN PASSWORD 'secret';").expect_success();
+    server.run("CREATE ROLE reader LOGIN PASSWORD 'secret';");
     let conninfo =
         format!("host=127.0.0.1 port={} user=reader password=secret dbname=rotabase", server.port);
-    let (client, connection) = tokio_postgres::connect(&conninfo, NoTls).await.unwrap();
-    tokio::spawn(connection);
+    let client = client::connect(&conninfo).await;
     let refused = client.copy_out("COPY (SUBSCRIBE TO events) TO STDOUT").await.err().unwrap();
-    assert_eq!(code(&refused), "42501");
-    server.psql("GRANT SELECT ON events TO reader;").expect_success();
+    assert_eq!(sqlstate(&refused), "42501");
+    server.run("GRANT SELECT ON events TO reader;");
     Rows::of(&client, "").await.next().await.unwrap();
 }
 
 #[test]
 fn psql_copies_until_it_is_interrupted() {
     let server = Server::start();
-    server.psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
+    server.run("INSERT INTO airports (code) VALUES ('FRA');");
     let script = "SET statement_timeout = '1500ms';\n\\copy (subscribe to events where event_type = 'AirportRegistered') to stdout csv header\n";
     let printed = server.psql_with(&[], script);
     assert!(printed.out.contains("shard,position,") && printed.out.contains("FRA"), "{printed:?}");
@@ -313,11 +309,8 @@ fn psql_copies_until_it_is_interrupted() {
 #[test]
 fn psycopg_reads_row_by_row() {
     let server = Server::start();
-    server.psql(&schedule::insert_script(1, 4, 0)).expect_success();
-    let script = std::path::Path::new(
-        &std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"),
-    )
-    .join("drivers/subscribe.py");
+    server.run(&schedule::insert_script(1, 4, 0));
+    let script = in_repository("tests/drivers/subscribe.py");
     let mut python = Command::new(tool::python());
     tool::run(python.arg(script).arg(server.conninfo()), "").expect_success();
 }

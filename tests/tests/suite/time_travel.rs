@@ -1,17 +1,18 @@
 //! Checks that an `AS OF` query returns the rows that the same query returned at that time, also after a kill and
 //! after the projections are rebuilt.
 
-use std::process::Command;
-
+use rotabase_tests::client;
+use rotabase_tests::command::rebuild;
+use rotabase_tests::random::SplitMix;
+use rotabase_tests::random_edit::random_edit;
 use rotabase_tests::server::{self, Server};
-use rotabase_tests::tool;
 use tokio::runtime::Runtime;
-use tokio_postgres::{Client, SimpleQueryMessage};
+use tokio_postgres::Client;
 
 /// The number of random statements per history.
-const STATEMENTS: usize = 60;
+const STATEMENTS: usize = 180;
 /// The number of statements between two recorded points in time.
-const STATEMENTS_BETWEEN: usize = 5;
+const STATEMENTS_BETWEEN: usize = 15;
 
 /// The queries to compare. `{}` is replaced by the `AS OF` clause.
 const QUESTIONS: &[&str] = &[
@@ -38,90 +39,9 @@ const QUESTIONS: &[&str] = &[
 const VIEW: &str = "CREATE VIEW planned AS SELECT r.name, l.departure_airport, l.version \
     FROM legs l JOIN rotations r ON r.id = l.rotation_id";
 
-/// Returns the next pseudo-random number below `below` (xorshift64*).
-fn draw(state: &mut u64, below: u64) -> u64 {
-    *state ^= *state >> 12;
-    *state ^= *state << 25;
-    *state ^= *state >> 27;
-    (state.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 11) % below
-}
-
-fn leg(number: u64) -> String {
-    format!("'00000000-0000-4000-8000-{number:012}'")
-}
-
-fn rotation(number: u64) -> String {
-    leg(100 + number)
-}
-
-/// Generates a random planning statement, which the server may refuse.
-fn statement(seed: &mut u64) -> String {
-    let mut below = |most| draw(seed, most);
-    let airport = |number: u64| ["FRA", "JFK", "MUC"][usize::try_from(number).unwrap()];
-    match below(12) {
-        0 => {
-            let (code, minutes) = (airport(below(3)), below(60));
-            format!(
-                "INSERT INTO airports (code, minimum_ground_time) VALUES ('{code}', '{minutes} minutes') \
-                 ON CONFLICT (code) DO UPDATE SET minimum_ground_time = excluded.minimum_ground_time"
-            )
-        }
-        1 => format!("DELETE FROM airports WHERE code = '{}'", airport(below(3))),
-        2 => format!(
-            "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-A{}', '00:{}')",
-            below(2),
-            10 + below(50)
-        ),
-        3 => {
-            let (rotation, airplane) = (rotation(below(3)), below(2));
-            format!(
-                "UPDATE airplanes SET rotation_id = {rotation} WHERE registration = 'D-A{airplane}'"
-            )
-        }
-        4 => {
-            let number = below(3);
-            format!("INSERT INTO rotations (id, name) VALUES ({}, 'R{number}')", rotation(number))
-        }
-        5 => format!("DELETE FROM rotations WHERE id = {}", rotation(below(3))),
-        6 | 7 => {
-            let (id, flight, day, slot) = (leg(below(8)), 400 + below(2), 1 + below(2), below(40));
-            let (from, to, minutes) = (airport(below(3)), airport(below(3)), 30 + below(90));
-            format!(
-                "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
-                 departure_time, arrival_time) VALUES ({id}, 'LH', {flight}, '2026-01-0{day}', '{from}', '{to}', \
-                 timestamptz '2026-01-01Z' + {slot} * interval '20 minutes', \
-                 timestamptz '2026-01-01Z' + {slot} * interval '20 minutes' + interval '{minutes} minutes')"
-            )
-        }
-        8 | 9 => {
-            let rotation = rotation(below(3));
-            format!("UPDATE legs SET rotation_id = {rotation} WHERE id = {}", leg(below(8)))
-        }
-        10 => {
-            let minutes = below(90);
-            format!(
-                "UPDATE legs SET arrival_time = arrival_time + interval '{minutes} minutes' WHERE id = {}",
-                leg(below(8))
-            )
-        }
-        _ => format!("DELETE FROM legs WHERE id = {}", leg(below(8))),
-    }
-}
-
 /// Runs a query and returns one line per row.
 async fn rows(client: &Client, query: &str) -> Vec<String> {
-    let messages = client.simple_query(query).await.unwrap_or_else(|error| {
-        panic!("{query}: {error:?}");
-    });
-    let mut lines = Vec::new();
-    for message in messages {
-        if let SimpleQueryMessage::Row(row) = message {
-            let cells: Vec<&str> =
-                (0..row.len()).map(|at| row.get(at).unwrap_or("(null)")).collect();
-            lines.push(cells.join("|"));
-        }
-    }
-    lines
+    client::rows(client, query, "(null)").await
 }
 
 /// Runs all queries with `clause` in place of `{}` and returns their results.
@@ -139,7 +59,7 @@ struct Remembered {
     answers: Vec<Vec<String>>,
 }
 
-async fn live_through(client: &Client, seed: &mut u64) -> Vec<Remembered> {
+async fn live_through(client: &Client, random: &SplitMix) -> Vec<Remembered> {
     let mut remembered = Vec::new();
     for number in 0..STATEMENTS {
         if number % STATEMENTS_BETWEEN == 0 {
@@ -148,15 +68,15 @@ async fn live_through(client: &Client, seed: &mut u64) -> Vec<Remembered> {
             remembered.push(Remembered { instant, answers });
         }
         // Ignore errors, because a refused statement changes nothing.
-        if draw(seed, 4) > 0 {
-            let _ = client.batch_execute(&statement(seed)).await;
+        if random.below(4) > 0 {
+            let _ = client.batch_execute(&random_edit(random)).await;
             continue;
         }
         // A cross-shard transaction takes effect in each shard later than its timestamp.
         client.batch_execute("BEGIN").await.unwrap();
         for _ in 0..3 {
             client.batch_execute("SAVEPOINT s").await.unwrap();
-            if client.batch_execute(&statement(seed)).await.is_err() {
+            if client.batch_execute(&random_edit(random)).await.is_err() {
                 client.batch_execute("ROLLBACK TO s").await.unwrap();
             }
         }
@@ -188,11 +108,11 @@ fn as_of_queries_reproduce_past_results() {
     let data = directory.path().join("data");
     server::make_sharded(&data);
     let mut server = Server::start_on(&data, &[]);
-    let mut seed = 0x0DDB_1A5E_5BAD_5EED;
+    let random = SplitMix::new(1);
     let mut remembered = runtime.block_on(async {
         let client = server.connect().await;
         client.batch_execute(VIEW).await.unwrap();
-        let remembered = live_through(&client, &mut seed).await;
+        let remembered = live_through(&client, &random).await;
         ask_again(&client, &remembered).await;
         remembered
     });
@@ -205,19 +125,17 @@ fn as_of_queries_reproduce_past_results() {
     runtime.block_on(async {
         let client = server.connect().await;
         ask_again(&client, &remembered[..3]).await;
-        remembered.extend(live_through(&client, &mut seed).await);
+        remembered.extend(live_through(&client, &random).await);
     });
 
     server.terminate();
-    let mut rebuild = Command::new(server::binary());
-    tool::run(rebuild.arg("rebuild").arg("--data").arg(&data), "").expect_success();
+    rebuild(&data);
     server = Server::start_on(&data, &[]);
     runtime.block_on(async { ask_again(&server.connect().await, &remembered).await });
 
     // Without retained history, past states are computed by replaying the log.
     server.terminate();
-    let mut rebuild = Command::new(server::binary());
-    tool::run(rebuild.arg("rebuild").arg("--data").arg(&data), "").expect_success();
+    rebuild(&data);
     std::fs::write(data.join("rotabase.toml"), "history_retention_seconds = 0\n").unwrap();
     server = Server::start_on(&data, &[]);
     runtime.block_on(async { ask_again(&server.connect().await, &remembered).await });

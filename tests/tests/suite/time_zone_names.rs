@@ -24,5 +24,5 @@ fn a_zone_name_that_is_also_an_abbreviation_causes_a_warning() {
 #[test]
 fn pg_timezone_names_shows_the_offset_from_utc() {
     let offset = "SELECT utc_offset FROM pg_timezone_names WHERE name = 'Asia/Kolkata';";
-    assert_eq!(Server::start().psql(offset).expect_success().trim(), "05:30:00");
+    assert_eq!(Server::start().run(offset).trim(), "05:30:00");
 }

@@ -29,7 +29,7 @@ fn a_token_covers_the_one_that_its_session_was_given() {
 fn current_setting_returns_the_token_of_the_latest_write() {
     let script = "INSERT INTO airports (code) VALUES ('FRA'); \
         SELECT current_setting('rotabase.position'); SHOW rotabase.position;";
-    let output = Server::start().psql(script).expect_success();
+    let output = Server::start().run(script);
     let tokens: Vec<&str> = output.lines().skip(1).collect();
     assert!(tokens[0].contains(':') && tokens[0] == tokens[1], "{output}");
 }

@@ -1,10 +1,11 @@
 //! Tests which concurrent changes a transaction sees, and which of them cause a serialization failure.
 
-use super::transactions::{R1, R2, TestClient, leg, two};
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_write_is_lost() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let raise = "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'FRA'";
     // Both write the same aggregate.
     one.run_all(&["BEGIN", raise]).await;
@@ -39,7 +40,7 @@ async fn no_write_is_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn retried_transaction_sees_the_conflicting_write() {
-    let (server, one, other) = two().await;
+    let (server, one, other) = two_clients().await;
     let third = TestClient::to(&server).await;
     one.run("SET rotabase.consistency = 'session'").await;
     let begin = "BEGIN ISOLATION LEVEL SERIALIZABLE";
@@ -63,7 +64,7 @@ async fn retried_transaction_sees_the_conflicting_write() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn write_skew_fails_one_transaction() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let add = |rotation: &str, number| leg(Some(rotation), number, 12, "FRA", "MUC");
     let looks = [
         "SELECT legs FROM rotations WHERE id = ",
@@ -101,7 +102,7 @@ async fn write_skew_fails_one_transaction() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lookup_of_a_missing_row_counts_as_a_read() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let id = "00000000-0000-4000-8000-00000000abcd";
     let open = format!(
         "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, \
@@ -145,7 +146,7 @@ async fn lookup_of_a_missing_row_counts_as_a_read() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn isolation_level_determines_the_visible_snapshot() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let count = "SELECT count(*) FROM airports";
     let mut airports = 2;
     let mut come = async |expected: &str| {
@@ -192,7 +193,7 @@ async fn isolation_level_determines_the_visible_snapshot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deleting_a_rotation_releases_its_legs_and_airplanes() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run_all(&[
         "BEGIN",
         &format!("UPDATE airplanes SET rotation_id = '{R1}'"),
@@ -224,7 +225,7 @@ async fn deleting_a_rotation_releases_its_legs_and_airplanes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn locking_clauses_are_validated() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     for lock in [
         "FOR UPDATE",
         "FOR NO KEY UPDATE",
@@ -252,7 +253,7 @@ async fn locking_clauses_are_validated() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn position_token_makes_writes_visible_to_other_sessions() {
-    let (server, one, _other) = two().await;
+    let (server, one, _other) = two_clients().await;
     for number in 0..20 {
         let id = format!("00000000-0000-4000-8000-{:012}", 500 + number);
         one.run(&format!("BEGIN; INSERT INTO rotations (id) VALUES ('{id}'); INSERT INTO airplanes (registration) VALUES ('D-{number:03}'); COMMIT")).await;
@@ -273,7 +274,7 @@ async fn position_token_makes_writes_visible_to_other_sessions() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transaction_keeps_its_own_writes_despite_concurrent_changes() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     // The transaction keeps seeing its own writes until the commit fails.
     one.run_all(&[
         "BEGIN",
@@ -307,7 +308,7 @@ async fn transaction_keeps_its_own_writes_despite_concurrent_changes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_read_set_escalates_to_the_aggregate_type() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let letters = || (b'A'..=b'Z').map(char::from);
     let mut codes: Vec<String> = Vec::new();
     for first in letters().take(16) {

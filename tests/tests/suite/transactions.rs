@@ -1,113 +1,14 @@
-//! Tests of transactions: atomicity, visibility, savepoints, errors and timeouts. Also defines helpers that other tests
-//! share.
+//! Tests of transactions: atomicity, visibility, savepoints, errors and timeouts.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use futures::SinkExt as _;
-use rotabase_tests::server::Server;
-use tokio_postgres::error::DbError;
-use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
-
-/// A test client that uses the simple query protocol and returns results as text.
-pub(super) struct TestClient(pub(super) Client);
-
-impl TestClient {
-    pub(super) async fn to(server: &Server) -> Self {
-        Self(server.connect().await)
-    }
-
-    /// Runs SQL that must succeed.
-    pub(super) async fn run(&self, sql: &str) {
-        if let Err(error) = self.0.batch_execute(sql).await {
-            panic!("{sql}: {error:?}");
-        }
-    }
-
-    pub(super) async fn run_all(&self, statements: &[&str]) {
-        for sql in statements {
-            self.run(sql).await;
-        }
-    }
-
-    /// Runs SQL that must fail with the SQLSTATE `state`, and returns the error.
-    pub(super) async fn refused(&self, sql: &str, state: &str) -> DbError {
-        let error = match self.0.batch_execute(sql).await {
-            Ok(()) => panic!("{sql} was taken"),
-            Err(error) => error,
-        };
-        let error = error.as_db_error().unwrap_or_else(|| panic!("{sql}: {error:?}")).clone();
-        assert_eq!(error.code().code(), state, "{sql}: {error:?}");
-        error
-    }
-
-    /// Runs a query and returns its rows, with the values joined by `|`.
-    pub(super) async fn rows(&self, sql: &str) -> Vec<String> {
-        let messages = match self.0.simple_query(sql).await {
-            Ok(messages) => messages,
-            Err(error) => panic!("{sql}: {error:?}"),
-        };
-        let mut rows = Vec::new();
-        for message in messages {
-            if let SimpleQueryMessage::Row(row) = message {
-                let values: Vec<_> = (0..row.len()).map(|at| row.get(at).unwrap_or("")).collect();
-                rows.push(values.join("|"));
-            }
-        }
-        rows
-    }
-
-    pub(super) async fn one(&self, sql: &str) -> String {
-        self.rows(sql).await.join("\n")
-    }
-
-    pub(super) async fn copy(&self, sql: &str, input: &str) -> Result<u64, tokio_postgres::Error> {
-        let sink = self.0.copy_in(sql).await?;
-        futures::pin_mut!(sink);
-        sink.send(bytes::Bytes::copy_from_slice(input.as_bytes())).await?;
-        sink.finish().await
-    }
-}
-
-pub(super) const R1: &str = "00000000-0000-4000-8000-000000000001";
-pub(super) const R2: &str = "00000000-0000-4000-8000-000000000002";
-
-/// Returns SQL that inserts a 59-minute leg at `hour`, in a rotation or open.
-pub(super) fn leg(
-    rotation: Option<&str>,
-    number: usize,
-    hour: usize,
-    from: &str,
-    to: &str,
-) -> String {
-    let rotation = rotation.map_or("NULL".to_owned(), |it| format!("'{it}'"));
-    format!(
-        "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
-         departure_time, arrival_time) VALUES ({rotation}, 'LH', {number}, '2026-03-01', '{from}', '{to}', \
-         timestamptz '2026-03-01Z' + {hour} * interval '1 hour', timestamptz '2026-03-01 00:59Z' + {hour} * interval '1 hour')"
-    )
-}
-
-/// Starts a sharded server with two airports, two rotations, an airplane and a leg, and connects two clients.
-pub(super) async fn two() -> (Server, TestClient, TestClient) {
-    let server = Server::start_sharded();
-    let (one, other) = (TestClient::to(&server).await, TestClient::to(&server).await);
-    one.run_all(&[
-        "INSERT INTO airports (code) VALUES ('FRA'), ('MUC')",
-        &format!("INSERT INTO rotations (id, name) VALUES ('{R1}', 'R1'), ('{R2}', 'R2')"),
-        "INSERT INTO airplanes (registration) VALUES ('D-AIZA')",
-        &leg(Some(R1), 1, 8, "FRA", "MUC"),
-    ])
-    .await;
-    for talk in [&one, &other] {
-        talk.run("SET rotabase.consistency = 'strong'").await;
-    }
-    (server, one, other)
-}
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
+use tokio_postgres::NoTls;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transaction_is_atomic_across_aggregates() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     for end in ["ROLLBACK", "COMMIT"] {
         one.run("BEGIN").await;
         one.run("INSERT INTO airports (code) VALUES ('JFK'), ('HAM'), ('CGN')").await;
@@ -149,7 +50,7 @@ async fn transaction_is_atomic_across_aggregates() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn errors_appear_at_their_statement() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     let unknown = "00000000-0000-4000-8000-0000000000ff";
     let overlap = leg(Some(R1), 9, 8, "FRA", "MUC");
     let nowhere = leg(Some(unknown), 9, 8, "FRA", "MUC");
@@ -197,7 +98,7 @@ async fn errors_appear_at_their_statement() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn read_only_transactions_write_nothing() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     let write = "INSERT INTO airports (code) VALUES ('JFK')";
     for begin in [
         &["BEGIN READ ONLY"][..],
@@ -227,7 +128,7 @@ async fn read_only_transactions_write_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn savepoints_nest_and_shadow() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let add = |code: &str| format!("INSERT INTO airports (code) VALUES ('{code}')");
     for sql in
         ["SAVEPOINT s", "RELEASE s", "ROLLBACK TO s", "COMMIT AND CHAIN", "ROLLBACK AND CHAIN"]
@@ -285,7 +186,7 @@ async fn savepoints_nest_and_shadow() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transactions_begin_chain_and_end_as_in_postgresql() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let add = |code: &str| format!("INSERT INTO airports (code) VALUES ('{code}')");
     let there = async |code: &str| {
         other.one(&format!("SELECT count(*) FROM airports WHERE code = '{code}'")).await == "1"
@@ -308,7 +209,7 @@ async fn transactions_begin_chain_and_end_as_in_postgresql() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn statements_that_are_sent_together_are_one_transaction() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let count = async || other.one("SELECT count(*) FROM airports").await;
     one.refused("INSERT INTO airports (code) VALUES ('AAA'); INSERT INTO airports (code) VALUES ('BBB'); SELECT 1/0", "22012").await;
     assert_eq!(count().await, "2");
@@ -334,7 +235,7 @@ async fn statements_that_are_sent_together_are_one_transaction() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_is_part_of_its_transaction() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let legs = "COPY legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time) FROM STDIN (FORMAT csv)";
     let mut rows = String::new();
     for number in 0..6000 {
@@ -382,7 +283,7 @@ async fn copy_is_part_of_its_transaction() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_transactions_and_slow_statements_time_out() {
-    let (server, one, _other) = two().await;
+    let (server, one, _other) = two_clients().await;
     one.run("SET statement_timeout = '100ms'").await;
     one.run_all(&["BEGIN", "INSERT INTO airports (code) VALUES ('AAA')"]).await;
     one.refused(
@@ -408,7 +309,7 @@ async fn idle_transactions_and_slow_statements_time_out() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cursors_end_with_the_savepoint_that_they_were_opened_after() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     one.run_all(&[
         "BEGIN",
         "DECLARE a CURSOR FOR SELECT code FROM airports ORDER BY 1",
@@ -423,7 +324,7 @@ async fn cursors_end_with_the_savepoint_that_they_were_opened_after() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transaction_tags_and_warnings_match_postgresql() {
-    let (server, one, _other) = two().await;
+    let (server, one, _other) = two_clients().await;
     let script = "BEGIN;\nBEGIN;\nINSERT INTO airports (code) VALUES ('FRA');\nSELECT 1;\nCOMMIT;\nCOMMIT;\nROLLBACK;\n\
         SET TRANSACTION READ ONLY;\nSTART TRANSACTION;\nSAVEPOINT a;\nRELEASE a;\nEND;\n";
     let printed = server.psql_with(&["-At"], script);

@@ -7,9 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_tests::client::{TestClient, cells, state};
+use rotabase_tests::schedule::{leg, uuid};
 use rotabase_tests::server::Server;
-
-use super::transactions::{TestClient, leg};
 
 const CLIENTS: u64 = 6;
 const ROUNDS: u64 = 40;
@@ -40,10 +40,6 @@ struct Touched {
 /// A transaction's accesses, by airport code.
 type Touches = BTreeMap<String, Touched>;
 
-fn rotation(number: u64) -> String {
-    format!("00000000-0000-4000-8000-{number:012}")
-}
-
 /// An open transaction.
 struct Transaction<'a> {
     talk: &'a TestClient,
@@ -54,21 +50,7 @@ struct Transaction<'a> {
 
 /// Runs a query and returns its rows or the SQLSTATE.
 async fn rows(talk: &TestClient, sql: &str) -> Result<Vec<Vec<String>>, String> {
-    match talk.0.simple_query(sql).await {
-        Ok(messages) => Ok(messages
-            .into_iter()
-            .filter_map(|message| match message {
-                tokio_postgres::SimpleQueryMessage::Row(row) => {
-                    Some((0..row.len()).map(|at| row.get(at).unwrap_or("").to_owned()).collect())
-                }
-                _ => None,
-            })
-            .collect()),
-        Err(error) => {
-            let state = error.code().map(|it| it.code().to_owned());
-            Err(state.unwrap_or_else(|| panic!("{sql}: {error:?}")))
-        }
-    }
+    cells(&talk.0, sql, "").await.map_err(|error| state::<()>(Err(error)))
 }
 
 impl Transaction<'_> {
@@ -148,8 +130,8 @@ impl Transaction<'_> {
         match random.below(4) {
             0 => self.read_airport(airport).await,
             1 => self.write_airport(airport, unique).await,
-            2 => self.read_rotation(&rotation(random.below(ROTATIONS))).await,
-            _ => self.move_leg(1 + random.below(LEGS), &rotation(random.below(ROTATIONS))).await,
+            2 => self.read_rotation(&uuid(random.below(ROTATIONS))).await,
+            _ => self.move_leg(1 + random.below(LEGS), &uuid(random.below(ROTATIONS))).await,
         }
     }
 
@@ -290,11 +272,11 @@ async fn committed_transactions_are_serializable() {
         talk.run(&format!("INSERT INTO airports (code) VALUES ('{code}')")).await;
     }
     for number in 0..ROTATIONS {
-        talk.run(&format!("INSERT INTO rotations (id) VALUES ('{}')", rotation(number))).await;
+        talk.run(&format!("INSERT INTO rotations (id) VALUES ('{}')", uuid(number))).await;
     }
     for number in 1..=LEGS {
         let hour = usize::try_from(number).unwrap();
-        talk.run(&leg(Some(&rotation(number % ROTATIONS)), hour, 2 * hour, "FRA", "MUC")).await;
+        talk.run(&leg(Some(&uuid(number % ROTATIONS)), hour, 2 * hour, "FRA", "MUC")).await;
     }
     let first = versions(&talk).await;
     let mut clients = Vec::new();

@@ -1,21 +1,10 @@
 //! Tests of `CALL undo(..)`, which reverts a change and preserves unrelated later changes.
 
+use rotabase_tests::client::{LAST_CHANGE, TestClient};
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
-
-use super::transactions::{R1, R2, TestClient, leg, two};
-
-/// Returns the id of the most recent change.
-async fn last(talk: &TestClient) -> String {
-    talk.one("SELECT id FROM changes ORDER BY changed_at DESC, id DESC LIMIT 1").await
-}
-
-/// Runs a statement and returns the id of its change.
-async fn change(talk: &TestClient, sql: &str) -> String {
-    talk.run(sql).await;
-    last(talk).await
-}
 
 fn undo(ids: &[&str]) -> String {
     let ids: Vec<String> = ids.iter().map(|id| format!("'{id}'")).collect();
@@ -40,7 +29,7 @@ async fn shown(talk: &TestClient) -> Vec<String> {
 
 #[tokio::test]
 async fn every_kind_of_change_can_be_undone_and_redone() {
-    let (_server, one, _other) = two().await;
+    let (_server, one, _other) = two_clients().await;
     one.run_all(&[
         &leg(Some(R1), 2, 10, "MUC", "FRA"),
         &leg(None, 3, 12, "FRA", "MUC"),
@@ -68,9 +57,9 @@ async fn every_kind_of_change_can_be_undone_and_redone() {
         format!("BEGIN; {}; UPDATE legs SET rotation_id = '{R2}'; DELETE FROM rotations WHERE id = '{R1}'; COMMIT", leg(Some(R2), 7, 20, "FRA", "MUC")),
     ] {
         let before = shown(&one).await;
-        let id = change(&one, &sql).await;
+        let id = one.change(&sql).await;
         let after = shown(&one).await;
-        let undone = change(&one, &undo(&[&id])).await;
+        let undone = one.change(&undo(&[&id])).await;
         assert_eq!(shown(&one).await, before, "{sql}");
         let said = one.one(&format!("SELECT undone_by FROM changes WHERE id = '{id}'")).await;
         assert_eq!(said, undone, "{sql}");
@@ -79,7 +68,7 @@ async fn every_kind_of_change_can_be_undone_and_redone() {
         let error = one.refused(&undo(&[&id]), "55000").await;
         assert!(error.detail().unwrap().contains(&undone), "{error:?}");
         // Undoing the undo restores the change.
-        let again = change(&one, &undo(&[&undone])).await;
+        let again = one.change(&undo(&[&undone])).await;
         assert_eq!(shown(&one).await, after, "{sql}");
         let said = one.one(&format!("SELECT undone_by IS NULL FROM changes WHERE id = '{id}'")).await;
         assert_eq!(said, "t");
@@ -90,10 +79,10 @@ async fn every_kind_of_change_can_be_undone_and_redone() {
 
 #[tokio::test]
 async fn undo_conflicts_only_on_changed_fields() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     one.run(&leg(Some(R1), 2, 10, "MUC", "FRA")).await;
     let later = "UPDATE legs SET departure_time = departure_time + interval '10 minutes' WHERE flight_number = 1";
-    let id = change(&one, later).await;
+    let id = one.change(later).await;
     // Later changes to other fields of the leg and to other legs are preserved.
     other.run_all(&[
         "SET application_name = 'colleague'",
@@ -109,12 +98,10 @@ async fn undo_conflicts_only_on_changed_fields() {
         ["1|2026-03-01 08:00:00|32N", "2|2026-03-01 10:00:00|32N", "3|2026-03-01 12:00:00|"]
     );
     // A later change to the same field blocks the undo.
-    let id = change(&one, later).await;
-    let theirs = change(
-        &other,
-        "UPDATE legs SET departure_time = '2026-03-01 08:30Z' WHERE flight_number = 1",
-    )
-    .await;
+    let id = one.change(later).await;
+    let theirs = other
+        .change("UPDATE legs SET departure_time = '2026-03-01 08:30Z' WHERE flight_number = 1")
+        .await;
     let error = one.refused(&undo(&[&id]), "55000").await;
     let detail = error.detail().unwrap();
     assert!(detail.contains("departure_time of leg LH1/01MAR26 FRA-MUC"), "{detail}");
@@ -129,19 +116,17 @@ async fn undo_conflicts_only_on_changed_fields() {
 
 #[tokio::test]
 async fn undo_error_names_the_obstacle() {
-    let (_server, one, other) = two().await;
-    let moved = change(
-        &one,
-        "UPDATE legs SET departure_time = departure_time + interval '4 hours', \
+    let (_server, one, other) = two_clients().await;
+    let moved = one
+        .change(
+            "UPDATE legs SET departure_time = departure_time + interval '4 hours', \
         arrival_time = arrival_time + interval '4 hours'",
-    )
-    .await;
+        )
+        .await;
     other.run(&leg(Some(R1), 9, 8, "FRA", "MUC")).await;
     let error = one.refused(&undo(&[&moved]), "55000").await;
     assert!(error.detail().unwrap().contains("would overlap leg LH9/01MAR26 FRA-MUC"), "{error:?}");
-    let made = change(
-        &one,
-        "INSERT INTO rotations (id, name) VALUES ('00000000-0000-4000-8000-000000000003', 'R3')",
+    let made = one.change("INSERT INTO rotations (id, name) VALUES ('00000000-0000-4000-8000-000000000003', 'R3')",
     )
     .await;
     other.run("UPDATE legs SET rotation_id = '00000000-0000-4000-8000-000000000003' WHERE flight_number = 9").await;
@@ -150,7 +135,7 @@ async fn undo_error_names_the_obstacle() {
         error.detail().unwrap().contains("rotation \"R3\" was later given leg LH9"),
         "{error:?}"
     );
-    let left = change(&one, &format!("DELETE FROM rotations WHERE id = '{R1}'")).await;
+    let left = one.change(&format!("DELETE FROM rotations WHERE id = '{R1}'")).await;
     other.run("DELETE FROM legs WHERE flight_number = 1").await;
     let error = one.refused(&undo(&[&left]), "55000").await;
     assert!(
@@ -161,10 +146,10 @@ async fn undo_error_names_the_obstacle() {
 
 #[tokio::test]
 async fn undo_is_part_of_its_transaction() {
-    let (_server, one, other) = two().await;
+    let (_server, one, other) = two_clients().await;
     let before = shown(&one).await;
-    let first = change(&one, "UPDATE legs SET aircraft_type = '32N'").await;
-    let second = change(&one, "UPDATE airports SET minimum_ground_time = '1 hour'").await;
+    let first = one.change("UPDATE legs SET aircraft_type = '32N'").await;
+    let second = one.change("UPDATE airports SET minimum_ground_time = '1 hour'").await;
     let after = shown(&one).await;
     one.run_all(&["BEGIN", &undo(&[&first])]).await;
     assert_ne!(shown(&one).await, after);
@@ -181,7 +166,7 @@ async fn undo_is_part_of_its_transaction() {
         "COMMIT",
     ])
     .await;
-    let block = last(&one).await;
+    let block = one.one(LAST_CHANGE).await;
     let undone = |id: &str| format!("SELECT undone_by FROM changes WHERE id = '{id}'");
     assert_eq!(one.one(&undone(&second)).await, block);
     assert_eq!(one.one(&undone(&first)).await, "");
@@ -191,8 +176,8 @@ async fn undo_is_part_of_its_transaction() {
 
 #[tokio::test]
 async fn an_undo_needs_the_rights_of_its_statements() {
-    let (server, one, _other) = two().await;
-    let id = change(&one, "UPDATE legs SET aircraft_type = '32N'").await;
+    let (server, one, _other) = two_clients().await;
+    let id = one.change("UPDATE legs SET aircraft_type = '32N'").await;
     one.run_all(&[
         "CREATE ROLE planner LOGIN PASSWORD 'secret'",
         "GRANT SELECT, INSERT, DELETE ON legs TO planner",
@@ -219,7 +204,7 @@ fn load(server: &Server, departure: u32, (from, to): (&str, &str)) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file.ssim");
     std::fs::write(&path, ssim::file("RB", "01NOV26", "30NOV26", &[record])).unwrap();
-    server.psql(&format!("\\copy ssim from '{}'", path.display())).expect_success();
+    server.run(&format!("\\copy ssim from '{}'", path.display()));
 }
 
 #[tokio::test]
@@ -230,10 +215,10 @@ async fn undoing_a_load_restores_the_earlier_filings() {
     load(&server, 600, ("02NOV26", "08NOV26"));
     let before = shown(&talk).await;
     load(&server, 630, ("02NOV26", "08NOV26"));
-    let second = last(&talk).await;
+    let second = talk.one(LAST_CHANGE).await;
     // Undoing one load does not affect the days of another.
     load(&server, 660, ("16NOV26", "22NOV26"));
-    let third = last(&talk).await;
+    let third = talk.one(LAST_CHANGE).await;
     talk.run(&undo(&[&second])).await;
     talk.run(&undo(&[&third])).await;
     assert_eq!(shown(&talk).await, before);
@@ -262,7 +247,7 @@ async fn undo_at_once(talks: Vec<TestClient>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_undos_restore_the_schedule() {
-    let (server, one, other) = two().await;
+    let (server, one, other) = two_clients().await;
     for hour in 0..6 {
         one.run(&leg(Some(R2), hour + 10, hour, "FRA", "MUC")).await;
     }

@@ -1,16 +1,16 @@
 //! The primary key of `legs` holds within a statement, between concurrent writes, across nodes and after an upgrade.
 
-use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::join_all;
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::server::{Server, binary};
-use rotabase_tests::{ssim, tool};
-
-use super::transactions::TestClient;
+use rotabase_tests::command::offline;
+use rotabase_tests::files::unpack;
+use rotabase_tests::schedule::uuid;
+use rotabase_tests::server::Server;
+use rotabase_tests::ssim;
 
 const COLUMNS: &str = "id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                        departure_time, arrival_time";
@@ -22,13 +22,9 @@ fn leg_id(number: usize) -> String {
     format!("00000000-0000-4000-9000-{number:012}")
 }
 
-fn rotation_id(number: usize) -> String {
-    format!("00000000-0000-4000-8000-{number:012}")
-}
-
 /// The values of a leg in a rotation. Legs with different numbers never overlap.
 fn row(number: usize, rotation: usize) -> String {
-    let (id, rotation_id) = (leg_id(number), rotation_id(rotation));
+    let (id, rotation_id) = (leg_id(number), uuid(rotation));
     let departure = format!("timestamptz '2026-11-02Z' + {number} * interval '2 hours'");
     format!(
         "('{id}', '{rotation_id}', 'RB', {rotation} + 1, '2026-11-02', 'FRA', 'MUC', {departure}, {departure} + '1 hour')"
@@ -46,7 +42,7 @@ fn line(number: usize, flight: usize) -> String {
 }
 
 async fn create_rotations(talk: &TestClient) {
-    let rows: Vec<String> = (0..ROTATIONS).map(|it| format!("('{}')", rotation_id(it))).collect();
+    let rows: Vec<String> = (0..ROTATIONS).map(|it| format!("('{}')", uuid(it))).collect();
     talk.run(&format!("INSERT INTO rotations (id) VALUES {}", rows.join(", "))).await;
 }
 
@@ -103,7 +99,7 @@ async fn a_deleted_id_can_be_inserted_again() {
     create_rotations(&talk).await;
     talk.run_all(&[&insert(1, 0), "BEGIN", "DELETE FROM legs", &insert(1, 1), "COMMIT"]).await;
     talk.run(&format!("WITH gone AS (DELETE FROM legs) {}", insert(1, 2))).await;
-    assert_eq!(talk.one("SELECT rotation_id FROM legs").await, rotation_id(2));
+    assert_eq!(talk.one("SELECT rotation_id FROM legs").await, uuid(2));
     talk.run_all(&["DELETE FROM legs", &insert(1, 3)]).await;
     assert_legs(&talk, 1).await;
 }
@@ -285,25 +281,21 @@ async fn an_ssim_load_picks_another_id_for_a_renumbered_leg() {
     }
 }
 
-fn verify(data: &Path) -> tool::ProgramOutput {
-    tool::run(Command::new(binary()).args(["verify", "--data"]).arg(data), "")
-}
-
 /// The fixture is described in `tests/data/released/README.md`.
 #[tokio::test]
 async fn an_upgrade_reveals_hidden_legs_under_new_ids() {
-    let unpack = || {
+    let unpacked = || {
         let directory = tempfile::tempdir().unwrap();
-        super::released::unpack("duplicate_leg_ids.tar.gz", directory.path());
+        unpack("duplicate_leg_ids.tar.gz", directory.path());
         (directory.path().join("duplicate_leg_ids"), directory)
     };
-    let (data, _verified) = unpack();
+    let (data, _verified) = unpacked();
     for _ in 0..2 {
-        let printed = verify(&data);
+        let printed = offline(&["verify"], &data);
         assert!(!printed.success);
         assert_eq!(printed.out.matches("duplicate leg id").count(), 3, "{}", printed.out);
     }
-    let (data, _upgraded) = unpack();
+    let (data, _upgraded) = unpacked();
     let legs = "SELECT flight_number, name, legs.id::text LIKE '00000000-%' FROM legs \
                 LEFT JOIN rotations ON rotations.id = rotation_id ORDER BY 1";
     for repaired in [3, 0] {
@@ -314,6 +306,6 @@ async fn an_upgrade_reveals_hidden_legs_under_new_ids() {
         talk.refused(&format!("CALL undo('{repair}')"), "55000").await;
         assert!(server.terminate().success());
         assert_eq!(server.log().matches("visible under a new id").count(), repaired);
-        verify(&data).expect_success();
+        offline(&["verify"], &data).expect_success();
     }
 }

@@ -3,22 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_tests::client::cells;
+use rotabase_tests::random::SplitMix;
+use rotabase_tests::random_edit::random_edit;
 use rotabase_tests::server::Server;
-use tokio_postgres::{Client, SimpleQueryMessage};
+use tokio_postgres::Client;
 
 /// The number of statements per random history.
-const STATEMENTS: usize = 150;
+const STATEMENTS: usize = 180;
 
 /// Runs SQL and returns its rows, with `-` for NULL.
 async fn rows(client: &Client, sql: &str) -> Vec<Vec<String>> {
-    let messages = client.simple_query(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
-    let row = |message: &SimpleQueryMessage| match message {
-        SimpleQueryMessage::Row(row) => {
-            Some((0..row.len()).map(|at| row.get(at).unwrap_or("-").to_owned()).collect())
-        }
-        _ => None,
-    };
-    messages.iter().filter_map(row).collect()
+    cells(client, sql, "-").await.unwrap_or_else(|error| panic!("{sql}: {error:?}"))
 }
 
 /// The columns that identify a violation across changes: its kind, its leg, and the other leg or the shared designator.
@@ -31,89 +27,11 @@ async fn violations(client: &Client) -> BTreeSet<Vec<String>> {
     rows(client, &sql).await.into_iter().collect()
 }
 
-/// Returns the next pseudo-random number below `below` (xorshift64*).
-fn draw(state: &mut u64, below: u64) -> u64 {
-    *state ^= *state >> 12;
-    *state ^= *state << 25;
-    *state ^= *state >> 27;
-    (state.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 11) % below
-}
-
-fn leg(number: u64) -> String {
-    format!("'00000000-0000-4000-8000-{number:012}'")
-}
-
-fn rotation(number: u64) -> String {
-    leg(100 + number)
-}
-
-/// Generates a random planning statement, which the server may refuse.
-fn statement(seed: &mut u64) -> String {
-    let mut below = |most| draw(seed, most);
-    let airport = |number: u64| ["FRA", "JFK", "MUC"][usize::try_from(number).unwrap()];
-    match below(16) {
-        0 => {
-            let (code, minutes) = (airport(below(3)), below(60));
-            format!(
-                "INSERT INTO airports (code, minimum_ground_time) VALUES ('{code}', '{minutes} minutes') \
-                 ON CONFLICT (code) DO UPDATE SET minimum_ground_time = excluded.minimum_ground_time"
-            )
-        }
-        1 => format!(
-            "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-A{}', '00:{}') \
-             ON CONFLICT (registration) DO UPDATE SET minimum_ground_time = excluded.minimum_ground_time",
-            below(2),
-            10 + below(50)
-        ),
-        2 => format!(
-            "INSERT INTO airplane_rotations (registration, rotation_id) VALUES ('D-A{}', {})",
-            below(2),
-            rotation(below(3))
-        ),
-        3 => format!("DELETE FROM airplane_rotations WHERE rotation_id = {}", rotation(below(3))),
-        4 => {
-            let number = below(3);
-            format!("INSERT INTO rotations (id, name) VALUES ({}, 'R{number}')", rotation(number))
-        }
-        5 if below(3) == 0 => format!("DELETE FROM rotations WHERE id = {}", rotation(below(3))),
-        5..=7 => {
-            let (id, flight, day, slot) = (leg(below(12)), 400 + below(2), 1 + below(2), below(40));
-            let (from, to, minutes) = (airport(below(3)), airport(below(3)), 30 + below(60));
-            format!(
-                "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
-                 departure_time, arrival_time) VALUES ({id}, 'LH', {flight}, '2026-01-0{day}', '{from}', '{to}', \
-                 timestamptz '2026-01-01Z' + {slot} * interval '40 minutes', \
-                 timestamptz '2026-01-01Z' + {slot} * interval '40 minutes' + interval '{minutes} minutes')"
-            )
-        }
-        8..=11 => {
-            let rotation = rotation(below(3));
-            format!("UPDATE legs SET rotation_id = {rotation} WHERE id = {}", leg(below(12)))
-        }
-        12 => format!(
-            "UPDATE legs SET arrival_time = arrival_time + interval '{} minutes' WHERE id = {}",
-            below(30),
-            leg(below(12))
-        ),
-        13 => format!(
-            "UPDATE legs SET flight_number = {} WHERE id = {}",
-            400 + below(2),
-            leg(below(12))
-        ),
-        14 => format!(
-            "UPDATE legs SET rotation_id = {} WHERE rotation_id = {}",
-            rotation(below(3)),
-            rotation(below(3))
-        ),
-        _ => format!("DELETE FROM legs WHERE id = {}", leg(below(12))),
-    }
-}
-
 #[tokio::test]
 async fn verdicts_and_violation_causes_match_observed_changes() {
     let server = Server::start();
     let client = server.connect().await;
-    for mut seed in [1, 20, 300] {
+    for random in [1, 20, 300].map(SplitMix::new) {
         let begin = "TRUNCATE legs, rotations, airplanes, airports; INSERT INTO airports (code) VALUES ('MUC')";
         client.batch_execute(begin).await.unwrap();
         let mut before = violations(&client).await;
@@ -122,7 +40,7 @@ async fn verdicts_and_violation_causes_match_observed_changes() {
         let newest = "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1";
         let mut last = rows(&client, newest).await.remove(0).remove(0);
         for _ in 0..STATEMENTS {
-            let statement = statement(&mut seed);
+            let statement = random_edit(&random);
             let _ = client.simple_query(&statement).await;
             let change = rows(&client, newest).await.remove(0).remove(0);
             let after = violations(&client).await;

@@ -2,13 +2,13 @@
 //! thread that may block.
 
 use futures::future::join_all;
+use rotabase_tests::client::TestClient;
+use rotabase_tests::schedule::two_clients;
 use rotabase_tests::server::Server;
-
-use super::transactions::{TestClient, two};
 
 #[tokio::test]
 async fn waiting_function_works_in_every_clause() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     let wait = "concat(pg_sleep(0.001), pg_advisory_xact_lock(1))";
     for sql in [
         "SELECT {} FROM airports WHERE code = 'FRA'",
@@ -51,7 +51,7 @@ async fn holder_of_a_lock_works_while_more_sessions_wait_than_queries_can_run() 
 
 #[tokio::test]
 async fn volatile_output_is_computed_only_for_the_returned_rows() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     for (rest, locks) in [
         ("ORDER BY g DESC LIMIT 1", "50"),
         ("ORDER BY g % 10, g LIMIT 2", "10,20"),

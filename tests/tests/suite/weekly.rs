@@ -299,24 +299,24 @@ fn fully_deleted_schedule_reloads_in_full() {
     std::fs::write(&path, file(&plan)).unwrap();
     let copy = format!("\\copy ssim from '{}'\n", path.display());
     for rest in ["", "WHERE day_of_origin > '2026-11-10'"] {
-        assert_eq!(server.psql(&copy).expect_success(), "COPY 20\n");
-        let count = server.psql("SELECT count(*) FROM legs;").expect_success();
+        assert_eq!(server.run(&copy), "COPY 20\n");
+        let count = server.run("SELECT count(*) FROM legs;");
         assert_eq!(count, "20\n");
-        server.psql(&format!("DELETE FROM legs {rest};")).expect_success();
+        server.run(&format!("DELETE FROM legs {rest};"));
     }
     // Some legs remain, so the deleted ones count as cancelled by planners and are not reloaded.
-    server.psql(&copy).expect_success();
-    assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "10\n");
+    server.run(&copy);
+    assert_eq!(server.run("SELECT count(*) FROM legs;"), "10\n");
     let in_transaction =
         format!("BEGIN;\n\\copy ssim from '{}' with (overwrite)\nROLLBACK;\n", path.display());
     let printed = server.psql(&in_transaction);
     assert!(printed.err.contains("20 legs: 10 new, 0 re-timed"), "{}", printed.err);
-    assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "10\n");
+    assert_eq!(server.run("SELECT count(*) FROM legs;"), "10\n");
     let filed =
         "SELECT count(*) FROM filed_legs f WHERE NOT EXISTS (SELECT FROM legs WHERE id = leg_id);";
-    assert_eq!(server.psql(filed).expect_success(), "10\n");
+    assert_eq!(server.run(filed), "10\n");
     let of_flight = "SELECT count(*), min(departure_time) FROM filed_legs WHERE carrier = 'WK' AND flight_number = 1;";
-    assert_eq!(server.psql(of_flight).expect_success(), "20|2026-11-01 07:00:00+00\n");
+    assert_eq!(server.run(of_flight), "20|2026-11-01 07:00:00+00\n");
 }
 
 #[test]
@@ -330,9 +330,7 @@ fn weekly_reloads_with_manual_edits_match_the_model() {
         .collect();
     let mut last = BTreeMap::new();
     let mut legs = BTreeMap::new();
-    server
-        .psql("INSERT INTO airports VALUES ('FRA', '30 minutes'), ('MUC', '45 minutes');")
-        .expect_success();
+    server.run("INSERT INTO airports VALUES ('FRA', '30 minutes'), ('MUC', '45 minutes');");
     for week in 0..WEEKS {
         std::fs::write(&path, file(&plan)).unwrap();
         let copy = format!("\\copy ssim from '{}' with (replace)\n", path.display());
@@ -346,23 +344,19 @@ fn weekly_reloads_with_manual_edits_match_the_model() {
                  UPDATE legs SET rotation_id = rotations.id FROM rotations \
                  WHERE name = 'R' || (flight_number + 1) / 2;"
             );
-            server.psql(&assign).expect_success();
+            server.run(&assign);
             for ((flight, _), leg) in &mut legs {
                 leg.rotation = Some(flight.div_ceil(2)).filter(|rotation| *rotation <= ROTATIONS);
             }
         }
-        assert_same(
-            &server.psql(LEGS).expect_success(),
-            &expected_legs(&legs),
-            &format!("legs of week {week}"),
-        );
-        let violations = server.psql(VIOLATIONS).expect_success();
+        assert_same(&server.run(LEGS), &expected_legs(&legs), &format!("legs of week {week}"));
+        let violations = server.run(VIOLATIONS);
         assert_same(
             &violations,
             &expected_violations(&legs),
             &format!("violations of week {week}"),
         );
-        server.psql(&edit_randomly(&mut legs, &mut dice)).expect_success();
+        server.run(&edit_randomly(&mut legs, &mut dice));
         last = std::mem::take(&mut plan);
         plan.clone_from(&last);
         change(&mut plan, &mut dice);

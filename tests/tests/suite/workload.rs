@@ -26,7 +26,7 @@ fn pgbench(server: &Server, directory: &Path, arguments: &str) {
 }
 
 fn count(server: &Server, rows: &str) -> u32 {
-    server.psql(&format!("SELECT count(*) FROM {rows}")).expect_success().trim().parse().unwrap()
+    server.run(&format!("SELECT count(*) FROM {rows}")).trim().parse().unwrap()
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn init_completes_its_own_season_and_refuses_other_legs() {
     let (scripts, conninfo) = (directory.path(), server.conninfo());
     init(scripts, &["--legs", "1500", &conninfo]).expect_success();
     pgbench(&server, scripts, "-t 4 -f plan.sql");
-    server.psql("DELETE FROM legs WHERE departure_airport = 'LHR'").expect_success();
+    server.run("DELETE FROM legs WHERE departure_airport = 'LHR'");
     init(scripts, &["--legs", "1500", &conninfo]).expect_success();
     assert_eq!((count(&server, "legs"), count(&server, "schedule_violations")), (1503, 0));
 
@@ -88,12 +88,11 @@ fn init_completes_its_own_season_and_refuses_other_legs() {
     };
     assert_refused("2", 1500);
     server
-        .psql(
+        .run(
             "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
              departure_time, arrival_time) \
              VALUES ('LH', 1, '2026-01-01', 'FRA', 'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z')",
-        )
-        .expect_success();
+        );
     assert_refused("1", 1);
 }
 
@@ -134,7 +133,7 @@ fn statements_on_pgbench_tables_get_a_hint() {
 #[test]
 fn init_fails_if_an_existing_airport_makes_the_season_invalid() {
     let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
-    server.psql("INSERT INTO airports VALUES ('FRA', '5 hours')").expect_success();
+    server.run("INSERT INTO airports VALUES ('FRA', '5 hours')");
     let printed = init(directory.path(), &["--legs", "1000", &server.conninfo()]);
     assert!(!printed.success && printed.err.contains("the loaded season has"), "{printed:?}");
 }

@@ -7,26 +7,18 @@ use std::time::Duration;
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 
-fn metric(server: &Server, name: &str) -> f64 {
-    let (_, metrics) = server.http("/metrics");
-    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    value.and_then(|value| value.parse().ok()).unwrap_or_else(|| panic!("no {name} in {metrics}"))
-}
-
 #[test]
 fn metrics_count_syncs_cpu_time_and_stored_shards() {
     let server = Server::start_sharded();
-    assert!((metric(&server, "rotabase_shards_stored") - 4.0).abs() < 0.5);
-    let syncs = metric(&server, "rotabase_log_syncs_total");
-    server
-        .psql(&"INSERT INTO rotations (id) VALUES (gen_random_uuid());\n".repeat(20))
-        .expect_success();
-    let synced = metric(&server, "rotabase_log_syncs_total") - syncs;
+    assert!((server.metric("rotabase_shards_stored") - 4.0).abs() < 0.5);
+    let syncs = server.metric("rotabase_log_syncs_total");
+    server.run(&"INSERT INTO rotations (id) VALUES (gen_random_uuid());\n".repeat(20));
+    let synced = server.metric("rotabase_log_syncs_total") - syncs;
     assert!(synced >= 20.0, "{synced} syncs for 20 consecutive statements");
-    let cpu = metric(&server, "process_cpu_seconds_total");
+    let cpu = server.metric("process_cpu_seconds_total");
     eventually("a query adds CPU time", || {
-        server.psql("SELECT sum(g) FROM generate_series(1, 100000) g").expect_success();
-        let now = metric(&server, "process_cpu_seconds_total");
+        server.run("SELECT sum(g) FROM generate_series(1, 100000) g");
+        let now = server.metric("process_cpu_seconds_total");
         if now > cpu { Ok(()) } else { Err(format!("still {now} seconds")) }
     });
 }
@@ -45,10 +37,10 @@ fn an_insert_skips_all_existing_keys_after_one_refusal() {
     for (script, airplanes) in
         [(insert("0, 199"), "100"), (insert("0, 399"), "200"), (in_transaction, "300")]
     {
-        let refusals = metric(&server, "rotabase_refusals_total");
-        let output = server.psql(&format!("{script}\n{count}")).expect_success();
+        let refusals = server.metric("rotabase_refusals_total");
+        let output = server.run(&format!("{script}\n{count}"));
         assert_eq!(output.lines().last(), Some(airplanes));
-        assert!(metric(&server, "rotabase_refusals_total") - refusals < 1.5);
+        assert!(server.metric("rotabase_refusals_total") - refusals < 1.5);
     }
 }
 

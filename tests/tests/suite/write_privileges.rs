@@ -1,8 +1,7 @@
 //! A write needs the privileges of its effects, whichever statement causes them.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 const MESSAGES: &str = "COPY schedule_messages FROM STDIN";
 
@@ -79,7 +78,7 @@ async fn error_of_a_message_names_no_stored_airport_without_select() {
 async fn replacing_import_needs_delete() {
     let (server, admin, clerk) = with_grants(&["INSERT ON legs"]).await;
     admin.copy(MESSAGES, &NEW_FLIGHT.replace("RB100", "RB200")).await.unwrap();
-    let file = server.psql("COPY ssim TO STDOUT;").expect_success();
+    let file = server.run("COPY ssim TO STDOUT;");
     admin.copy(MESSAGES, NEW_FLIGHT).await.unwrap();
     let copy = "COPY ssim FROM STDIN WITH (REPLACE)";
     assert_needs((&admin, &clerk), "DELETE ON legs", copy, &file).await;

@@ -107,7 +107,7 @@ fn large_files_are_transferred_in_parts() {
         while literal.len() < 500_000 {
             write!(literal, "{:x}", random.roll()).unwrap();
         }
-        server.psql(&format!("CREATE VIEW v{view} AS SELECT '{literal}' AS a;")).expect_success();
+        server.run(&format!("CREATE VIEW v{view} AS SELECT '{literal}' AS a;"));
     }
     let largest = Arc::new(AtomicUsize::new(0));
     let seen = Arc::clone(&largest);

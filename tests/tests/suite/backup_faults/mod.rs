@@ -8,11 +8,12 @@ mod random_orders;
 mod storage_errors;
 
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::eventually;
+use rotabase_tests::command::text;
 use rotabase_tests::faulty_s3::{FaultyS3, LOCATION};
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, ProgramOutput};
@@ -174,8 +175,4 @@ fn rotations(server: &Server) -> u64 {
 #[track_caller]
 fn assert_fails(printed: &ProgramOutput, message: &str) {
     assert!(!printed.success && printed.err.contains(message), "{printed:?}");
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
 }

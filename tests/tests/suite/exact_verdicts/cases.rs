@@ -1,53 +1,53 @@
 //! Single histories in which a verdict or a cause depends on rows that no longer exist.
 
 use futures::future::join_all;
+use rotabase_tests::client::{LAST_CHANGE, TestClient};
 use rotabase_tests::server::Server;
 
-use super::{INSERT_LEGS, Session, id, leg};
+use super::{INSERT_LEGS, effects, id, leg_row, verdicts};
 
 const ROTATION: u64 = 100;
 
-async fn with_rotation(server: &Server) -> Session {
-    let session = Session::of(server).await;
+async fn with_rotation(server: &Server) -> TestClient {
+    let session = TestClient::to(server).await;
     session.run(&format!("INSERT INTO rotations (id, name) VALUES ({}, 'R')", id(ROTATION))).await;
     session
 }
 
 fn open_leg(number: u64, flight: u64) -> String {
-    format!("{INSERT_LEGS} VALUES {}", leg(number, None, flight, ["FRA", "MUC"], [360, 420]))
+    format!("{INSERT_LEGS} VALUES {}", leg_row(number, None, flight, ["FRA", "MUC"], [360, 420]))
 }
 
 #[tokio::test]
 async fn airport_change_affects_a_turn_without_continuity() {
     let server = Server::start();
-    let mut session = with_rotation(&server).await;
-    let first = leg(1, Some(ROTATION), 1, ["FRA", "MUC"], [360, 420]);
-    let second = leg(2, Some(ROTATION), 2, ["FRA", "MUC"], [450, 510]);
+    let session = with_rotation(&server).await;
+    let first = leg_row(1, Some(ROTATION), 1, ["FRA", "MUC"], [360, 420]);
+    let second = leg_row(2, Some(ROTATION), 2, ["FRA", "MUC"], [450, 510]);
     session.run(&format!("{INSERT_LEGS} VALUES {first}, {second}")).await;
     session.run("SET rotabase.verdict = on").await;
     let insert = "INSERT INTO airports (code, minimum_ground_time) VALUES ('MUC', '1 hour')";
     let change = session.change(insert).await;
-    assert_eq!(session.verdicts(), ["1 violation appeared, 0 ended"]);
-    assert_eq!(session.effects(&change).await, ["appeared ground_time 1"]);
+    assert_eq!(verdicts(&session), ["1 violation appeared, 0 ended"]);
+    assert_eq!(effects(&session, &change).await, ["appeared|ground_time|1"]);
 }
 
 #[tokio::test]
 async fn former_holder_of_a_designator_counts_after_thousands_of_changes() {
     let server = Server::start();
-    let session = Session::of(&server).await;
+    let session = TestClient::to(&server).await;
     session.run(&open_leg(1, 7)).await;
     let second = session.change(&open_leg(2, 7)).await;
     let third = session.change(&open_leg(3, 7)).await;
     session.run(&format!("UPDATE legs SET flight_number = 8 WHERE id = {}", id(1))).await;
-    let unrelated = session.client.prepare("INSERT INTO rotations DEFAULT VALUES").await.unwrap();
+    let unrelated = session.0.prepare("INSERT INTO rotations DEFAULT VALUES").await.unwrap();
     for later_changes in [0, 4200] {
         for _ in 0..later_changes {
-            session.client.execute(&unrelated, &[]).await.unwrap();
+            session.0.execute(&unrelated, &[]).await.unwrap();
         }
-        assert_eq!(session.effects(&second).await, ["appeared designator 2"]);
-        assert_eq!(session.effects(&third).await, ["appeared designator 1"]);
-        let causes =
-            session.lines("SELECT change_id FROM violation_causes() ORDER BY leg_id").await;
+        assert_eq!(effects(&session, &second).await, ["appeared|designator|2"]);
+        assert_eq!(effects(&session, &third).await, ["appeared|designator|1"]);
+        let causes = session.rows("SELECT change_id FROM violation_causes() ORDER BY leg_id").await;
         assert_eq!(causes, [second.clone(), third.clone()]);
     }
 }
@@ -55,34 +55,34 @@ async fn former_holder_of_a_designator_counts_after_thousands_of_changes() {
 #[tokio::test]
 async fn uncommitted_violation_has_no_cause() {
     let server = Server::start();
-    let session = Session::of(&server).await;
+    let session = TestClient::to(&server).await;
     session.run(&open_leg(1, 7)).await;
     session.run(&open_leg(2, 7)).await;
     session.run(&format!("UPDATE legs SET flight_number = 8 WHERE id = {}", id(2))).await;
     session.run("BEGIN; UPDATE legs SET flight_number = 7").await;
-    assert_eq!(session.lines("SELECT change_id FROM violation_causes()").await, ["-", "-"]);
+    assert_eq!(session.rows("SELECT change_id FROM violation_causes()").await, ["", ""]);
 }
 
 #[tokio::test]
 async fn past_time_shows_no_later_undo_or_author() {
     let server = Server::start();
-    let session = Session::of(&server).await;
+    let session = TestClient::to(&server).await;
     let insert = session.change(&open_leg(1, 7)).await;
-    let time = session.value("SELECT clock_timestamp()").await;
+    let time = session.one("SELECT clock_timestamp()").await;
     session.run("CREATE ROLE ben SUPERUSER; SET ROLE ben").await;
     let undo = session.change(&format!("CALL undo('{insert}')")).await;
     let undone_by = format!("SELECT undone_by FROM changes WHERE id = '{insert}'");
-    assert_eq!(session.value(&undone_by).await, undo);
+    assert_eq!(session.one(&undone_by).await, undo);
     session.run(&format!("SET rotabase.as_of = '{time}'")).await;
-    assert_eq!(session.value(&undone_by).await, "-");
-    let since = session.lines("SELECT effect, changed_by FROM changes_since('2000-01-02')").await;
-    assert_eq!(since, ["added rotabase"]);
+    assert_eq!(session.one(&undone_by).await, "");
+    let since = session.rows("SELECT effect, changed_by FROM changes_since('2000-01-02')").await;
+    assert_eq!(since, ["added|rotabase"]);
 }
 
 #[tokio::test]
 async fn every_kind_of_write_reports_its_verdict() {
     let server = Server::start_sharded();
-    let mut session = with_rotation(&server).await;
+    let session = with_rotation(&server).await;
     session.run("SET rotabase.verdict = on").await;
     let statements = [
         "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'), ('D-B', '320')",
@@ -100,10 +100,10 @@ async fn every_kind_of_write_reports_its_verdict() {
     let expected = ["0 violations appeared, 0 ended"];
     for statement in statements {
         session.run(statement).await;
-        assert_eq!(session.verdicts(), expected, "{statement}");
+        assert_eq!(verdicts(&session), expected, "{statement}");
     }
-    session.run(&format!("CALL undo('{}')", session.last_change().await)).await;
-    assert_eq!(session.verdicts(), expected, "undo");
+    session.run(&format!("CALL undo('{}')", session.one(LAST_CHANGE).await)).await;
+    assert_eq!(verdicts(&session), expected, "undo");
     let ssim = include_str!("../../../data/ssim/example_local.ssim");
     let copies = [
         ("airplane_rotations FROM STDIN (FORMAT csv, HEADER)", "registration,rotation\nD-B,R\n"),
@@ -112,14 +112,14 @@ async fn every_kind_of_write_reports_its_verdict() {
         ("ssim FROM STDIN", ssim),
     ];
     for (target, data) in copies {
-        session.copy(&format!("COPY {target}"), data).await;
-        assert_eq!(session.verdicts(), expected, "COPY {target}");
+        session.copy(&format!("COPY {target}"), data).await.unwrap();
+        assert_eq!(verdicts(&session), expected, "COPY {target}");
     }
-    session.copy("COPY airports (code) FROM STDIN (ON_CONFLICT ignore)", "FRA\n").await;
+    session.copy("COPY airports (code) FROM STDIN (ON_CONFLICT ignore)", "FRA\n").await.unwrap();
     session.run("CALL assign_open_rotations()").await;
-    assert_eq!(session.verdicts(), [""; 0], "statements that store nothing");
+    assert_eq!(verdicts(&session), [""; 0], "statements that store nothing");
     session.run("TRUNCATE legs").await;
-    assert_eq!(session.verdicts(), expected, "TRUNCATE");
+    assert_eq!(verdicts(&session), expected, "TRUNCATE");
 }
 
 /// Concurrent changes share log entries and timestamps, and are applied to their shards in any order.
@@ -129,22 +129,23 @@ async fn verdicts_of_concurrent_changes_add_up() {
     const ROUNDS: u64 = 15;
     let server = Server::start_sharded();
     let insert = async |number: u64| {
-        let (mut session, rotation) = (Session::of(&server).await, ROTATION + number);
+        let (session, rotation) = (TestClient::to(&server).await, ROTATION + number);
         session.run(&format!("INSERT INTO rotations (id) VALUES ({})", id(rotation))).await;
         session.run("SET rotabase.verdict = on").await;
         for round in 0..ROUNDS {
             let times = [60 * round, 60 * round + 30];
-            let row = leg(1000 * number + round, Some(rotation), round + 1, ["FRA", "FRA"], times);
+            let row =
+                leg_row(1000 * number + round, Some(rotation), round + 1, ["FRA", "FRA"], times);
             session.run(&format!("{INSERT_LEGS} VALUES {row}")).await;
         }
         let appeared = |notice: &String| notice.split(' ').next().unwrap().parse::<u64>().unwrap();
-        session.verdicts().iter().map(appeared).sum::<u64>()
+        verdicts(&session).iter().map(appeared).sum::<u64>()
     };
     let appeared: u64 = join_all((0..SESSIONS).map(insert)).await.iter().sum();
     assert_eq!(appeared, SESSIONS * ROUNDS);
-    let session = Session::of(&server).await;
-    let effects = "SELECT c.id, v.leg_id FROM changes c, violations_of_change(c.id) v ORDER BY 2";
-    let causes = session.lines("SELECT change_id, leg_id FROM violation_causes() ORDER BY 2").await;
-    assert_eq!(session.lines(effects).await, causes);
+    let session = TestClient::to(&server).await;
+    let query = "SELECT c.id, v.leg_id FROM changes c, violations_of_change(c.id) v ORDER BY 2";
+    let causes = session.rows("SELECT change_id, leg_id FROM violation_causes() ORDER BY 2").await;
+    assert_eq!(session.rows(query).await, causes);
     assert_eq!(u64::try_from(causes.len()), Ok(appeared));
 }

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_tests::client::{LAST_CHANGE, TestClient, cells};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
-use super::{INSERT_LEGS, Session, id, leg};
+use super::{INSERT_LEGS, effects, id, leg_row, verdicts};
 
 /// The statements of one history.
 const STATEMENTS: usize = 120;
@@ -38,10 +39,10 @@ const DESCRIPTION: &str = "concat_ws('|', v.rotation_id, v.other_leg_id, v.detai
 /// For each identity, the descriptions of its rows. A violation can have one row for each airplane.
 type Violations = BTreeMap<String, BTreeSet<String>>;
 
-async fn violations(session: &Session) -> Violations {
+async fn violations(session: &TestClient) -> Violations {
     let mut violations = Violations::new();
     let sql = format!("SELECT {IDENTITY}, {DESCRIPTION} FROM schedule_violations v");
-    for row in session.rows(&sql).await {
+    for row in cells(&session.0, &sql, "-").await.unwrap() {
         violations.entry(row[0].clone()).or_default().insert(row[1].clone());
     }
     violations
@@ -72,11 +73,11 @@ impl Observed {
         )
     }
 
-    async fn check(&self, session: &Session, context: &str) {
+    async fn check(&self, session: &TestClient, context: &str) {
         let Self { sql, id, .. } = self;
         let from = format!("violations_of_change('{id}') v");
         let query = format!("SELECT effect, {IDENTITY}, {DESCRIPTION} FROM {from} ORDER BY 1, 2");
-        let rows = session.rows(&query).await;
+        let rows = cells(&session.0, &query, "-").await.unwrap();
         for effect in ["appeared", "ended"] {
             let mut expected = self.only(effect);
             for row in rows.iter().filter(|row| row[0] == effect) {
@@ -100,7 +101,7 @@ fn leg_statement(random: &SplitMix) -> String {
             let (route, departure) = ([*airport, *random.pick(&AIRPORTS)], 45 * random.below(16));
             let rotation = random.chance(800).then_some(rotation);
             let row =
-                leg(number, rotation, random.below(3) + 1, route, [departure, departure + 30]);
+                leg_row(number, rotation, random.below(3) + 1, route, [departure, departure + 30]);
             format!("{INSERT_LEGS} VALUES {row}")
         }
         6..=8 => format!("UPDATE legs SET rotation_id = {} {one}", id(rotation)),
@@ -168,46 +169,51 @@ fn statement(random: &SplitMix, history: &[Observed]) -> String {
     }
 }
 
-async fn dump(session: &Session) -> Vec<Vec<String>> {
+async fn dump(session: &TestClient) -> Vec<Vec<String>> {
     let mut dump = Vec::new();
     for relation in RELATIONS {
-        dump.push(session.lines(&format!("SELECT t::text FROM {relation} t ORDER BY 1")).await);
+        dump.push(session.rows(&format!("SELECT t::text FROM {relation} t ORDER BY 1")).await);
     }
     dump
 }
 
 async fn check_history(server: &Server, seed: u64) {
-    let (random, mut session) = (SplitMix::new(seed), Session::of(server).await);
+    let (random, session) = (SplitMix::new(seed), TestClient::to(server).await);
     let rotations: Vec<String> = (100..105).map(|number| format!("({})", id(number))).collect();
     session.run(&format!("INSERT INTO rotations (id) VALUES {}", rotations.join(", "))).await;
     session.run("INSERT INTO airplanes (registration) VALUES ('D-A'), ('D-B'), ('D-C')").await;
     session.run("SET rotabase.verdict = on").await;
     let (mut history, mut dumps) = (Vec::<Observed>::new(), Vec::new());
     let (mut before, mut causes) = (Violations::new(), BTreeMap::new());
-    let mut last = session.last_change().await;
+    let mut last = session.one(LAST_CHANGE).await;
     for step in 0..STATEMENTS {
         let (sql, context) = (statement(&random, &history), format!("seed {seed}, step {step}"));
         // Many random statements are refused, and then store nothing.
-        let _ = session.client.simple_query(&sql).await;
-        let change = session.last_change().await;
+        let _ = session.0.simple_query(&sql).await;
+        let change = session.one(LAST_CHANGE).await;
         if change == last {
-            assert_eq!(session.verdicts(), [""; 0], "{context}: {sql}");
+            assert_eq!(verdicts(&session), [""; 0], "{context}: {sql}");
             continue;
         }
         let after = violations(&session).await;
         let observed = Observed { sql, id: change.clone(), before, after: after.clone() };
-        assert_eq!(session.verdicts(), [observed.notice()], "{context}: {}", observed.sql);
+        assert_eq!(verdicts(&session), [observed.notice()], "{context}: {}", observed.sql);
         observed.check(&session, &context).await;
         causes.retain(|identity, _| after.contains_key(identity));
         causes.extend(observed.only("appeared").into_keys().map(|it| (it, change.clone())));
-        let rows =
-            session.rows(&format!("SELECT {IDENTITY}, change_id FROM violation_causes() v")).await;
+        let rows = cells(
+            &session.0,
+            &format!("SELECT {IDENTITY}, change_id FROM violation_causes() v"),
+            "-",
+        )
+        .await
+        .unwrap();
         let found: BTreeMap<_, _> =
             rows.iter().map(|row| (row[0].clone(), row[1].clone())).collect();
         assert_eq!(found, causes, "{context}: {}", observed.sql);
         history.push(observed);
         if history.len() % 20 == 0 {
-            let now = session.value("SELECT clock_timestamp()").await;
+            let now = session.one("SELECT clock_timestamp()").await;
             dumps.push((now, history.len(), dump(&session).await));
         }
         (before, last) = (after, change);
@@ -230,7 +236,7 @@ async fn check_history(server: &Server, seed: u64) {
             observed.check(&session, &context).await;
         }
         for observed in history.iter().skip(changes).take(3) {
-            assert_eq!(session.effects(&observed.id).await, [""; 0], "{context}");
+            assert_eq!(effects(&session, &observed.id).await, [""; 0], "{context}");
         }
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::load::connect;
 use rotabase_tests::net::{Net, psql_on_host};
+use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 use tempfile::TempDir;
@@ -120,15 +121,11 @@ impl Progress {
     }
 }
 
-fn leg_id(client: usize) -> String {
-    format!("00000000-0000-4000-8000-{client:012}")
-}
-
 /// Returns the statements of a change. Each would succeed again without its key.
 fn change(number: usize, client: usize) -> String {
     let insert = |part: &str| format!("INSERT INTO rotations (name) VALUES ('{part}-{number}')");
     let statements = match number % 4 {
-        0 => format!("CALL delay_leg('{}', '1 minute')", leg_id(client)),
+        0 => format!("CALL delay_leg('{}', '1 minute')", uuid(client)),
         1 => format!("{}; {}", insert("first"), insert("second")),
         _ => insert("single"),
     };

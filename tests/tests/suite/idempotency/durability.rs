@@ -3,16 +3,14 @@
 use std::path::Path;
 use std::process::Command;
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::eventually;
-use rotabase_tests::server::{Server, binary, make_sharded};
+use rotabase_tests::command::rotabase;
+use rotabase_tests::schedule::two_clients;
+use rotabase_tests::server::{Server, make_sharded};
 use rotabase_tests::tool;
 
-use super::super::transactions::{TestClient, two};
 use super::{assert_duplicate, set_key};
-
-fn rotabase(arguments: &[&str]) {
-    tool::run(Command::new(binary()).args(arguments), "").expect_success();
-}
 
 /// Returns a keyed statement for one shard, and one for several shards.
 fn changes() -> [String; 2] {
@@ -46,13 +44,13 @@ async fn keys_survive_a_crash_a_rebuild_and_a_restore() {
     for sql in changes() {
         client.run(&sql).await;
     }
-    rotabase(&["backup", "--from", &server.conninfo(), "--to", backup_arg]);
+    rotabase(&["backup", "--from", &server.conninfo(), "--to", backup_arg]).expect_success();
     server.kill();
     assert_keys_are_known(&data).await;
-    rotabase(&["verify", "--data", data_arg]);
-    rotabase(&["rebuild", "--data", data_arg]);
+    rotabase(&["verify", "--data", data_arg]).expect_success();
+    rotabase(&["rebuild", "--data", data_arg]).expect_success();
     assert_keys_are_known(&data).await;
-    rotabase(&["restore", "--from", backup_arg, "--data", restored_arg]);
+    rotabase(&["restore", "--from", backup_arg, "--data", restored_arg]).expect_success();
     assert_keys_are_known(&restored).await;
 }
 
@@ -64,7 +62,7 @@ fn first_key_raises_the_format_of_the_directory() {
     let insert = "INSERT INTO rotations (name) VALUES ('R');";
     for (key, format) in [("", 1), ("first", 2), ("", 2)] {
         let mut server = Server::start_on(&data, &[]);
-        server.psql(&format!("{}; {insert}", set_key(key))).expect_success();
+        server.run(&format!("{}; {insert}", set_key(key)));
         server.terminate();
         assert_eq!(std::fs::read(data.join("log/DURABLE")).unwrap()[0], format);
     }
@@ -81,7 +79,7 @@ fn key_can_be_reused_after_its_retention() {
         });
     }
     let apart = "SELECT count(*), max(changed_at) - min(changed_at) > '1 second' FROM changes;";
-    assert_eq!(server.psql(apart).expect_success().trim(), "2|t");
+    assert_eq!(server.run(apart).trim(), "2|t");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -89,7 +87,7 @@ async fn retry_loop_of_the_manual_delays_a_leg_once() {
     let page = std::fs::read_to_string("../docs/guide/integration.md").unwrap();
     let section = page.split_once("\n## Retry safely\n").unwrap().1;
     let program = section.split_once("```python\n").unwrap().1.split_once("```").unwrap().0;
-    let (server, client, _) = two().await;
+    let (server, client, _) = two_clients().await;
     let leg = client.one("SELECT id FROM legs").await;
     for expected in ["stored", "already stored"] {
         let arguments = ["-c", program, &server.conninfo(), "delay-4711", &leg];

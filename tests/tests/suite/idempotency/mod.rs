@@ -4,7 +4,7 @@ mod blind_retries;
 mod durability;
 mod statements;
 
-use super::transactions::TestClient;
+use rotabase_tests::client::TestClient;
 
 const CONSTRAINT: &str = "changes_idempotency_key";
 

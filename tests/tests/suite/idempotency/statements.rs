@@ -1,10 +1,12 @@
 //! Keys with each kind of write, and the lifetime of the setting.
 
 use futures::future::join_all;
+use rotabase_tests::client::TestClient;
+use rotabase_tests::command::verify;
+use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim;
 
-use super::super::transactions::{R1, R2, TestClient, leg, two};
 use super::{assert_duplicate, is_duplicate, set_key, shown_key};
 
 const EVENTS: &str = "SELECT count(*) FROM events";
@@ -33,7 +35,7 @@ async fn assert_applies_once(first: &TestClient, second: &TestClient, key: &str,
 
 #[tokio::test]
 async fn every_kind_of_statement_applies_once() {
-    let (_server, first, second) = two().await;
+    let (_server, first, second) = two_clients().await;
     let id = first.one("SELECT id FROM legs").await;
     let statements = [
         leg(Some(R2), 2, 9, "FRA", "MUC"),
@@ -71,7 +73,7 @@ async fn every_kind_of_statement_applies_once() {
 
 #[tokio::test]
 async fn copy_applies_once() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     let record = ssim::Record {
         flight: 1,
         variation: 1,
@@ -100,7 +102,7 @@ async fn copy_applies_once() {
 
 #[tokio::test]
 async fn key_stays_until_a_write_commits_or_its_own_transaction_rolls_back() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     client.run_all(&[&set_key("kept"), "SELECT 1", "CREATE VIEW one AS SELECT 1"]).await;
     client.run_all(&["BEGIN", &airport("HAM"), "ROLLBACK"]).await;
     client.refused(&leg(Some(R1), 2, 8, "FRA", "MUC"), "23P01").await;
@@ -125,7 +127,7 @@ async fn key_stays_until_a_write_commits_or_its_own_transaction_rolls_back() {
 
 #[tokio::test]
 async fn write_that_changes_nothing_uses_its_key() {
-    let (server, client, other) = two().await;
+    let (server, client, other) = two_clients().await;
     let before = client.one("SELECT now()").await;
     let delete = "DELETE FROM airports WHERE code = 'HAM'";
     let writes = [
@@ -161,9 +163,7 @@ async fn write_that_changes_nothing_uses_its_key() {
     assert_eq!(client.one(&hamburg(&format!("'{before}'"))).await, "0");
     let mut server = server;
     server.terminate();
-    let mut verify = std::process::Command::new(rotabase_tests::server::binary());
-    rotabase_tests::tool::run(verify.args(["verify", "--data"]).arg(server.data()), "")
-        .expect_success();
+    verify(server.data());
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn local_key_outside_a_transaction_block_gets_a_warning() {
 
 #[tokio::test]
 async fn savepoint_does_not_rescue_a_duplicate() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     client.run_all(&[&set_key("once"), &airport("HAM"), &set_key("once")]).await;
     client.run_all(&["BEGIN", "SAVEPOINT s"]).await;
     for code in ["HAM", "CGN"] {
@@ -195,7 +195,7 @@ async fn savepoint_does_not_rescue_a_duplicate() {
 
 #[tokio::test]
 async fn open_transaction_fails_at_commit_if_another_commits_its_key() {
-    let (_server, first, second) = two().await;
+    let (_server, first, second) = two_clients().await;
     let no_change = "DELETE FROM airports WHERE code = 'XXX'".to_owned();
     for (code, late) in [("HAM", airport("HAM")), ("CGN", airport("JFK")), ("LAX", no_change)] {
         second.run_all(&[&set_key(code), "BEGIN", &late]).await;
@@ -208,7 +208,7 @@ async fn open_transaction_fails_at_commit_if_another_commits_its_key() {
 
 #[tokio::test]
 async fn one_of_several_concurrent_attempts_commits() {
-    let (server, client, _) = two().await;
+    let (server, client, _) = two_clients().await;
     let clients = join_all((0..6).map(|_| TestClient::to(&server))).await;
     for round in 0..10 {
         // The losers would succeed, overlap the winner's leg, and find no row.
@@ -254,7 +254,7 @@ async fn set_config_applies_to_prepared_and_pipelined_statements() {
 
 #[tokio::test]
 async fn keys_belong_to_a_role_and_have_a_length_limit() {
-    let (_server, client, _) = two().await;
+    let (_server, client, _) = two_clients().await;
     let key = "ü".repeat(100);
     client.refused(&set_key(&format!("{key}x")), "22023").await;
     client

@@ -141,7 +141,7 @@ impl Mirror {
                to_char(departure_time AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI'), revision \
              FROM legs WHERE {condition} ORDER BY id;"
         );
-        let stored = server.psql(&query).expect_success();
+        let stored = server.run(&query);
         assert_eq!(self.legs.len(), stored.lines().count());
         for (leg, stored) in self.legs.values().zip(stored.lines()) {
             let leg: Value = serde_json::from_str(leg).unwrap();
@@ -160,7 +160,7 @@ impl Mirror {
     pub(super) fn assert_equals_history(&self, server: &Server) {
         let query = "SELECT leg_id, transaction_id, before, after FROM leg_history;";
         let mut history: BTreeMap<String, Vec<Step>> = BTreeMap::new();
-        for line in server.psql(query).expect_success().lines() {
+        for line in server.run(query).lines() {
             let fields: Vec<String> = line.split('|').map(Into::into).collect();
             let [leg, change, before, after] = fields.try_into().unwrap();
             let (before, after) = (as_in_history(&before), as_in_history(&after));

@@ -83,7 +83,7 @@ async fn assert_fall_silent_and_end(subscriptions: Vec<Subscription>) {
 #[tokio::test]
 async fn subscriptions_end_after_a_removal_and_after_quorum_loss() {
     let mut cluster = Cluster::start_with_shards(3, 1);
-    cluster.node(1).psql(&insert_legs(1, 2)).expect_success();
+    cluster.node(1).run(&insert_legs(1, 2));
     let replica = Server::start_with(&["--replica-of", &cluster.node(1).address()]);
     let fourth = cluster.add();
     let removed = subscribe(&[cluster.node(fourth)]).await;
@@ -104,7 +104,7 @@ async fn subscriptions_end_after_a_removal_and_after_quorum_loss() {
 #[tokio::test]
 async fn subscriptions_end_on_chained_replicas_without_a_primary() {
     let primary = Server::start();
-    primary.psql(&insert_legs(1, 2)).expect_success();
+    primary.run(&insert_legs(1, 2));
     let first = Server::start_with(&["--replica-of", &primary.address()]);
     let second = Server::start_with(&["--replica-of", &first.address()]);
     let subscriptions = subscribe(&[&first, &second]).await;
@@ -114,8 +114,8 @@ async fn subscriptions_end_on_chained_replicas_without_a_primary() {
     primary.hold(false);
 
     // Heartbeats resume with the primary.
-    primary.psql(&insert_legs(3, 3)).expect_success();
-    second.psql("SELECT count(*) FROM legs;").expect_success();
+    primary.run(&insert_legs(3, 3));
+    second.run("SELECT count(*) FROM legs;");
     subscribe(&[&first, &second]).await;
 }
 
@@ -127,7 +127,7 @@ async fn replica_leaves_an_upstream_that_has_lost_its_own() {
     let upstreams = format!("{},{}", stranded.address(), primary.address());
     let replica = Server::start_with(&["--replica-of", &upstreams]);
     drop(first);
-    primary.psql(&insert_legs(1, 1)).expect_success();
+    primary.run(&insert_legs(1, 1));
     let client = replica.connect().await;
     let caught_up = timeout(ENDS_WITHIN, async {
         while client.query("SELECT 1 FROM legs", &[]).await.unwrap().is_empty() {

@@ -5,12 +5,13 @@ use std::process::Command;
 
 use futures::TryStreamExt as _;
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::server::{Server, binary};
+use rotabase_tests::command::{back_up, offline};
+use rotabase_tests::server::Server;
 use rotabase_tests::tool;
 use tokio_postgres::Error;
 
 use super::consumer::Mirror;
-use super::{insert_legs, rotabase, start_with_16_shards};
+use super::{insert_legs, start_with_16_shards};
 
 /// The positions of all kinds that clients hold after some writes.
 struct Checkpoint {
@@ -25,7 +26,7 @@ async fn write(server: &Server, first: u64, count: u64) -> Checkpoint {
     let from_events = "SELECT string_agg(shard || ':' || newest, ',') \
         FROM (SELECT shard, max(position) AS newest FROM events GROUP BY shard) shards;";
     let script = format!("{inserts} SHOW rotabase.position; SHOW rotabase.barrier; {from_events}");
-    let output = server.psql(&script).expect_success();
+    let output = server.run(&script);
     let mut tokens: Vec<String> = output.lines().rev().take(3).map(Into::into).collect();
     let mut mirror = Mirror::default();
     mirror.catch_up(server, "", "true").await;
@@ -97,14 +98,9 @@ async fn check_fork(fork: &Server, kept: &Checkpoint, lost: &Checkpoint) -> Chec
     own
 }
 
-fn back_up(server: &Server, location: &Path) {
-    let mut program = Command::new(binary());
-    program.args(["backup", "--from", &server.conninfo(), "--to"]).arg(location);
-    tool::run(&mut program, "").expect_success();
-}
-
 fn restore(backup: &Path, until: &[&str], data: &Path) -> Server {
-    rotabase(&[&["restore", "--from", backup.to_str().unwrap()][..], until].concat(), data);
+    offline(&[&["restore", "--from", backup.to_str().unwrap()][..], until].concat(), data)
+        .expect_success();
     Server::start_on(data, &[])
 }
 
@@ -114,7 +110,7 @@ async fn restored_database_and_its_replica_reject_later_positions() {
     let path = |name: &str| directory.path().join(name);
     let original = Server::start_on(&path("original"), &[]);
     let kept = write(&original, 0, 3).await;
-    back_up(&original, &path("backup"));
+    back_up(&original, &path("backup")).expect_success();
     let lost = write(&original, 3, 8).await;
 
     let restored = restore(&path("backup"), &[], &path("restored"));
@@ -123,7 +119,7 @@ async fn restored_database_and_its_replica_reject_later_positions() {
     assert_foreign(&replica, &lost).await;
     assert_valid(&replica, &own, 2).await;
     let newest = "SELECT count(*) FROM events WHERE shard = 0 AND position = (SELECT max(position) FROM events);";
-    assert_eq!(restored.psql(newest).expect_success(), "1\n");
+    assert_eq!(restored.run(newest), "1\n");
 
     // Neither the original nor a second restore accepts the positions of the first restore.
     let sibling = restore(&path("backup"), &[], &path("sibling"));
@@ -140,13 +136,13 @@ async fn restore_to_a_position_forks_at_the_first_omitted_event() {
     let original = start_with_16_shards(&path("original"));
     let kept = write(&original, 0, 3).await;
     let lost = write(&original, 3, 8).await;
-    back_up(&original, &path("backup"));
+    back_up(&original, &path("backup")).expect_success();
     let restored = restore(&path("backup"), &["--until", &kept.tokens[1]], &path("restored"));
     let own = check_fork(&restored, &kept, &lost).await;
 
     // A fork of a fork keeps the positions of both ancestors.
     let later = write(&restored, 400, 3).await;
-    back_up(&restored, &path("second backup"));
+    back_up(&restored, &path("second backup")).expect_success();
     let again = restore(&path("second backup"), &["--until", &own.tokens[2]], &path("again"));
     assert_valid(&again, &kept, 15).await;
     assert_valid(&again, &own, 0).await;
@@ -162,7 +158,7 @@ async fn promoted_replica_rejects_positions_that_it_never_received() {
     assert_valid(&replica, &kept, 0).await;
     assert!(replica.terminate().success());
     let lost = write(&primary, 3, 8).await;
-    rotabase(&["promote", "--yes"], &data);
+    offline(&["promote", "--yes"], &data).expect_success();
     check_fork(&Server::start_on(&data, &[]), &kept, &lost).await;
 }
 
@@ -177,6 +173,6 @@ async fn recovered_member_rejects_positions_that_it_never_received() {
         .expect_success();
     cluster.restart(1);
     let lost = write(cluster.node(1), 3, 8).await;
-    rotabase(&["recover", "--yes"], &survivor);
+    offline(&["recover", "--yes"], &survivor).expect_success();
     check_fork(&Server::start_on(&survivor, &[]), &kept, &lost).await;
 }

@@ -108,7 +108,7 @@ async fn killed_consumers_end_with_exactly_the_legs_of_the_database() {
     let rotations = (0..ROTATIONS).map(|number| format!("({})", rotation_id(number)));
     let rotations = rotations.collect::<Vec<_>>().join(", ");
     let setup = format!("INSERT INTO rotations (id) VALUES {rotations}; {}", insert_legs(0, 79));
-    primary.psql(&setup).expect_success();
+    primary.run(&setup);
     let replica =
         Server::start_on(&directory.path().join("replica"), &["--replica-of", &primary.address()]);
 
@@ -137,7 +137,7 @@ async fn killed_consumers_end_with_exactly_the_legs_of_the_database() {
     replayed.catch_up(&primary, "", "true").await;
     replayed.assert_equals_history(&primary);
 
-    primary.psql("TRUNCATE legs;").expect_success();
+    primary.run("TRUNCATE legs;");
     replayed.catch_up(&replica, "", "true").await;
     replayed.assert_equals_legs(&primary, "true");
 }

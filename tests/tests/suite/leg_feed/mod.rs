@@ -7,18 +7,12 @@ mod killed_consumers;
 mod rows;
 
 use std::path::Path;
-use std::process::Command;
 
-use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool;
-
-/// Runs a subcommand of the server binary on a data directory.
-fn rotabase(arguments: &[&str], data: &Path) {
-    tool::run(Command::new(binary()).args(arguments).arg("--data").arg(data), "").expect_success();
-}
+use rotabase_tests::command::init;
+use rotabase_tests::server::Server;
 
 fn start_with_16_shards(data: &Path) -> Server {
-    rotabase(&["init", "--shards", "16"], data);
+    init(data, 16);
     Server::start_on(data, &[])
 }
 

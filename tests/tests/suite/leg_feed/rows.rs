@@ -1,12 +1,14 @@
 //! The rows that statements produce, and the ways in which a subscription ends.
 
 use futures::TryStreamExt as _;
+use rotabase_tests::client;
+use rotabase_tests::client::sqlstate;
+use rotabase_tests::files::unpack;
 use rotabase_tests::server::Server;
 use tokio_postgres::{Error, NoTls};
 
 use super::consumer::{Feed, Mirror, Row};
 use super::{insert_legs, start_with_16_shards};
-use crate::suite::released::unpack;
 
 fn operations(rows: &[Row]) -> String {
     rows.iter().map(|row| row.op.as_str()).collect::<Vec<_>>().join(" ")
@@ -18,10 +20,6 @@ async fn final_error(feed: &mut Feed) -> Error {
             return error;
         }
     }
-}
-
-fn code(error: &Error) -> &str {
-    error.code().map_or("", |code| code.code())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -44,12 +42,12 @@ async fn each_transaction_shows_its_net_effect_on_the_matching_legs() {
         ("DELETE FROM rotations;", "update update commit", "delete delete commit"),
         ("TRUNCATE legs;", "delete delete commit", ""),
     ] {
-        server.psql(sql).expect_success();
+        server.run(sql);
         let rows = all.transaction().await;
         assert_eq!(operations(&rows), of_all, "{sql}");
         let newest =
             "SELECT id, changed_at, changed_by FROM changes ORDER BY changed_at DESC LIMIT 1;";
-        let change = server.psql(newest).expect_success();
+        let change = server.run(newest);
         for Row { change_id, changed_at, changed_by, .. } in &rows {
             assert_eq!(format!("{change_id}|{changed_at}|{changed_by}\n"), change);
         }
@@ -69,26 +67,24 @@ async fn each_transaction_shows_its_net_effect_on_the_matching_legs() {
 async fn rows_have_all_columns_and_a_position_within_a_move_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let server = start_with_16_shards(&directory.path().join("data"));
-    server.psql(&insert_legs(0, 0)).expect_success();
+    server.run(&insert_legs(0, 0));
     let inserted = Feed::open(&server, "").await.transaction().await;
     let keys = |json: &str| {
         format!("SELECT array_agg(k ORDER BY k) FROM legs, jsonb_object_keys({json}) k;")
     };
     let [sent, stored] = [&format!("'{}'", inserted[0].after), "to_jsonb(legs) - 'version'"]
-        .map(|it| server.psql(&keys(it)).expect_success());
+        .map(|it| server.run(&keys(it)));
     assert_eq!(sent, stored);
     for number in 2..8 {
-        server.psql(&format!("UPDATE legs SET flight_number = {number};")).expect_success();
+        server.run(&format!("UPDATE legs SET flight_number = {number};"));
     }
     // Each token covers one shard, and so one half of a move.
-    let tokens = server
-        .psql("SELECT shard || ':' || max(position) FROM events GROUP BY shard;")
-        .expect_success();
+    let tokens = server.run("SELECT shard || ':' || max(position) FROM events GROUP BY shard;");
     assert!(tokens.lines().count() > 1, "{tokens}");
     for token in tokens.lines() {
         let error =
             Feed::open(&server, &format!("AFTER '{token}'")).await.next().await.unwrap_err();
-        assert_eq!(code(&error), "22023", "{error:?}");
+        assert_eq!(sqlstate(&error), "22023", "{error:?}");
     }
 }
 
@@ -96,11 +92,11 @@ async fn rows_have_all_columns_and_a_position_within_a_move_is_rejected() {
 async fn transactions_of_several_chunks_have_one_row_per_leg() {
     let directory = tempfile::tempdir().unwrap();
     let server = start_with_16_shards(&directory.path().join("data"));
-    server.psql(&insert_legs(0, 11_999)).expect_success();
+    server.run(&insert_legs(0, 11_999));
     // Each leg moves to another flight, so its two events are usually in different chunks.
     let moves = "UPDATE legs SET arrival_airport = 'HAM' WHERE carrier = 'XX' AND flight_number = 7; \
         UPDATE legs SET carrier = 'YY'; DELETE FROM legs WHERE carrier = 'YY' AND flight_number = 7;";
-    server.psql(moves).expect_success();
+    server.run(moves);
     let mut mirror = Mirror::default();
     // Stop inside the large transaction.
     mirror.consume(&mut Feed::open(&server, "").await, 13_000).await;
@@ -120,7 +116,7 @@ async fn logs_of_released_versions_replay_to_their_legs() {
             ["UPDATE legs SET service_type = 'C' WHERE flight_number < 9;", "DELETE FROM legs;"]
         {
             mirror.catch_up(&server, "", "true").await;
-            server.psql(sql).expect_success();
+            server.run(sql);
             mirror.catch_up(&server, "", "true").await;
             mirror.assert_equals_legs(&server, "true");
         }
@@ -132,14 +128,14 @@ async fn archived_entries_supply_changes_and_earlier_values() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
-    server.psql(&format!("{} {}", insert_legs(0, 4), insert_legs(5, 9))).expect_success();
+    server.run(&format!("{} {}", insert_legs(0, 4), insert_legs(5, 9)));
     let mut resumed = Mirror::default();
     resumed.catch_up(&server, "WITH SNAPSHOT", "true").await;
     assert!(server.terminate().success());
     let archive = format!("log_archive={}", directory.path().join("archive").display());
     let server = Server::start_on(&data, &["--set", &archive, "--set", "log_keep=0 days"]);
     server.wait_for_log("moved log entries to the archive");
-    server.psql("UPDATE legs SET arrival_airport = 'HAM';").expect_success();
+    server.run("UPDATE legs SET arrival_airport = 'HAM';");
     for mut mirror in [resumed, Mirror::default()] {
         mirror.catch_up(&server, "", "true").await;
         mirror.assert_equals_legs(&server, "true");
@@ -149,7 +145,7 @@ async fn archived_entries_supply_changes_and_earlier_values() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn csv_has_a_header_and_binary_has_jsonb_values() {
     let server = Server::start();
-    server.psql(&insert_legs(0, 0)).expect_success();
+    server.run(&insert_legs(0, 0));
     let header = "op,leg_id,before,after,change_id,changed_at,changed_by,position\n";
     for (format, expected) in [("csv, header", header), ("binary", "\u{1}{\"id\": \"")] {
         let client = server.connect().await;
@@ -163,30 +159,29 @@ async fn csv_has_a_header_and_binary_has_jsonb_values() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn feed_ends_on_cancel_revoke_and_shutdown() {
     let mut server = Server::start();
-    server.psql("CREATE ROLE crew LOGIN PASSWORD 'secret';").expect_success();
+    server.run("CREATE ROLE crew LOGIN PASSWORD 'secret';");
     let conninfo =
         format!("host=127.0.0.1 port={} user=crew password=secret dbname=rotabase", server.port);
     let open_as_crew = || async {
-        let (client, connection) = tokio_postgres::connect(&conninfo, NoTls).await.unwrap();
-        tokio::spawn(connection);
+        let client = client::connect(&conninfo).await;
         Feed::try_open(client, "").await
     };
-    assert_eq!(code(&open_as_crew().await.err().unwrap()), "42501");
-    server.psql("GRANT SELECT ON legs TO crew;").expect_success();
+    assert_eq!(sqlstate(&open_as_crew().await.err().unwrap()), "42501");
+    server.run("GRANT SELECT ON legs TO crew;");
     let mut feed = open_as_crew().await.unwrap();
     feed.next().await.unwrap();
-    server.psql("REVOKE SELECT ON legs FROM crew;").expect_success();
-    assert_eq!(code(&final_error(&mut feed).await), "42501");
+    server.run("REVOKE SELECT ON legs FROM crew;");
+    assert_eq!(sqlstate(&final_error(&mut feed).await), "42501");
 
     let mut feed = Feed::open(&server, "").await;
     feed.next().await.unwrap();
     feed.client.cancel_token().cancel_query(NoTls).await.unwrap();
-    assert_eq!(code(&final_error(&mut feed).await), "57014");
+    assert_eq!(sqlstate(&final_error(&mut feed).await), "57014");
 
     let mut feed = Feed::open(&server, "").await;
     feed.next().await.unwrap();
     let stopped = tokio::task::spawn_blocking(move || server.terminate());
-    assert_eq!(code(&final_error(&mut feed).await), "57P01");
+    assert_eq!(sqlstate(&final_error(&mut feed).await), "57P01");
     assert!(stopped.await.unwrap().success());
 }
 
@@ -204,9 +199,9 @@ async fn invalid_clauses_are_rejected() {
         ("WHERE id IN (SELECT id FROM legs)", "0A000"),
     ] {
         let error = Feed::try_open(server.connect().await, clauses).await.err().expect(clauses);
-        assert_eq!(code(&error), expected, "{clauses}");
+        assert_eq!(sqlstate(&error), expected, "{clauses}");
     }
     let client = server.connect().await;
     let events = client.copy_out("COPY (SUBSCRIBE TO events WITH SNAPSHOT) TO STDOUT").await;
-    assert_eq!(code(&events.err().unwrap()), "0A000");
+    assert_eq!(sqlstate(&events.err().unwrap()), "0A000");
 }

@@ -1,7 +1,7 @@
 //! Every line of a message is applied, reported as ignored, or refused.
 
 use super::{
-    apply, assert_fails, assert_reports, copy_in, copy_out, on_day, query, schedule, send, verbose,
+    apply, assert_fails, assert_reports, copy_in, copy_out, on_day, schedule, send, verbose,
     with_airports, with_flight,
 };
 
@@ -61,9 +61,7 @@ fn leg_lines_select_legs_and_unused_values_are_reported() {
 fn a_leg_never_departs_before_the_previous_one_arrives() {
     let server = with_flight();
     let waits = |flight| {
-        query(
-            &server,
-            &format!(
+        server.rows(&format!(
                 "SELECT max(departure_time) - min(arrival_time) FROM legs WHERE flight_number = {flight} AND day_of_origin = '2026-11-02'"
             ),
         )
@@ -99,9 +97,7 @@ fn a_leg_never_departs_before_the_previous_one_arrives() {
 #[test]
 fn parts_of_a_group_apply_in_order_or_not_at_all() {
     let server = with_flight();
-    query(
-        &server,
-        "INSERT INTO rotations (name) VALUES ('One'); UPDATE legs SET rotation_id = (SELECT id FROM rotations)",
+    server.rows("INSERT INTO rotations (name) VALUES ('One'); UPDATE legs SET rotation_id = (SELECT id FROM rotations)",
     );
     let first = "SSM|UTC|01NOV00007C001|SKD|RB100|02NOV26";
     let second = "SSM|UTC|01NOV00007E002/PLAN|NEW|RB100|02NOV26 29NOV26 1234567|J 321 CY|FRA0800 MUC0900|MUC1000 FCO1130";
@@ -111,7 +107,7 @@ fn parts_of_a_group_apply_in_order_or_not_at_all() {
         apply(&server, &format!("{second}|{second}|ASM|01NOV00007C001|ACK|{first}|{first}")),
         56
     );
-    assert_eq!(query(&server, "SELECT count(rotation_id), min(aircraft_type) FROM legs"), "56|321");
+    assert_eq!(server.rows("SELECT count(rotation_id), min(aircraft_type) FROM legs"), "56|321");
 }
 
 #[test]
@@ -120,7 +116,7 @@ fn code_shares_take_the_form_of_each_format() {
     apply(&server, "ASM|ADM|RB100/02NOV26|FRAMUC 10/X24500/X3045|MUCFCO 50/X4012A");
     apply(&server, "ASM|ADM|RB100/02NOV26 MUC/FCO 3/X9");
     let operators = "SELECT string_agg(operating_carrier, ' ') FROM legs";
-    assert_eq!(query(&server, operators), "X4");
+    assert_eq!(server.rows(operators), "X4");
     let file = copy_out(&server, "COPY ssim TO STDOUT");
     assert!(
         file.contains("010FRAMUCX2 4500/X3   45 ") && file.contains("050MUCFCOX4   12A "),
@@ -131,7 +127,7 @@ fn code_shares_take_the_form_of_each_format() {
     let messages = copy_out(&partner, "COPY schedule_messages TO STDOUT (SINCE '2000-01-01')");
     assert!(messages.contains("FRAMUC 10/X24500/X3045\nMUCFCO 50/X4012A\n"), "{messages}");
     apply(&server, "ASM|ADM|RB100/02NOV26|MUCFCO 50/NIL");
-    assert_eq!(query(&server, operators), "");
+    assert_eq!(server.rows(operators), "");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Each action, the forms of input, and the errors.
 
 use super::{
-    apply, assert_fails, copy_in, copy_out, on_day, query, schedule, send, verbose, with_airports,
+    apply, assert_fails, copy_in, copy_out, on_day, schedule, send, verbose, with_airports,
     with_flight,
 };
 
@@ -27,7 +27,7 @@ fn new_converts_local_times_date_by_date() {
 300|2026-12-01|2026-11-30 23:00:00+00|2026-12-01 06:30:00+00|60
 400|2026-11-02|2026-11-01 18:00:00+00|2026-11-02 03:00:00+00|780
 401|2026-11-02|2026-11-01 18:00:00+00|2026-11-02 03:00:00+00|780";
-    assert_eq!(query(&server, legs), expected);
+    assert_eq!(server.rows(legs), expected);
     assert_eq!(apply(&server, "ASM|UTC|CNL|RB400/01NOV26"), 1);
     assert_eq!(apply(&server, "ASM|LT|CNL|RB401/02NOV26"), 1);
 }
@@ -35,7 +35,7 @@ fn new_converts_local_times_date_by_date() {
 #[test]
 fn tim_eqt_con_adm_and_flt_keep_ids() {
     let server = with_flight();
-    let ids = query(&server, IDS);
+    let ids = server.rows(IDS);
     let retimed = send(&server, "SSM|UTC|TIM|RB100|07NOV26 29NOV26 67|MUC1015 FCO1145");
     assert!(
         retimed.err.contains("8 legs: 0 new, 8 re-timed, 0 cancelled, 0 unchanged"),
@@ -50,12 +50,12 @@ fn tim_eqt_con_adm_and_flt_keep_ids() {
     let file = copy_out(&server, "COPY ssim TO STDOUT");
     assert!(file.contains("C12Y150") && file.contains("AC010FRAFCOZZ  900"), "{file}");
     assert_eq!(apply(&server, "ASM|ADM|RB100/02NOV26 MUC/FCO 2/NIL|FRAFCO 10/NIL"), 2);
-    assert_eq!(query(&server, "SELECT count(*) FROM legs WHERE operating_carrier = 'ZZ'"), "3");
+    assert_eq!(server.rows("SELECT count(*) FROM legs WHERE operating_carrier = 'ZZ'"), "3");
     assert_eq!(apply(&server, "SSM|FLT|RB100|09NOV26 10NOV26 12|RB101"), 4);
     assert_eq!(apply(&server, "ASM|FLT|RB100/11NOV26 RB102/12NOV26"), 2);
     assert_eq!([9, 11].map(|day| on_day(&server, 100, day)), ["", ""]);
     assert_eq!([on_day(&server, 101, 9), on_day(&server, 102, 12)], [AS_FILED; 2]);
-    assert_eq!(query(&server, IDS), ids);
+    assert_eq!(server.rows(IDS), ids);
     assert_fails(
         &send(&server, "ASM|FLT|RB101/09NOV26 RB100/08NOV26"),
         "23505",
@@ -70,7 +70,7 @@ fn rpl_rrt_skd_and_rev_keep_the_legs_that_remain() {
     let server = with_flight();
     let first_legs = "SELECT string_agg(id::text, ',' ORDER BY id) FROM legs
         WHERE departure_airport = 'FRA' AND day_of_origin BETWEEN '2026-11-09' AND '2026-11-20'";
-    let ids = query(&server, first_legs);
+    let ids = server.rows(first_legs);
     assert_eq!(apply(&server, "SSM|REV|RB100 02NOV26 29NOV26 1234567|09NOV26 13DEC26 1234567"), 42);
     assert_eq!([on_day(&server, 100, 8), on_day(&server, 100, 43)], ["", AS_FILED]);
     assert_eq!(apply(&server, "SSM|RPL|RB100|09NOV26 09NOV26 1|J 319 Y|FRA0700 LHR0830"), 2);
@@ -80,18 +80,18 @@ fn rpl_rrt_skd_and_rev_keep_the_legs_that_remain() {
     let skd = "SSM|SKD|RB100|16NOV26|//|NEW|RB100|16NOV26 27NOV26 12345|J 321 CY|FRA0800 FCO0950";
     assert_eq!(apply(&server, skd), 56);
     assert_eq!([16, 21, 30].map(|day| on_day(&server, 100, day)), ["FRA0800 FCO0950 321", "", ""]);
-    assert_eq!(query(&server, first_legs), ids);
+    assert_eq!(server.rows(first_legs), ids);
 }
 
 #[test]
 fn rin_reinstates_the_legs_that_an_asm_cancelled() {
     let server = with_flight();
-    let (before, ids) = (schedule(&server), query(&server, IDS));
+    let (before, ids) = (schedule(&server), server.rows(IDS));
     assert_eq!(apply(&server, "ASM|CNL WEAT/CREW|RB100/04NOV26 FRA/MUC|//|CNL|RB100/05NOV26"), 3);
     assert_eq!([4, 5].map(|day| on_day(&server, 100, day)), ["MUC1000 FCO1130 320", ""]);
-    assert_eq!(query(&server, "SELECT count(*) FROM filed_legs"), "53");
+    assert_eq!(server.rows("SELECT count(*) FROM filed_legs"), "53");
     assert_eq!(apply(&server, "ASM|RIN|RB100/04NOV26|//|RIN|RB100/05NOV26"), 3);
-    assert_eq!((schedule(&server), query(&server, IDS)), (before, ids));
+    assert_eq!((schedule(&server), server.rows(IDS)), (before, ids));
     assert_eq!(apply(&server, "SSM|CNL|RB100|23NOV26 00XXX00 1234567"), 14);
     assert_fails(&send(&server, "ASM|RIN|RB100/24NOV26"), "P0002", "2026-11-24");
 }
@@ -100,13 +100,10 @@ fn rin_reinstates_the_legs_that_an_asm_cancelled() {
 fn a_utc_series_moves_to_other_local_dates_with_its_ids() {
     let server = with_airports();
     apply(&server, "SSM|UTC|NEW|RB001|02NOV26 04NOV26 123|J 320 Y|FRA2230 MUC2330");
-    let ids = query(&server, IDS);
+    let ids = server.rows(IDS);
     assert_eq!(apply(&server, "SSM|UTC|TIM|RB001|02NOV26 04NOV26 123|FRA2310 MUC0010"), 3);
     let days = "SELECT min(day_of_origin), max(day_of_origin) FROM legs";
-    assert_eq!(
-        (query(&server, days), query(&server, IDS)),
-        ("2026-11-03|2026-11-05".to_owned(), ids)
-    );
+    assert_eq!((server.rows(days), server.rows(IDS)), ("2026-11-03|2026-11-05".to_owned(), ids));
 }
 
 #[test]
@@ -136,11 +133,8 @@ fn missing_years_ends_and_zones_are_not_guessed() {
     assert_fails(&send(&server, open), "22P04", "SENT_ON");
     assert_fails(&verbose(&server, &copy_in(open, "(SENT_ON '2026-12-20')")), "22P04", "HORIZON");
     let both = "(SENT_ON '2026-12-20', HORIZON '2027-01-11')";
-    assert_eq!(server.psql(&copy_in(open, both)).expect_success(), "COPY 3\n");
-    assert_eq!(
-        server.psql(&copy_in("ASM|CNL|RB001/04JAN|//|CNL|RB001/28", both)).expect_success(),
-        "COPY 2\n"
-    );
+    assert_eq!(server.run(&copy_in(open, both)), "COPY 3\n");
+    assert_eq!(server.run(&copy_in("ASM|CNL|RB001/04JAN|//|CNL|RB001/28", both)), "COPY 2\n");
     let unknown = "SSM|LT|NEW|RB002|02NOV26 02NOV26 1|J 320 Y|FRA0800 OSL0900|OSL1000 ARN1100";
     assert_fails(&send(&server, unknown), "55000", "no time zone: ARN, OSL");
 }

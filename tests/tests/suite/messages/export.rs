@@ -1,26 +1,19 @@
 //! The choice of actions in exported messages, and the options of the SSIM export.
 
+use rotabase_tests::schedule::shift;
 use rotabase_tests::server::Server;
 
 use super::{
-    apply, assert_fails, copy_out, load_file, mark, query, schedule, verbose, with_airports,
-    with_flight,
+    apply, assert_fails, copy_out, load_file, mark, schedule, verbose, with_airports, with_flight,
 };
 
 /// Runs `edit` and returns the messages for it, with `|` between lines.
 pub(super) fn messages_for(server: &Server, edit: &str, options: &str) -> String {
     let since = mark(server);
-    query(server, edit);
+    server.rows(edit);
     let text =
         copy_out(server, &format!("COPY schedule_messages TO STDOUT (SINCE '{since}'{options}"));
     text.trim_end().replace('\n', "|")
-}
-
-pub(super) fn delay(condition: &str) -> String {
-    format!(
-        "UPDATE legs SET departure_time = departure_time + interval '5 minutes',
-         arrival_time = arrival_time + interval '5 minutes' WHERE {condition}"
-    )
 }
 
 #[test]
@@ -35,7 +28,7 @@ fn each_change_gets_the_narrowest_action() {
         "",
     );
     check(
-        &delay("departure_airport = 'MUC'"),
+        &shift(5, "departure_airport = 'MUC'"),
         "SSM|UTC|TIM|RB100|02NOV26 29NOV26 1234567|MUC1005 FCO1135",
     );
     check(
@@ -61,12 +54,15 @@ fn each_change_gets_the_narrowest_action() {
     );
     let local = messages_for(
         &server,
-        &delay("day_of_origin = '2026-11-06' AND leg_sequence = 1"),
+        &shift(5, "day_of_origin = '2026-11-06' AND leg_sequence = 1"),
         ", TIME_MODE local)",
     );
     assert_eq!(local, "SSM|LT|TIM|RB100|06NOV26 06NOV26 5|FRA0905 MUC1005");
-    let filtered =
-        messages_for(&server, &delay("leg_sequence = 1"), ") WHERE day_of_origin = '2026-11-10'");
+    let filtered = messages_for(
+        &server,
+        &shift(5, "leg_sequence = 1"),
+        ") WHERE day_of_origin = '2026-11-10'",
+    );
     assert_eq!(filtered, "SSM|UTC|TIM|RB100|10NOV26 10NOV26 2|FRA0805 MUC0905");
     let uncommitted = format!(
         "BEGIN; DELETE FROM legs WHERE day_of_origin = '2026-11-11'; COPY schedule_messages TO STDOUT (SINCE '{}'); ROLLBACK",
@@ -81,10 +77,10 @@ fn a_receiver_of_successive_exports_gets_series_changes_for_its_ad_hoc_dates() {
     let (sender, receiver) = (with_flight(), with_flight());
     let on_4th = "day_of_origin = '2026-11-04'";
     for edit in [
-        delay(on_4th),
-        delay(on_4th).replace('+', "-"),
+        shift(5, on_4th),
+        shift(5, on_4th).replace('+', "-"),
         "DELETE FROM legs WHERE day_of_origin = '2026-11-12' AND leg_sequence = 2".to_owned(),
-        delay("leg_sequence = 1"),
+        shift(5, "leg_sequence = 1"),
         "UPDATE legs SET aircraft_type = '321'".to_owned(),
         "DELETE FROM legs WHERE day_of_origin < '2026-11-20'".to_owned(),
     ] {
@@ -102,7 +98,7 @@ fn inserted_legs_pass_a_strict_import_in_both_time_modes() {
         SELECT 'RB', number, date '2026-11-02' + n, 'AKL', 'HNL', timestamptz '2026-11-01 18:00Z' + n * interval '1 day',
             timestamptz '2026-11-02 00:00Z' + n * interval '1 day'
         FROM generate_series(0, 9) n, generate_series(1, 3) number";
-    query(&server, insert);
+    server.rows(insert);
     for (mode, carrier_record, period) in
         [("local", "2LRB", "02NOV2611NOV26"), ("utc", "2URB", "01NOV2610NOV26")]
     {

@@ -1,8 +1,8 @@
 //! Clock changes, remarks, responses, retries and inline data.
 
 use super::{
-    RB100, assert_fails, assert_reports, copy_in, copy_out, on_day, query, send, verbose,
-    with_airports, with_flight,
+    RB100, assert_fails, assert_reports, copy_in, copy_out, on_day, send, verbose, with_airports,
+    with_flight,
 };
 
 #[test]
@@ -16,7 +16,7 @@ fn a_clock_change_or_equal_times_add_no_day() {
     assert_fails(&new("FRA0900 MUC0900"), "22P04", "would take 0 minutes");
     assert_reports(&new("FRA0230 MUC0420"), 4, "leg FRA-MUC takes 50 minutes");
     assert_eq!(new("FRA2330 MUC0120").expect_success(), "COPY 4\n");
-    assert_eq!(query(&server, "SELECT max(arrival_time - departure_time) FROM legs"), "01:50:00");
+    assert_eq!(server.rows("SELECT max(arrival_time - departure_time) FROM legs"), "01:50:00");
     assert_fails(&send(&server, "ASM|TIM|RB083/27MAR26|FRA0900 MUC0900"), "22P04", "0 minutes");
 }
 
@@ -49,7 +49,7 @@ fn rtns_and_nac_are_explained() {
 fn a_retry_with_a_used_key_sends_no_notices() {
     let server = with_airports();
     let script = format!("SET rotabase.idempotency_key = 'mailbox-1';\n{}", copy_in(RB100, ""));
-    server.psql(&script).expect_success();
+    server.run(&script);
     let retry = verbose(&server, &script);
     assert_fails(&retry, "23505", "changes_idempotency_key");
     assert!(!retry.err.contains("NOTICE"), "{}", retry.err);
@@ -59,7 +59,7 @@ fn a_retry_with_a_used_key_sends_no_notices() {
 fn an_inline_ssim_file_ends_at_the_end_marker() {
     let server = with_flight();
     let file = copy_out(&server, "COPY ssim TO STDOUT");
-    query(&server, "DELETE FROM legs");
+    server.rows("DELETE FROM legs");
     let script = format!("COPY ssim FROM STDIN;\n{file}\\.\n");
-    assert_eq!(server.psql(&script).expect_success(), "COPY 56\n");
+    assert_eq!(server.run(&script), "COPY 56\n");
 }

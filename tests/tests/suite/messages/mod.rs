@@ -25,7 +25,7 @@ const RB100: &str =
 /// Starts a server with several shards and the airports.
 fn with_airports() -> Server {
     let server = Server::start_sharded();
-    server.psql(AIRPORTS).expect_success();
+    server.run(AIRPORTS);
     server
 }
 
@@ -55,10 +55,6 @@ fn apply(server: &Server, messages: &str) -> u32 {
     tag.trim().strip_prefix("COPY ").and_then(|count| count.parse().ok()).expect("a COPY tag")
 }
 
-fn query(server: &Server, statement: &str) -> String {
-    server.psql(&format!("{statement};")).expect_success().trim_end().to_owned()
-}
-
 /// Describes the legs of a flight on a day of November 2026, with times in UTC.
 fn on_day(server: &Server, flight: u32, day: u32) -> String {
     let statement = format!(
@@ -66,7 +62,7 @@ fn on_day(server: &Server, flight: u32, day: u32) -> String {
              || to_char(arrival_time, 'HH24MI') || ' ' || aircraft_type, ', ' ORDER BY departure_time)
          FROM legs WHERE flight_number = {flight} AND day_of_origin = date '2026-10-31' + {day}"
     );
-    query(server, &statement)
+    server.rows(&statement)
 }
 
 /// Returns everything that messages convey about each leg.
@@ -74,17 +70,17 @@ fn schedule(server: &Server) -> String {
     let statement = "SELECT carrier, flight_number, suffix, day_of_origin, departure_airport, departure_time,
         arrival_airport, arrival_time, departure_utc_offset, arrival_utc_offset, service_type, aircraft_type,
         operating_carrier FROM legs ORDER BY 1, 2, 3, 4, 5, 6, 7, 8, 11, 12, 13";
-    query(server, statement)
+    server.rows(statement)
 }
 
 /// Returns a point in time after all earlier changes and before all later ones.
 fn mark(server: &Server) -> String {
-    query(server, "SELECT max(changed_at) FROM changes")
+    server.rows("SELECT max(changed_at) FROM changes")
 }
 
 /// Returns the output of a COPY TO without its command tag.
 fn copy_out(server: &Server, statement: &str) -> String {
-    server.psql(&format!("\\set QUIET on\n{statement};")).expect_success()
+    server.run(&format!("\\set QUIET on\n{statement};"))
 }
 
 /// Loads an SSIM file and returns the notices.

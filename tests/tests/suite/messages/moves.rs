@@ -56,7 +56,7 @@ fn explicit_days_short_moves_and_skipped_messages_are_not_reported() {
 fn a_role_that_cannot_read_legs_gets_only_the_line() {
     let server = with_airports();
     apply(&server, LATE_FLIGHT);
-    server.psql("CREATE ROLE feed; GRANT INSERT, UPDATE ON legs TO feed").expect_success();
+    server.run("CREATE ROLE feed; GRANT INSERT, UPDATE ON legs TO feed");
     let copy = copy_in("ASM|TIM|RB100/02NOV26|FRA0020 MUC0120", "");
     let printed = verbose(&server, &format!("SET ROLE feed;\n{copy}"));
     assert!(printed.err.contains("DETAIL:  message 1, line 2\n"), "{}", printed.err);

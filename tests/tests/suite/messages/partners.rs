@@ -1,8 +1,10 @@
 //! A partner that applies exports keeps the sender's flights, or the sender gets a warning.
 
-use super::export::{delay, messages_for};
+use rotabase_tests::schedule::shift;
+
+use super::export::messages_for;
 use super::{
-    apply, assert_fails, assert_reports, copy_out, load_file, mark, query, schedule, send, verbose,
+    apply, assert_fails, assert_reports, copy_out, load_file, mark, schedule, send, verbose,
     with_airports, with_flight,
 };
 
@@ -10,9 +12,9 @@ use super::{
 fn until_and_asm_until_bound_an_export() {
     let server = with_flight();
     let since = mark(&server);
-    query(&server, &delay("day_of_origin <= '2026-11-04' AND leg_sequence = 2"));
+    server.rows(&shift(5, "day_of_origin <= '2026-11-04' AND leg_sequence = 2"));
     let until = mark(&server);
-    query(&server, "DELETE FROM legs");
+    server.rows("DELETE FROM legs");
     let export =
         |options: &str| format!("COPY schedule_messages TO STDOUT (SINCE '{since}', {options});");
     let messages = copy_out(&server, &export(&format!("UNTIL '{until}', ASM_UNTIL '2026-11-02'")));
@@ -31,13 +33,13 @@ fn replacing_with_an_export_cancels_first_and_last_dates() {
     ] {
         let (sender, partner) = (with_flight(), with_flight());
         apply(&sender, "SSM|CNL|RB100|02NOV26 03NOV26 12");
-        query(&sender, "DELETE FROM legs WHERE day_of_origin > '2026-11-27'");
+        sender.rows("DELETE FROM legs WHERE day_of_origin > '2026-11-27'");
         load_file(
             &partner,
             &copy_out(&sender, &format!("COPY ssim TO STDOUT {options} {condition}")),
             "with (replace)",
         );
-        assert_eq!(query(&partner, "SELECT count(*) FROM legs"), legs, "{options} {condition}");
+        assert_eq!(partner.rows("SELECT count(*) FROM legs"), legs, "{options} {condition}");
     }
 }
 
@@ -64,7 +66,7 @@ fn replacing_with_an_export_cancels_the_dates_that_legs_have_left() {
         let printed = copy_out(&sender, &format!("{changes} {days}; COPY ssim TO STDOUT"));
         let (expected, file) = printed.split_once('\n').unwrap();
         load_file(&partner, file, "with (replace)");
-        assert_eq!(query(&partner, days), expected, "{changes}");
+        assert_eq!(partner.rows(days), expected, "{changes}");
     }
 }
 
@@ -125,10 +127,9 @@ fn renumbered_leg_keeps_its_code_shares_in_lines_of_69_characters() {
     apply(&server, &format!("SSM|ADM|RB100|02NOV26 02NOV26 1|FRAMUC 10/{}", shares.join("/")));
     apply(&server, "SSM|FLT|RB100|02NOV26 02NOV26 1|RB101");
     for number in [102, 100] {
-        query(
-            &server,
-            &format!("UPDATE legs SET flight_number = {number} WHERE day_of_origin = '2026-11-02'"),
-        );
+        server.rows(&format!(
+            "UPDATE legs SET flight_number = {number} WHERE day_of_origin = '2026-11-02'"
+        ));
         let messages = copy_out(&server, "COPY schedule_messages TO STDOUT (SINCE '2000-01-01')");
         assert!(messages.lines().all(|line| line.len() <= 69), "{messages}");
         let partner = with_airports();

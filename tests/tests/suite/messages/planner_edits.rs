@@ -3,14 +3,13 @@
 use rotabase_tests::server::Server;
 
 use super::{
-    apply, assert_fails, assert_reports, copy_out, load_file, mark, on_day, query, send,
-    with_flight,
+    apply, assert_fails, assert_reports, copy_out, load_file, mark, on_day, send, with_flight,
 };
 
 const AS_FILED: &str = "FRA0800 MUC0900 320, MUC1000 FCO1130 320";
 
 fn delete_day(server: &Server, day: u32) {
-    query(server, &format!("DELETE FROM legs WHERE day_of_origin = '2026-11-{day:02}'"));
+    server.rows(&format!("DELETE FROM legs WHERE day_of_origin = '2026-11-{day:02}'"));
 }
 
 #[test]
@@ -18,7 +17,7 @@ fn messages_that_state_a_flight_add_deleted_legs_again() {
     let server = with_flight();
     let legs = "J 320 CY|FRA0800 MUC0900|MUC1000 FCO1130";
     let ids = "SELECT string_agg(id::text, ',' ORDER BY id) FROM legs";
-    let before = query(&server, ids);
+    let before = server.rows(ids);
     for (day, message) in [
         (4, format!("ASM|NEW|RB100/04NOV26|{legs}")),
         (5, format!("SSM|RPL|RB100|05NOV26 05NOV26 4|{legs}")),
@@ -33,7 +32,7 @@ fn messages_that_state_a_flight_add_deleted_legs_again() {
         assert!(!printed.err.contains("already operates"), "{}", printed.err);
         assert_eq!(on_day(&server, 100, day), AS_FILED);
     }
-    assert_eq!(query(&server, ids), before);
+    assert_eq!(server.rows(ids), before);
     delete_day(&server, 9);
     assert_eq!(apply(&server, "ASM|NEW|RB100/09NOV26|J 321 CY|LHR1500 FCO1700"), 1);
     assert_eq!(on_day(&server, 100, 9), "LHR1500 FCO1700 321");
@@ -46,7 +45,7 @@ fn new_continues_a_leg_that_was_entered_in_place_of_a_deleted_one() {
     let insert = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
             departure_time, arrival_time, aircraft_type)
         VALUES ('RB', 100, '2026-11-04', 'FRA', 'MUC', '2026-11-04 07:00Z', '2026-11-04 08:00Z', '319')";
-    query(&server, insert);
+    server.rows(insert);
     apply(&server, "ASM|NEW|RB100/04NOV26|J 320 CY|FRA0800 MUC0900|MUC1000 FCO1130");
     assert_eq!(on_day(&server, 100, 4), AS_FILED);
 }
@@ -68,7 +67,7 @@ fn messages_report_a_rerouted_or_renumbered_leg() {
     let server = with_flight();
     let edits = "UPDATE legs SET arrival_airport = 'LHR' WHERE day_of_origin = '2026-11-04' AND leg_sequence = 2;
         UPDATE legs SET flight_number = 101 WHERE day_of_origin = '2026-11-05'";
-    query(&server, edits);
+    server.rows(edits);
     let rerouted = "a planner has rerouted leg MUC-FCO to MUC-LHR";
     let retimed = send(&server, "ASM|TIM|RB100/04NOV26|MUC1020 LHR1120");
     assert_fails(&retimed, "P0002", rerouted);
@@ -85,7 +84,7 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
     let server = with_flight();
     apply(&server, "SSM|CON|RB100|02NOV26 29NOV26 1234567|J 320 CY.C12Y150|FRAFCO 10/ZZ900");
     let since = mark(&server);
-    query(&server, "UPDATE legs SET flight_number = 101");
+    server.rows("UPDATE legs SET flight_number = 101");
     let changes = format!("COPY schedule_messages TO STDOUT (SINCE '{since}')");
     let messages = copy_out(&server, &changes);
     // FLT leaves the fields of a receiver intact, whereas NEW would have to repeat them.

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
-use super::{copy_in, copy_out, load_file, mark, query, schedule, with_airports};
+use super::{copy_in, copy_out, load_file, mark, schedule, with_airports};
 
 const AIRPORTS: [&str; 8] = ["FRA", "MUC", "LHR", "DEL", "JFK", "AKL", "HNL", "SYD"];
 const TYPES: [&str; 4] = ["'320'", "'359'", "'789'", "NULL"];
@@ -104,14 +104,14 @@ fn check_round_trip(seed: u64) {
     let start = STARTS[usize::try_from(seed).unwrap() % STARTS.len()];
     let sender = with_airports();
     let flights: String = (1..=FLIGHTS).map(|flight| insert(&random, flight, start)).collect();
-    query(&sender, &flights);
+    sender.rows(&flights);
     let mut actions = BTreeSet::new();
     // The second round starts from a schedule that the edits of the first have made irregular.
     for (file_mode, mode) in [("local", "utc"), ("utc", "local"), ("utc", "utc")] {
         let file = copy_out(&sender, &format!("COPY ssim TO STDOUT (TIME_MODE {file_mode})"));
         let since = mark(&sender);
         let edits: String = (0..30).map(|_| edit(&random, start)).collect();
-        query(&sender, &edits);
+        sender.rows(&edits);
         let export = format!(
             "COPY schedule_messages TO STDOUT (SINCE '{since}', TIME_MODE {mode}, ASM_UNTIL '{}')",
             day_after(&sender, start, random.below(DAYS))
@@ -134,7 +134,7 @@ fn check_round_trip(seed: u64) {
 }
 
 fn day_after(server: &Server, start: &str, days: u64) -> String {
-    query(server, &format!("SELECT date '{start}' + {days}"))
+    server.rows(&format!("SELECT date '{start}' + {days}"))
 }
 
 /// One receiver applies every export, while two planners edit the sender's schedule.
@@ -142,8 +142,8 @@ fn check_successive_exports(seed: u64) {
     let random = SplitMix::new(seed);
     let start = STARTS[usize::try_from(seed).unwrap() % STARTS.len()];
     let (sender, receiver) = (with_airports(), with_airports());
-    query(&sender, &(1..=FLIGHTS).map(|flight| insert(&random, flight, start)).collect::<String>());
-    let mut since = query(&sender, "SELECT now()");
+    sender.rows(&(1..=FLIGHTS).map(|flight| insert(&random, flight, start)).collect::<String>());
+    let mut since = sender.rows("SELECT now()");
     load_file(
         &receiver,
         &copy_out(&sender, &format!("SET rotabase.as_of = '{since}'; COPY ssim TO STDOUT")),
@@ -163,10 +163,8 @@ fn check_successive_exports(seed: u64) {
             for script in &scripts {
                 scope.spawn(|| sender.psql(script));
             }
-            let until = query(
-                &sender,
-                &format!("SELECT clock_timestamp() FROM pg_sleep(0.0{})", random.below(9)),
-            );
+            let until = sender
+                .rows(&format!("SELECT clock_timestamp() FROM pg_sleep(0.0{})", random.below(9)));
             let export = format!(
                 "COPY schedule_messages TO STDOUT (SINCE '{since}', UNTIL '{until}', {options})"
             );
@@ -180,9 +178,8 @@ fn check_successive_exports(seed: u64) {
             "seed {seed}, round {round}: {}\n{messages}",
             applied.err
         );
-        let sent =
-            query(&sender, &format!("\\set QUIET on\nSET rotabase.as_of = '{until}'; {legs}"));
-        let received = query(&receiver, legs);
+        let sent = sender.rows(&format!("\\set QUIET on\nSET rotabase.as_of = '{until}'; {legs}"));
+        let received = receiver.rows(legs);
         assert!(
             sent == received,
             "seed {seed}, round {round}:\n{}\n{messages}",

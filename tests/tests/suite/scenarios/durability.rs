@@ -1,10 +1,8 @@
 //! Tests of scenarios across crashes, backups, replicas and the nodes of a cluster.
 
-use std::process::Command;
-
-use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::server::{Server, binary, make_sharded};
-use rotabase_tests::tool;
+use rotabase_tests::cluster::Cluster;
+use rotabase_tests::command::{back_up, restore, verify};
+use rotabase_tests::server::{Server, make_sharded};
 
 use super::super::routing::{period, schedule};
 use super::{HOURS, PLANNED, in_scenario, plan_and_scenario, shift};
@@ -17,33 +15,29 @@ fn restarts_replicas_and_backups_keep_scenarios() {
     );
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
-    let text = |name: &str| path(name).to_str().unwrap().to_owned();
-    let rotabase =
-        |arguments: &[&str]| tool::run(Command::new(binary()).args(arguments), "").expect_success();
+
     make_sharded(&path("plan"));
     let mut server = Server::start_on(&path("plan"), &[]);
-    server.psql(&format!("{} CALL create_scenario('test');", schedule())).expect_success();
+    server.run(&format!("{} CALL create_scenario('test');", schedule()));
     assert_eq!(std::fs::read(path("plan").join("log/DURABLE")).unwrap()[0], 3);
     let edits =
         format!("SET rotabase.scenario = test; {} {}", shift(1, 5), period("D-A", "NULL", [8, 9]));
-    server.psql(&edits).expect_success();
-    let expected = server.psql(&shown).expect_success();
+    server.run(&edits);
+    let expected = server.run(&shown);
     assert!(expected.contains("1@08:05") && expected.contains("maintenance"), "{expected}");
 
     let replica = Server::start_on(&path("replica"), &["--replica-of", &server.address()]);
-    eventually("the replica has the scenario", || {
-        Some(replica.psql(&shown).out).filter(|it| *it == expected).ok_or_else(String::new)
-    });
+    replica.wait_for_output(&shown, &expected);
     assert!(replica.psql(&edits).err.contains("read"));
-    rotabase(&["backup", "--from", &server.conninfo(), "--to", &text("backup")]);
+    back_up(&server, &path("backup")).expect_success();
     server.kill();
-    rotabase(&["restore", "--from", &text("backup"), "--data", &text("restored")]);
+    restore(&path("backup"), &path("restored"), &[]).expect_success();
     for name in ["plan", "restored"] {
         let mut server = Server::start_on(&path(name), &[]);
-        assert_eq!(server.psql(&shown).expect_success(), expected, "{name}");
-        server.psql("CALL merge_scenario('test')").expect_success();
+        assert_eq!(server.run(&shown), expected, "{name}");
+        server.run("CALL merge_scenario('test')");
         server.terminate();
-        rotabase(&["verify", "--data", &text(name)]);
+        verify(&path(name));
     }
 }
 
@@ -65,16 +59,9 @@ async fn every_full_node_edits_a_scenario_and_survives_the_loss_of_another() {
     cluster.kill(lost);
     let node = cluster.node(lost % 3 + 1);
     let strong = "SET rotabase.consistency = strong; SET rotabase.scenario = test;";
-    eventually("the shards have leaders", || {
-        Some(node.psql(&format!("{strong} {HOURS}")))
-            .filter(|it| it.success)
-            .ok_or_else(String::new)
-    });
+    node.retry(&format!("{strong} {HOURS}"));
     let merge = format!(
         "SET rotabase.scenario = test; {edit} RESET rotabase.scenario; CALL merge_scenario('test'); {HOURS}"
     );
-    assert_eq!(
-        node.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], &merge).expect_success().trim(),
-        PLANNED.replace("15:00", "15:16")
-    );
+    assert_eq!(node.rows(&merge), PLANNED.replace("15:00", "15:16"));
 }

@@ -195,9 +195,9 @@ fn imports_and_procedures_give_the_rows_of_a_second_database() {
         import(100..104, &[102, 103]),
     ];
     let plan = import(100..104, &[]);
-    first.psql(&format!("{plan} CALL create_scenario('test');")).expect_success();
-    let planned = first.psql(SHOWN).expect_success();
-    second.psql(&plan).expect_success();
+    first.run(&format!("{plan} CALL create_scenario('test');"));
+    let planned = first.run(SHOWN);
+    second.run(&plan);
     for step in steps {
         let [one, other] = [(&first, "SET rotabase.scenario = test;"), (&second, "RESET ALL;")]
             .map(|(server, set)| server.psql_with(&["-q"], &format!("{set}\n{step}\n{SHOWN}")));
@@ -207,9 +207,9 @@ fn imports_and_procedures_give_the_rows_of_a_second_database() {
             "{step}"
         );
     }
-    assert_eq!(first.psql(SHOWN).expect_success(), planned);
-    first.psql("BEGIN; CALL drop_scenario_change('test', 'filed_legs', 'RB103'); ROLLBACK; CALL merge_scenario('test')").expect_success();
-    assert_eq!(first.psql(SHOWN).expect_success(), second.psql(SHOWN).expect_success());
+    assert_eq!(first.run(SHOWN), planned);
+    first.run("BEGIN; CALL drop_scenario_change('test', 'filed_legs', 'RB103'); ROLLBACK; CALL merge_scenario('test')");
+    assert_eq!(first.run(SHOWN), second.run(SHOWN));
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ async fn no_path_changes_the_plan() {
         leg((7, "", "FRA MUC", [20, 21])),
         id(1)
     );
-    server.psql(&script).expect_success();
+    server.run(&script);
     assert_eq!(scenario.one("SELECT count(*) FROM airports").await, "15");
     assert_eq!(scenario.one(HOURS).await, "1@09:00 2@10:30 3@14:00 4@16:00 6@15:00 7@20:00");
     assert_eq!(

@@ -1,10 +1,10 @@
 //! Tests that a scenario and the plan never combine into a leg that neither has planned, and lose no edit.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
 
 use super::super::routing::{hour, id, leg, schedule};
-use super::super::transactions::TestClient;
 use super::{HOURS, shift};
 
 const CONFLICTS: &str = "SELECT count(conflict) FROM scenario_changes('test');";

@@ -5,10 +5,10 @@ mod entries;
 mod isolation;
 mod merge_rules;
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
 
 use super::routing::{id, two_airplanes};
-use super::transactions::TestClient;
 
 /// The departure hours of all legs, by flight number.
 const HOURS: &str = "SELECT string_agg(flight_number || '@' || to_char(departure_time, 'HH24:MI'), ' ' ORDER BY flight_number) FROM legs";

@@ -4,6 +4,7 @@ mod readings;
 mod statement;
 mod workbooks;
 
+use rotabase_tests::files::in_repository;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::ProgramOutput;
 
@@ -13,7 +14,7 @@ const LEGS: &str = "SELECT format('%s%s/%s %s %s %s %s', carrier, flight_number,
     FROM legs ORDER BY departure_time, flight_number;";
 
 fn path(file: &str) -> String {
-    format!("{}/data/sheets/{file}", std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it"))
+    in_repository("tests/data/sheets").join(file).display().to_string()
 }
 
 /// Returns the psql command that loads a file.

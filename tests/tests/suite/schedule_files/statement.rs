@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::server::Server;
 
-use super::super::transactions::TestClient;
 use super::{LEGS, assert_refused, load, preview, run, with_base};
 
 const TIMETABLE: &str = "28-plain-timetable.csv";

@@ -6,11 +6,10 @@ mod operations;
 mod startup;
 mod statements;
 
-use std::process::Command;
-
 use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool::{self, ProgramOutput};
+use rotabase_tests::command::rotabase;
+use rotabase_tests::server::Server;
+use rotabase_tests::tool::ProgramOutput;
 
 /// The node that bootstraps the cluster and then becomes its query node.
 const QUERY: usize = 1;
@@ -46,10 +45,6 @@ fn convert(cluster: &mut Cluster) {
             "SELECT count(last_index), count(size_bytes), count(leader) FROM rotabase.shards";
         wait_for_rows(cluster.node(node), stored, "3|3|4");
     }
-}
-
-fn rotabase(arguments: &[&str]) -> ProgramOutput {
-    tool::run(Command::new(binary()).args(arguments), "")
 }
 
 /// Runs a psql script that writes at most once, and retries it while the cluster has no leader. Returns its rows, or its

@@ -1,8 +1,7 @@
 //! Backup, archiving, repair and the replacement of full nodes in a cluster with write nodes.
 
-use std::path::Path;
-
 use rotabase_tests::cluster::{Cluster, eventually, free_port};
+use rotabase_tests::command::text;
 use rotabase_tests::server::Server;
 
 use super::{QUERY, REFUSAL, WRITERS, insert_leg, insert_rotation, rotabase, run, wait_for_rows};
@@ -12,10 +11,6 @@ use crate::suite::repairs::corrupt;
 const CONTENTS: &str =
     "SELECT count(*), md5(string_agg(e::text, '' ORDER BY shard, position)) FROM events e;
     SELECT count(*), md5(string_agg(name, '' ORDER BY id)) FROM rotations";
-
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
-}
 
 /// Inserts rotations with statements that span all shards.
 pub(super) fn load(server: &Server) {

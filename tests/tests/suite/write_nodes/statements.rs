@@ -1,9 +1,10 @@
 //! The statements that a write node accepts and refuses.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::files::in_repository;
 use rotabase_tests::tool;
 
 use super::{
@@ -12,8 +13,7 @@ use super::{
 };
 
 fn driver(name: &str) -> PathBuf {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it");
-    Path::new(&tests).join("drivers").join(name)
+    in_repository("tests/drivers").join(name)
 }
 
 /// Runs a client program with a new run number until no timeout interrupts it. Returns that number and the output.

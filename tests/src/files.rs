@@ -1,0 +1,32 @@
+//! Locates the files of the repository that tests read.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::tool;
+
+/// Returns the location of a path that is relative to the repository's root.
+pub fn in_repository(path: &str) -> PathBuf {
+    let member = std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
+    Path::new(&member).join("..").join(path)
+}
+
+/// Reads a text file.
+pub fn read(path: &Path) -> String {
+    std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// Returns the files of a directory that have this extension, sorted by name. A missing directory has none.
+pub fn with_extension(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten();
+    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    paths.retain(|path| path.extension().is_some_and(|it| it == extension));
+    paths.sort();
+    paths
+}
+
+/// Unpacks an archive of `tests/data/released/`.
+pub fn unpack(archive: &str, to: &Path) {
+    let archive = in_repository("tests/data/released").join(archive);
+    tool::run(Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(to), "").expect_success();
+}
