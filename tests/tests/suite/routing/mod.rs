@@ -4,9 +4,8 @@ mod fixes;
 mod repair;
 mod tables;
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
-
-use super::transactions::TestClient;
 
 /// The legs of 2026-11-02: the flight number, the airplane, the route, and the hours of departure and arrival.
 const LEGS: [(u32, &str, &str, [u32; 2]); 6] = [
