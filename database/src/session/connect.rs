@@ -16,6 +16,7 @@ use crate::state::scram::ScramVerifier;
 use crate::state::session::access::Access;
 use crate::state::session::api::{Backend, Login, SessionStart, Severity, Statements};
 use crate::state::session::catalog::SessionCatalog;
+use crate::state::session::cause::LastCause;
 use crate::state::session::notices::Notices;
 use crate::state::session::open_transaction::ReportedConflicts;
 use crate::state::session::parts::StatementParts;
@@ -147,6 +148,7 @@ impl Session {
             key: crate::state::session::access::KeyProgress::default(),
             has_written_seconds: false,
             import_report: None,
+            cause: LastCause::default(),
             database,
         };
         for name in ["session_authorization", "role"] {

@@ -16,7 +16,7 @@ use super::client::Session;
 use super::prepare::unbound;
 use crate::state::panics::{catch_async_panic, catch_panic};
 use crate::state::session::api::{
-    CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi, Severity,
+    CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi,
     StatementLog, Statements,
 };
 use crate::state::session::bound::SessionStatement;
@@ -203,10 +203,7 @@ impl SessionApi for Session {
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
-        let mut notices = self.access.notices.take();
-        let reverted = self.access.settings.take_reverted_scenario();
-        notices.extend(reverted.map(|error| Notice { severity: Severity::Warning, error }));
-        notices
+        self.take_typed_notices().into_iter().map(|it| it.notice).collect()
     }
 
     fn reported_parameters(&self) -> Vec<(String, String)> {

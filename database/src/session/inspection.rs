@@ -6,15 +6,28 @@ use rotabase_engine::schedule::ScenarioEntry;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::planning::scenario::replay::Replay;
 
-use super::Severity;
 use super::client::Session;
 use super::embedded::Reply;
+use super::{Cause, Notice, Severity, TypedNotice};
 use crate::state::blocking::blocking;
 use crate::state::session::open_transaction::OpenTransaction;
 pub use crate::state::session::open_transaction::{Side, WrittenRows};
 use crate::statement::procedures::replay;
 
 impl Session {
+    /// Removes and returns the queued notices, each with the outcome that it reports.
+    pub fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
+        let mut notices = self.access.notices.take();
+        let reverted = self.access.settings.take_reverted_scenario();
+        notices.extend(reverted.map(|error| Notice { severity: Severity::Warning, error }.into()));
+        notices
+    }
+
+    /// Takes the cause of an error that the session has just returned, if it has a typed one. A ROLLBACK keeps the cause.
+    pub fn take_cause(&mut self, error: &SqlError) -> Option<Cause> {
+        self.access.cause.take(error)
+    }
+
     /// Returns whether `rotabase.scenario` names a scenario.
     #[doc(hidden)]
     pub fn is_in_scenario(&self) -> bool {

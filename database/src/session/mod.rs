@@ -33,13 +33,15 @@ pub use crate::state::session::api::{
     Execution, Logged, Login, Notice, Notification, Prepared, ResultRows, RowSource, RowsTag,
     SessionApi, SessionStart, Severity, StatementLog, Statements,
 };
+pub use crate::state::session::cause::Cause;
+pub use crate::state::session::notices::TypedNotice;
 pub use crate::state::session::portals::{Formats, Portal, PortalState, Portals, RowCursor};
 pub use crate::state::session::redaction::{HIDDEN, without_password};
 pub use crate::state::session::settings::{
     SERVER_VERSION, SERVER_VERSION_NUM, check_session_default,
 };
 pub use crate::state::session::wakeup::Wakeup;
-pub use crate::state::session::{api, bound, portals};
+pub use crate::state::session::{api, bound, outcome, portals};
 
 /// The former name of [`ClientInfo`].
 #[deprecated(note = "renamed to `ClientInfo`")]

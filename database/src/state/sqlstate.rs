@@ -175,12 +175,9 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
         Refusal::ChildExists(owner, key) => {
             let target = Target::of_child(*key);
             let (table, columns) = (target.table(), target.columns()[..2].join(", "));
-            let value = match key {
-                ChildKey::Period(id) => id.to_string(),
-                ChildKey::Rule(aircraft_type) => aircraft_type.to_string(),
-            };
+            let value = child_key(owner, *key);
             let error = SqlError::new(SqlState::UNIQUE_VIOLATION, refusal.to_string())
-                .with_detail(format!("Key ({columns})=({owner}, {value}) already exists."));
+                .with_detail(format!("Key ({columns})=({value}) already exists."));
             with_names(error, table, &format!("{table}_pkey"))
         }
         Refusal::WrongAggregate(_) => SqlError::internal(refusal.to_string()),
@@ -265,7 +262,16 @@ pub(crate) fn text_of(datum: &Datum, ty: PgType) -> String {
     rotabase_queries::types::text::to_string(datum, ty, &Settings::default())
 }
 
-fn key_of(id: &AggregateId) -> (&'static str, &'static str) {
+/// Formats the key of a maintenance period or a ground time rule.
+pub(crate) fn child_key(owner: &AggregateId, key: ChildKey) -> String {
+    match key {
+        ChildKey::Period(id) => format!("{owner}, {id}"),
+        ChildKey::Rule(aircraft_type) => format!("{owner}, {aircraft_type}"),
+    }
+}
+
+/// Returns the table and the key column of an aggregate.
+pub(crate) fn key_of(id: &AggregateId) -> (&'static str, &'static str) {
     match id {
         AggregateId::Airport(_) => ("airports", "code"),
         AggregateId::Airplane(_) => ("airplanes", "registration"),

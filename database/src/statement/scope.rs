@@ -65,11 +65,7 @@ pub(crate) fn check_supported(access: &Access, bound: &BoundStatement) -> Result
         | Bound::DeclareCursor(DeclareCursor {
             query: BoundQuery { locks: Some(_), .. }, ..
         }) => "a locking clause",
-        Bound::Call(call)
-            if call.procedure.name == "undo" || call.procedure.name.contains("scenario") =>
-        {
-            call.procedure.name
-        }
+        Bound::Call(call) if !call.procedure.runs_in_scenario => call.procedure.signature.name,
         Bound::Subscribe(_) => "SUBSCRIBE",
         Bound::CopyTo(copy) => match copy.source {
             CopySource::Subscribe(_) => "SUBSCRIBE",

@@ -4,6 +4,7 @@
 pub(crate) mod assignments;
 pub(crate) mod cascade;
 mod commit;
+pub(crate) mod computed;
 mod deferred;
 pub(crate) mod idempotency;
 pub(crate) mod leg_id_repair;
@@ -11,6 +12,7 @@ pub(crate) mod modes;
 mod new_leg_ids;
 pub(crate) mod open_write;
 pub(crate) mod row_locks;
+mod snapshot;
 pub(crate) mod store;
 mod submit;
 mod time_zone_names;
@@ -20,4 +22,5 @@ pub(crate) use deferred::{check_deferred, preview_versions};
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };
+pub(crate) use snapshot::newest_snapshot;
 pub(crate) use submit::{Commands, Pipeline, submit};

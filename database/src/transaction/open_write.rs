@@ -11,12 +11,13 @@ use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{Refusal, Schedule};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::projection::Snapshot;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{AttemptError, Computed, Decided, Request, Subject, Write, WriteError};
 use uuid::Uuid;
 
 use super::cascade::missing_cascade;
-use super::row_locks::lock_wait_ended;
+use super::row_locks::{lock_wait_ended, read_newest};
 use super::submit::{Commands, note_stored};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::node::{COMMAND_DEADLINE, leg_ids};
@@ -53,8 +54,10 @@ pub(crate) trait Attempt: Send + Sync {
     /// Whether the statement may have millions of commands. The write then keeps no copy of them.
     const IS_BULK: bool = false;
 
-    /// Whether its commands wait for reserved aggregates, because running it again is expensive.
-    const WAITS: bool = false;
+    /// Returns whether its commands wait for reserved aggregates, because running it again is expensive.
+    fn waits(&self) -> bool {
+        false
+    }
 
     /// Returns the ids of the changes that the statement undoes.
     fn undoes(&self) -> &[Uuid] {
@@ -202,7 +205,12 @@ impl<A: Attempt> Runner<'_, A> {
     async fn run(&mut self, write: Write<Schedule>, holds: bool) -> AttemptResult<A::Done> {
         let Self { access, statement, attempt, moves } = self;
         let memory = PoolShare::new(&access.database.shared().memory);
-        access.parts.open(OpenWrite::new(write.nowait(!A::WAITS), holds, A::IS_BULK, memory));
+        access.parts.open(OpenWrite::new(
+            write.nowait(!attempt.waits()),
+            holds,
+            A::IS_BULK,
+            memory,
+        ));
         let mut result = attempt.run(access, statement).await;
         if let Some(mut open) = access.parts.close().filter(|open| open.has_commands) {
             moves.record_progress();
@@ -288,4 +296,17 @@ async fn commit(
     let outcome = open.write.commit(deadline).await.map_err(unstored)?;
     note_stored(access, &outcome);
     Ok(())
+}
+
+/// Returns whether the aggregate that refused a command has changed since the snapshot from which the command was
+/// computed.
+pub(crate) async fn has_changed(
+    access: &mut Access,
+    (id, _): &Subject<Schedule>,
+    basis: &Snapshot,
+    statement: &running::Statement,
+) -> Result<bool, SqlError> {
+    read_newest(access, statement).await?;
+    let newest = access.database.shared().projections.snapshot();
+    Ok(newest.version(id)? != basis.version(id)?)
 }

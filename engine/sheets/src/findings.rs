@@ -1,6 +1,6 @@
 //! Collects the parts of a sheet that are not stored as written, and renders them as notices and errors.
 
-use rotabase_values::error::{SqlError, SqlState};
+use rotabase_values::error::{Remedy, SqlError, SqlState};
 
 use crate::layout::Layout;
 use crate::report::{Answer, Choice, Question, Topic};
@@ -72,9 +72,10 @@ impl Findings {
     /// Returns the error that lists the bad rows, if there are any.
     pub(crate) fn error(&self) -> Option<SqlError> {
         let mut error = self.first_problem.clone()?;
-        error.hint.get_or_insert_with(|| {
-            "Correct these rows, replace their values with LAYOUT, or skip them with ON_ERROR ignore.".to_owned()
-        });
+        if error.hint.is_none() {
+            let hint = "Correct these rows, replace their values with LAYOUT, or skip them with ON_ERROR ignore.";
+            error = error.with_hint(hint).with_remedy(Remedy::SkipErrors);
+        }
         Some(if self.bad_rows > 1 { error.with_detail(self.problems.detail()) } else { error })
     }
 

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Remedy, Result, SqlError, SqlState};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
@@ -141,9 +141,11 @@ pub(crate) fn column_letters(at: usize) -> String {
 
 /// Returns the error for a layout that cannot be applied.
 pub(crate) fn invalid(cause: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid LAYOUT: {cause}")).with_hint(
-        r#"A layout is JSON, such as {"columns": {"Off": "departure_time", "Updated": null}}."#,
-    )
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid LAYOUT: {cause}"))
+        .with_remedy(Remedy::SetLayout)
+        .with_hint(
+            r#"A layout is JSON, such as {"columns": {"Off": "departure_time", "Updated": null}}."#,
+        )
 }
 
 fn name_or_null<'d, D: Deserializer<'d>>(json: D) -> std::result::Result<Option<String>, D::Error> {

@@ -60,7 +60,7 @@ use recognise::{Recognised, layout_of, recognise};
 pub use report::{Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Topic};
 use rotabase_engine::schedule::{AirportCode, TimeZoneName};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Remedy, Result, SqlError, SqlState};
 pub use rows::{Rows, Value};
 use sheet::Sheet;
 use tables::Table;
@@ -257,7 +257,7 @@ pub fn read(
         let hint = "Add known headings, or select the table and its columns with LAYOUT.";
         return Err(SqlError {
             detail: Some(skipped.join("\n")).filter(|it| !it.is_empty()),
-            ..error.with_hint(hint)
+            ..error.with_hint(hint).with_remedy(Remedy::SetLayout)
         });
     }
     found.sort_shared_by_key(|it| it.table().map(Table::rank));

@@ -9,7 +9,6 @@ use rotabase_executor::plan::{Expr, OutputColumn, Plan};
 use rotabase_executor::relation::Relation;
 use rotabase_values::PgType;
 use rotabase_values::error::SqlError;
-use rotabase_values::functions::Procedure;
 
 use super::bind::query::row_locking::RowLocking;
 use super::copy_options::CopyOptions;
@@ -373,7 +372,7 @@ pub struct Truncate {
 #[derive(Clone, Debug)]
 pub struct CallProcedure {
     /// The procedure.
-    pub procedure: &'static Procedure,
+    pub procedure: &'static crate::catalog::ProcedureDefinition,
     /// One expression per procedure argument. The expressions refer to no columns.
     pub arguments: Vec<Expr>,
     /// The types of the parameters.

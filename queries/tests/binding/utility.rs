@@ -313,7 +313,7 @@ fn called(sql: &str) -> (&'static str, Vec<String>) {
         Expr::Array { elements, ty } => format!("{} {ty}", elements.len()),
         other => format!("{other:?}"),
     };
-    (call.procedure.name, call.arguments.iter().map(shown).collect())
+    (call.procedure.signature.name, call.arguments.iter().map(shown).collect())
 }
 
 #[test]

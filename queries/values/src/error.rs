@@ -147,6 +147,49 @@ states! {
     DATA_CORRUPTED = "XX001";
 }
 
+macro_rules! remedies {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
+        /// The remedy that an error's hint describes in SQL, for a client that offers it in another form.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum Remedy {
+            $($(#[$doc])* $variant,)*
+        }
+
+        impl Remedy {
+            const ALL: &[Self] = &[$(Self::$variant),*];
+
+            /// Returns the name that an error has in its field `constraint`.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+        }
+    };
+}
+
+remedies! {
+    /// Correct the bad rows or messages, or skip them with `ON_ERROR ignore`.
+    SkipErrors = "file_errors",
+    /// Specify or correct `LAYOUT`.
+    SetLayout = "file_layout",
+    /// Specify `HORIZON`.
+    SetHorizon = "file_horizon",
+    /// Specify `SENT_ON`.
+    SetSentOn = "file_sent_on",
+    /// Import the file as SSIM.
+    ReadAsSsim = "file_is_ssim",
+    /// Import the file as SSM or ASM messages.
+    ReadAsMessages = "file_is_messages",
+    /// Export the rows again, or ignore their revisions.
+    IgnoreRevisions = "file_revision",
+    /// Set the time zones of airports.
+    SetTimeZones = "airport_time_zone",
+    /// Undo a later change as well.
+    UndoLaterChange = "undo_later_change",
+}
+
 /// An error, with the fields of PostgreSQL's `ErrorResponse` message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqlError {
@@ -223,6 +266,20 @@ impl SqlError {
     pub fn with_hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
+    }
+
+    /// Records the remedy that the hint describes, in the field `constraint`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_remedy(mut self, remedy: Remedy) -> Self {
+        self.constraint.get_or_insert_with(|| remedy.name().to_owned());
+        self
+    }
+
+    /// Returns the remedy that the hint describes, if the error records one.
+    #[doc(hidden)]
+    pub fn remedy(&self) -> Option<Remedy> {
+        Remedy::ALL.iter().copied().find(|it| self.constraint.as_deref() == Some(it.name()))
     }
 
     /// Sets the 1-based character position in the statement, unless the error already has one.

@@ -52,6 +52,7 @@ pub(crate) struct Access {
     pub(crate) has_written_seconds: bool,
     /// The report of the last `COPY schedule`, until the caller takes it.
     pub(crate) import_report: Option<rotabase_sheets::Report>,
+    pub(crate) cause: super::cause::LastCause,
 }
 
 /// The state with which [`crate::transaction::idempotency::statements`] applies the session's idempotency key.

@@ -3,31 +3,60 @@
 use rotabase_queries::error::{SqlError, SqlState};
 
 use super::api::{Notice, Severity};
+use super::outcome::Outcome;
 
 /// The maximum number of queued notices.
 const NOTICES_MAX: usize = 100;
 
+/// A notice, and the outcome that it reports.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct TypedNotice {
+    /// The notice that an SQL client receives.
+    pub notice: Notice,
+    /// The outcome, if the notice reports the result of a procedure or an import.
+    pub outcome: Option<Box<Outcome>>,
+}
+
+impl From<Notice> for TypedNotice {
+    fn from(notice: Notice) -> Self {
+        Self { notice, outcome: None }
+    }
+}
+
+impl From<Outcome> for TypedNotice {
+    fn from(outcome: Outcome) -> Self {
+        let notice = Notice { severity: Severity::Notice, error: outcome.notice() };
+        Self { notice, outcome: Some(Box::new(outcome)) }
+    }
+}
+
 /// The notices that a client has not been sent yet.
 #[derive(Debug, Default)]
-pub(crate) struct Notices(Vec<Notice>);
+pub(crate) struct Notices(Vec<TypedNotice>);
 
 impl Notices {
     /// Queues a notice, or drops it if the queue is full.
     pub(crate) fn add(&mut self, severity: Severity, error: SqlError) {
+        self.push(Notice { severity, error }.into());
+    }
+
+    /// Like [`Self::add`], for a notice that may have an outcome.
+    pub(crate) fn push(&mut self, notice: TypedNotice) {
         if self.0.len() < NOTICES_MAX {
-            self.0.push(Notice { severity, error });
+            self.0.push(notice);
         }
     }
 
     /// Queues `notices` in their order. If the queue lacks space for all, the warnings take precedence.
-    pub(crate) fn add_warnings_first(&mut self, notices: Vec<Notice>) {
-        let is_warning = |notice: &Notice| notice.severity == Severity::Warning;
+    pub(crate) fn add_warnings_first(&mut self, notices: Vec<TypedNotice>) {
+        let is_warning = |it: &TypedNotice| it.notice.severity == Severity::Warning;
         let mut space = NOTICES_MAX
             .saturating_sub(self.0.len() + notices.iter().filter(|it| is_warning(it)).count());
         for notice in notices {
             if is_warning(&notice) || space > 0 {
                 space -= usize::from(!is_warning(&notice));
-                self.add(notice.severity, notice.error);
+                self.push(notice);
             }
         }
     }
@@ -63,7 +92,7 @@ impl Notices {
     }
 
     /// Removes and returns all queued notices.
-    pub(crate) fn take(&mut self) -> Vec<Notice> {
+    pub(crate) fn take(&mut self) -> Vec<TypedNotice> {
         std::mem::take(&mut self.0)
     }
 }

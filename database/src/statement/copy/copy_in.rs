@@ -15,7 +15,6 @@ use tokio::sync::mpsc;
 
 use super::input::{CopyConverter, ReadRows};
 use super::schedule::{self, SheetInput};
-use super::sink::CommandSink;
 use super::spool::{Spool, Spooled};
 use super::store::store;
 use crate::state::blocking::blocking;
@@ -24,10 +23,13 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Privilege;
 use crate::state::session::access::Access;
 use crate::state::session::api::{CopyInFormat, Notice, Severity};
+use crate::state::session::cause::LastCause;
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::statement::read::{newest_snapshot, wait_until_latest};
+use crate::statement::read::wait_until_latest;
 use crate::statement::write::target_of;
+use crate::transaction::newest_snapshot;
 
 /// The number of commands per chunk. It is large so that the shards get similar shares, although the records of one
 /// aggregate are usually adjacent.
@@ -66,7 +68,7 @@ impl CopyIn {
     }
 }
 
-/// Starts a COPY FROM STDIN, after checking the privileges that any input needs. [`CommandSink`] checks the others.
+/// Starts a COPY FROM STDIN, after checking the privileges that any input needs. [`super::CommandSink`] checks the others.
 pub(crate) fn copy_from(access: &mut Access, copy: &CopyFrom) -> Result<(CopyIn, CopyInFormat)> {
     access.import_report = None;
     check_privileges(access, copy)?;
@@ -174,8 +176,7 @@ pub(crate) async fn finish_copy(
     for part in &copy.parts {
         let sheet = if let PartInput::Sheet(sheet) = &part.input { Some(sheet) } else { None };
         let located = |error| in_sheet(sheet.and_then(|it| it.name.as_deref()), error);
-        let stored =
-            store(access, &CommandSource::File { part, entry: &copy.entry }, statement).await;
+        let stored = store(access, &CommandSource { part, entry: &copy.entry }, statement).await;
         let ReadRows { counts, notices } =
             stored.map_err(|error| match part.copy.options.on_conflict {
                 CopyConflict::Refuse => located(error),
@@ -190,16 +191,20 @@ pub(crate) async fn finish_copy(
             .names
             .check_privilege(Privilege::Select, PUBLIC, table_of(&part.copy.target))
             .is_ok();
-        let shown = notices.into_iter().filter(|it| may_read || it.severity == Severity::Warning);
-        stored_notices.extend(shown.map(|it| Notice { error: located(it.error), ..it }));
+        let shown =
+            notices.into_iter().filter(|it| may_read || it.notice.severity == Severity::Warning);
+        stored_notices.extend(shown.map(|mut it| {
+            it.notice.error = located(it.notice.error);
+            it
+        }));
     }
     let severity = |error: &SqlError| {
         if error.state == SqlState::WARNING { Severity::Warning } else { Severity::Notice }
     };
-    let mut notices: Vec<Notice> = copy
+    let mut notices: Vec<TypedNotice> = copy
         .notices
         .iter()
-        .map(|it| Notice { severity: severity(it), error: it.clone() })
+        .map(|it| Notice { severity: severity(it), error: it.clone() }.into())
         .collect();
     // The summary of an SSIM file or of messages stays the first notice, as in their own statements.
     let is_spooled = copy.parts.iter().any(|it| matches!(it.input, PartInput::Spooled(_)));
@@ -209,36 +214,17 @@ pub(crate) async fn finish_copy(
     Ok(format!("COPY {rows}"))
 }
 
-/// A function that computes commands and notices from a snapshot.
-pub(crate) type Planning = dyn Fn(&Snapshot, &mut CommandSink) -> Result<()> + Send + Sync;
-
-/// Stores the commands of `plan` through the bulk path of COPY, which allows very large statements. `table` is the
-/// table that errors name. The plan runs again if a concurrent write invalidates its reads.
-pub(crate) async fn store_planned(
-    access: &mut Access,
-    table: &'static str,
-    plan: Arc<Planning>,
-    statement: &running::Statement,
-) -> Result<()> {
-    let ReadRows { notices, .. } =
-        store(access, &CommandSource::Plan { table, plan }, statement).await?;
-    for Notice { severity, error } in notices {
-        access.notices.add(severity, error);
-    }
-    Ok(())
-}
-
-/// The origin of the commands of a COPY or a procedure. It can be read several times.
-pub(super) enum CommandSource<'s> {
-    File { part: &'s CopyPart, entry: &'s Arc<Entry> },
-    Plan { table: &'static str, plan: Arc<Planning> },
+/// The input of a COPY for one target. It can be read several times.
+pub(super) struct CommandSource<'s> {
+    part: &'s CopyPart,
+    entry: &'s Arc<Entry>,
 }
 
 impl CommandSource<'_> {
     /// Returns whether an error may list all records that the aggregates refuse. The list names stored rows, so it requires
     /// the SELECT privilege. An SSIM import resolves overlaps itself.
     pub(super) fn lists_refusals(&self, access: &Access) -> bool {
-        let Self::File { part: CopyPart { copy, .. }, .. } = self else { return false };
+        let copy = &self.part.copy;
         matches!(copy.target, CopyTarget::Table { .. } | CopyTarget::LegRotations(_))
             && access
                 .names
@@ -269,41 +255,30 @@ impl CommandStream {
         wait_until_latest(access, statement).await?;
         let basis = newest_snapshot(access)?;
         let (chunks, waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
-        let (table, reading) = match source {
-            CommandSource::File { part: CopyPart { copy, input }, entry } => {
-                access.transaction.note_unconditional_reads(kinds_read(copy));
-                let mut converter = CopyConverter::new(access, copy, chunks, statement)?;
-                // With `ON_ERROR ignore`, a refused row is skipped, but a refused leg stays open instead.
-                let skips = copy.options.messages.skips_errors == Some(true)
-                    && matches!(input, PartInput::Sheet(_));
-                converter.output.skipped = skips.then(Default::default);
-                let finds_refusals =
-                    if skips { table_of(&copy.target) != "legs" } else { finds_refusals };
-                if finds_refusals {
-                    converter
-                        .output
-                        .find_refusals(converter.snapshot.clone(), table_of(&copy.target));
-                }
-                let entry = Arc::clone(entry);
-                let run: Box<dyn FnOnce() -> Result<ReadRows> + Send> = match input {
-                    PartInput::Spooled(spooled) => {
-                        let reader = spooled.reader()?;
-                        Box::new(move || converter.run(Box::new(reader), &entry))
-                    }
-                    PartInput::Sheet(sheet) => {
-                        let sheet = Arc::clone(sheet);
-                        Box::new(move || sheet.convert(converter, &entry))
-                    }
-                };
-                (table_of(&copy.target), tokio::spawn(blocking(statement.watched(run))))
+        let CommandSource { part: CopyPart { copy, input }, entry } = source;
+        let table = table_of(&copy.target);
+        access.transaction.note_unconditional_reads(kinds_read(copy));
+        let mut converter = CopyConverter::new(access, copy, chunks, statement)?;
+        // With `ON_ERROR ignore`, a refused row is skipped, but a refused leg stays open instead.
+        let skips = copy.options.messages.skips_errors == Some(true)
+            && matches!(input, PartInput::Sheet(_));
+        converter.output.skipped = skips.then(Default::default);
+        let finds_refusals = if skips { table != "legs" } else { finds_refusals };
+        if finds_refusals {
+            converter.output.find_refusals(converter.snapshot.clone(), table);
+        }
+        let entry = Arc::clone(entry);
+        let run: Box<dyn FnOnce() -> Result<ReadRows> + Send> = match input {
+            PartInput::Spooled(spooled) => {
+                let reader = spooled.reader()?;
+                Box::new(move || converter.run(Box::new(reader), &entry))
             }
-            CommandSource::Plan { table, plan } => {
-                let (snapshot, plan) = (basis.clone(), Arc::clone(plan));
-                let sink = CommandSink::new(chunks, access.names.effects());
-                let planning = blocking(statement.watched(move || sink.planned(&snapshot, &*plan)));
-                (*table, tokio::spawn(planning))
+            PartInput::Sheet(sheet) => {
+                let sheet = Arc::clone(sheet);
+                Box::new(move || sheet.convert(converter, &entry))
             }
         };
+        let reading = tokio::spawn(blocking(statement.watched(run)));
         Ok(Self { table, basis, waiting, reading })
     }
 
@@ -351,12 +326,17 @@ fn raced(error: SqlError) -> SqlError {
 }
 
 /// Converts a write error into a SQL error, and adds the input line of a refused command.
-pub(super) fn with_line(error: WriteError<Schedule>, table: &str, lines: &[u64]) -> SqlError {
+pub(super) fn with_line(
+    error: WriteError<Schedule>,
+    table: &str,
+    lines: &[u64],
+    cause: &LastCause,
+) -> SqlError {
     let WriteError::Refused { request, refusal } = &error else {
         return sqlstate::write_error(error);
     };
     let line = lines.get(*request).copied().filter(|line| *line > 0);
-    let mut error = sqlstate::refused_row(refusal, table);
+    let mut error = cause.refused_row(refusal, table);
     error.context = line.map(|line| format!("COPY, line {line}"));
     if error.state == SqlState::UNIQUE_VIOLATION
         && matches!(table, "airports" | "airplanes" | "maintenance_periods" | "ground_time_rules")

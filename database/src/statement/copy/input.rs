@@ -34,11 +34,13 @@ use super::warnings::{SuspiciousValues, is_ambiguous_date};
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::access::Access;
 use crate::state::session::api::Notice;
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
-use crate::statement::read::{exec_context, newest_snapshot};
+use crate::statement::read::exec_context;
 use crate::statement::ssim_merge;
 use crate::statement::ssim_merge::LoadOptions;
 use crate::statement::write::{SEVERAL_ROTATIONS_FEATURE, target_of};
+use crate::transaction::newest_snapshot;
 
 const READ_BYTES: usize = 256 << 10;
 
@@ -50,7 +52,7 @@ type Input = Box<dyn Read + Send>;
 pub(crate) struct ReadRows {
     pub(crate) counts: Counts,
     /// The notices to send to the client.
-    pub(crate) notices: Vec<Notice>,
+    pub(crate) notices: Vec<TypedNotice>,
 }
 
 /// COPY input with its target table and column layouts.
@@ -110,7 +112,7 @@ impl CopyConverter {
         let shared = access.database.shared();
         Ok(Self {
             copy: copy.clone(),
-            output: CommandSink::new(chunks, access.names.effects()),
+            output: CommandSink::new(chunks, access),
             settings: access.settings.shared(),
             now: access.now(),
             snapshot,

@@ -22,6 +22,7 @@ use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
 use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
+use crate::state::session::cause::LastCause;
 use crate::state::session::running;
 use crate::statement::read::{reading, snapshot_as_of, wait_until_current};
 use crate::statement::ssim_merge::{FiledAttributes, missing_zones, with_offsets};
@@ -93,6 +94,7 @@ pub(super) async fn copy_messages_out(
         since,
         asm_until,
         utc: options.utc != Some(false),
+        cause: access.cause.clone(),
     };
     let entry =
         access.database.shared().copies.begin(settings.backend_pid, "schedule_messages", "COPY TO");
@@ -134,6 +136,7 @@ struct MessageExport {
     end: Snapshot,
     asm_until: Option<DayOfOrigin>,
     utc: bool,
+    cause: LastCause,
 }
 
 impl MessageExport {
@@ -169,7 +172,7 @@ impl MessageExport {
             false,
         )?;
         if !written.missing_zones.is_empty() {
-            return Err(missing_zones(&written.missing_zones));
+            return Err(missing_zones(&written.missing_zones, true, &self.cause));
         }
         let lines: Vec<&str> = written.text.split_inclusive('\n').collect();
         for chunk in lines.chunks(LINES_TOGETHER) {

@@ -39,9 +39,7 @@ mod table;
 mod table_rows;
 mod warnings;
 
-pub(crate) use copy_in::{
-    CompleteCopy, CopyIn, complete_copy, copy_from, finish_copy, store_planned,
-};
+pub(crate) use copy_in::{CompleteCopy, CopyIn, complete_copy, copy_from, finish_copy};
 pub(crate) use leg_warnings::{SuspiciousLegs, offset_warning};
 pub(crate) use output::copy_to;
 pub(crate) use sink::CommandSink;

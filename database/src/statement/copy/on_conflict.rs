@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::CopyConflict;
@@ -133,7 +133,8 @@ impl ExistingRows {
         let message = format!("a row of \"{table}\" has changed since it was exported");
         Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message)
             .with_detail(detail)
-            .with_hint("Export the row again, or omit the column \"revision\" to overwrite it."))
+            .with_hint("Export the row again, or omit the column \"revision\" to overwrite it.")
+            .with_remedy(Remedy::IgnoreRevisions))
     }
 
     /// Returns a notice with the numbers of existing rows, if there are any.

@@ -1,4 +1,4 @@
-//! Batches the commands of a COPY or a procedure into chunks, and collects its errors and notices.
+//! Batches the commands of a COPY into chunks, and collects its errors and notices.
 //!
 //! Reading continues after a bad record, and the error lists the first [`BAD_RECORDS_SHOWN`], so that a file can be
 //! fixed in one pass. No commands are sent after the first bad record, unless `ON_ERROR ignore` skips it.
@@ -9,13 +9,16 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_raft::{Request, WriteError};
 use tokio::sync::mpsc;
 
-use super::copy_in::{BAD_RECORDS_SHOWN, CHUNK_COMMANDS, Chunk, Planning, with_line};
-use super::input::ReadRows;
+use super::copy_in::{BAD_RECORDS_SHOWN, CHUNK_COMMANDS, Chunk, with_line};
 use super::refusals::RefusalFinder;
 use super::warnings::Airports;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Effects;
+use crate::state::session::access::Access;
 use crate::state::session::api::{Notice, Severity};
+use crate::state::session::cause::LastCause;
+use crate::state::session::notices::TypedNotice;
+use crate::state::session::outcome::Outcome;
 
 /// The maximum number of skipped records listed in a warning.
 const SKIPPED_SHOWN: usize = 50;
@@ -34,13 +37,14 @@ pub(crate) struct CommandSink {
     /// The number of refusals at the start of `faults`.
     leading_refusals: usize,
     /// The notices to send to the client.
-    notices: Vec<Notice>,
+    notices: Vec<TypedNotice>,
     /// The airports that the input's legs use.
     airports: Airports,
     /// The current source of leg ids, which is copied into each chunk when the chunk is sent.
     pub(crate) leg_ids: LegIdSource,
     /// The effects of the commands, whose privileges are checked at the end.
     pub(crate) effects: Effects,
+    pub(crate) cause: LastCause,
 }
 
 /// The records that were skipped because of errors.
@@ -53,7 +57,7 @@ pub(super) struct Skipped {
 }
 
 impl CommandSink {
-    pub(crate) fn new(chunks: mpsc::Sender<Chunk>, effects: Effects) -> Self {
+    pub(crate) fn new(chunks: mpsc::Sender<Chunk>, access: &Access) -> Self {
         Self {
             chunks,
             chunk: Chunk::default(),
@@ -65,16 +69,9 @@ impl CommandSink {
             notices: Vec::new(),
             airports: Airports::default(),
             leg_ids: LegIdSource::Generated,
-            effects,
+            effects: access.names.effects(),
+            cause: access.cause.clone(),
         }
-    }
-
-    /// Runs `plan`, sends its commands and returns its notices.
-    pub(crate) fn planned(mut self, snapshot: &Snapshot, plan: &Planning) -> Result<ReadRows> {
-        plan(snapshot, &mut self)?;
-        std::mem::take(&mut self.effects).check()?;
-        self.flush()?;
-        Ok(ReadRows { notices: self.notices, ..ReadRows::default() })
     }
 
     /// Queues the commands of the record on `line`. They are dropped if an earlier record was bad.
@@ -116,7 +113,9 @@ impl CommandSink {
     fn check_refusal(&mut self, line: u64, request: &Request<Schedule>) -> Result<bool> {
         let Some((finder, table)) = &mut self.refusals else { return Ok(false) };
         let Some(refusal) = finder.decide(line, request)? else { return Ok(false) };
-        let error = with_line(WriteError::Refused { request: 0, refusal }, table, &[line]);
+        // Only the first bad record can become the error of the statement.
+        let cause = if self.faults.is_empty() { &self.cause } else { &LastCause::default() };
+        let error = with_line(WriteError::Refused { request: 0, refusal }, table, &[line], cause);
         self.leading_refusals += usize::from(self.leading_refusals == self.faults.len());
         self.fault(error);
         Ok(true)
@@ -124,7 +123,12 @@ impl CommandSink {
 
     /// Queues a notice, which the client gets if the statement succeeds.
     pub(crate) fn notice(&mut self, severity: Severity, error: SqlError) {
-        self.notices.push(Notice { severity, error });
+        self.notices.push(Notice { severity, error }.into());
+    }
+
+    /// Queues the notice that reports an outcome.
+    pub(crate) fn outcome(&mut self, outcome: Outcome) {
+        self.notices.push(outcome.into());
     }
 
     /// Records the error of a bad record and drops the queued commands.
@@ -162,7 +166,7 @@ impl CommandSink {
 
     /// Flushes the commands and returns the notices. If there were bad records, returns the first error, with all
     /// recorded ones in its detail.
-    pub(super) fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<Notice>> {
+    pub(super) fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<TypedNotice>> {
         std::mem::take(&mut self.effects).check()?;
         if self.faults.is_empty() {
             self.flush()?;
@@ -180,7 +184,7 @@ impl CommandSink {
                     SqlError::new(SqlState::WARNING, message).with_detail(lines.join("\n")),
                 );
             }
-            self.notices.extend(self.airports.notice(snapshot)?);
+            self.notices.extend(self.airports.notice(snapshot)?.map(TypedNotice::from));
             return Ok(self.notices);
         }
         let all: Vec<String> = self.faults.iter().map(one_line).collect();

@@ -1,14 +1,12 @@
-//! Submits the commands of a COPY or a planning procedure, chunk by chunk.
+//! Submits the commands of a COPY, chunk by chunk.
 //!
 //! The commands are computed from a snapshot. Outside a transaction, a load that conflicts with a concurrent write is
 //! recomputed, as an UPDATE is.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{AttemptError, Request, Subject, WriteError};
+use rotabase_raft::{AttemptError, Request, WriteError};
 
 use super::copy_in::{Chunk, CommandSource, CommandStream, with_line};
 use super::input::ReadRows;
@@ -16,8 +14,9 @@ use crate::state::session::access::Access;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
-use crate::transaction::open_write::{Attempt, AttemptResult, classify, failed, in_one_write};
-use crate::transaction::row_locks::read_newest;
+use crate::transaction::open_write::{
+    Attempt, AttemptResult, classify, failed, has_changed, in_one_write,
+};
 use crate::transaction::{Commands, submit};
 
 /// Stores the commands of a source. In a transaction they are kept for COMMIT, like those of any statement.
@@ -68,7 +67,10 @@ struct Load<'s>(&'s CommandSource<'s>);
 impl Attempt for Load<'_> {
     type Done = ReadRows;
     const IS_BULK: bool = true;
-    const WAITS: bool = true;
+
+    fn waits(&self) -> bool {
+        true
+    }
 
     async fn run(
         &mut self,
@@ -120,25 +122,12 @@ async fn decide(
                 if is_stale.await.map_err(failed)? {
                     return Err(AttemptError::Late(subjects));
                 }
-                return Err(failed(with_line(error, input.table, &lines)));
+                return Err(failed(with_line(error, input.table, &lines, &access.cause)));
             }
             Err(error) => return Err(classify(error, || subjects)),
         }
     }
     Ok(())
-}
-
-/// Returns whether the aggregate that refused a command has changed since the snapshot from which the command was
-/// computed.
-async fn has_changed(
-    access: &mut Access,
-    (id, _): &Subject<Schedule>,
-    basis: &Snapshot,
-    statement: &running::Statement,
-) -> Result<bool> {
-    read_newest(access, statement).await?;
-    let newest = access.database.shared().projections.snapshot();
-    Ok(newest.version(id)? != basis.version(id)?)
 }
 
 async fn decide_in_transaction(
@@ -155,7 +144,9 @@ async fn decide_in_transaction(
         let commands = Commands { requests, leg_ids, ..Commands::default() };
         refused = match submit(access, commands, statement).await {
             Ok(_) => None,
-            Err(SubmitError::Write(error)) => Some(with_line(error, input.table, &lines)),
+            Err(SubmitError::Write(error)) => {
+                Some(with_line(error, input.table, &lines, &access.cause))
+            }
             Err(SubmitError::Sql(error)) => Some(error),
         };
     }

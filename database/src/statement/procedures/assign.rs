@@ -1,44 +1,29 @@
 //! `CALL assign_open_rotations()`.
 
-use std::sync::Arc;
-
-use rotabase_queries::error::Result;
+use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::{LeftBecause, assign};
-use rotabase_queries::projection::Snapshot;
 
-use super::{
-    EXPLANATIONS_MAX, PlanSender, add_notice, append_count, check_privileges, counted, first_lines,
-    hours_and_minutes,
-};
-use crate::state::roles::Privilege::{Insert, Select};
-use crate::state::session::access::Access;
-use crate::state::session::running;
-use crate::statement::copy::{CommandSink, store_planned};
+use super::{EXPLANATIONS_MAX, hours_and_minutes};
+use crate::state::session::outcome::{AssignOutcome, Listed, Outcome, UnassignedRotation, count};
+use crate::transaction::computed::{Computation, ComputedChange, Origin};
 
 /// Assigns each rotation without an airplane to a suitable airplane that is free at that time.
-pub(super) async fn assign_open_rotations(
-    access: &mut Access,
-    statement: &running::Statement,
-) -> Result<()> {
-    check_privileges(access, &[(Select, "legs"), (Insert, "airplane_rotations")])?;
-    access.require_planning("assigning several rotations to an airplane")?;
-    let (sender, cancel) = (PlanSender::of(access), statement.cancel());
-    let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
+pub(super) fn assign_open_rotations(cancel: Cancel) -> ComputedChange {
+    ComputedChange::new(Origin::Planned { table: "airplane_rotations" }, move |snapshot, _| {
         let assigned = assign(snapshot, &cancel)?;
-        sender.send(snapshot, &assigned.depends_on, assigned.commands(), output)?;
-        let left = assigned.left.len();
-        let rotations = counted(assigned.airplanes.len(), "rotation");
-        let mut message = format!("{rotations} assigned to airplanes");
-        append_count(&mut message, left, "rotation", "left unassigned");
-        append_count(&mut message, assigned.surface, "surface rotation", "skipped");
-        // A line break in a name must not split its line.
-        let lines = assigned.left.iter().map(|(name, why)| {
-            format!("{}: {}", name.replace(char::is_control, " "), reason(*why))
+        let unassigned = assigned.left.iter().map(|(name, why)| UnassignedRotation {
+            // A line break in a name must not split its line in the notice.
+            name: name.replace(char::is_control, " "),
+            reason: reason(*why),
         });
-        add_notice(output, message, &first_lines(EXPLANATIONS_MAX, left, lines));
-        Ok(())
-    };
-    store_planned(access, "airplane_rotations", Arc::new(plan), statement).await
+        let outcome = Outcome::Assign(AssignOutcome {
+            assigned: count(assigned.airplanes.len()),
+            unassigned: Listed::first(EXPLANATIONS_MAX, unassigned),
+            surface_rotations: count(assigned.surface),
+        });
+        let commands = assigned.commands().collect();
+        Ok(Computation { commands, depends_on: assigned.depends_on, notices: vec![outcome.into()] })
+    })
 }
 
 fn reason(why: LeftBecause) -> String {

@@ -1,7 +1,6 @@
 //! `CALL chain_open_legs(carrier, from_day, to_day)`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, Carrier, Command, DayOfOrigin, FlightId, Leg, RotationId,
@@ -13,32 +12,27 @@ use rotabase_queries::planning::{
     chain_legs, rotation_name,
 };
 use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::CommandRequest;
+use rotabase_queries::tables::command::request;
 use rotabase_queries::tables::legs::move_leg;
 use rotabase_queries::types::Datum;
-use rotabase_raft::Request;
 use rotabase_ssim::SsimAttributes;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{
-    EXPLANATIONS_MAX, add_notice, append_count, check_privileges, counted, first_lines,
-    hours_and_minutes, parse_code, rotation_ids,
-};
-use crate::state::roles::Privilege::{Insert, Select, Update};
+use super::{EXPLANATIONS_MAX, PLANNED_LEGS, hours_and_minutes, parse_code, rotation_ids};
 use crate::state::session::access::Access;
-use crate::state::session::running;
+use crate::state::session::outcome::{ChainOutcome, LinkSeries, Links, Listed, Outcome, count};
 use crate::state::sqlstate;
-use crate::statement::copy::{CommandSink, store_planned};
+use crate::transaction::computed::{Computation, ComputedChange};
 
 /// Chains open legs into new rotations.
-pub(super) async fn chain_open_legs(
-    access: &mut Access,
+pub(super) fn chain_open_legs(
+    access: &Access,
     arguments: &[Datum],
-    statement: &running::Statement,
-) -> Result<()> {
-    check_privileges(access, &[(Select, "legs"), (Update, "legs"), (Insert, "rotations")])?;
-    let open = open_legs(arguments)?;
-    let (cancel, new_id) = (statement.cancel(), rotation_ids(access));
-    let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
+    cancel: Cancel,
+) -> Result<ComputedChange> {
+    let (open, new_id) = (open_legs(arguments)?, rotation_ids(access));
+    Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let mut selection = open.select(snapshot, &|| cancel.check())?;
         let minimums = GroundMinimums::read(snapshot)?;
         let mut filings = Filings::default();
@@ -48,23 +42,18 @@ pub(super) async fn chain_open_legs(
         let (legs, selected) = (selection.all(), selection.selected().len());
         let (minimum, filed) = (|leg: &Leg| minimums.after(leg), |leg: &Leg| filings.of(leg));
         let chained = chain_legs(&ChainInput { legs, selected, minimum: &minimum, filed: &filed });
-        send(snapshot, legs, &chained, &new_id, &cancel, output)?;
-        let rotations = counted(chained.rotations.len(), "rotation");
-        let mut message = format!("{} chained into {rotations}", counted(selected, "leg"));
-        append_count(&mut message, chained.through, "stop", "of through flights linked");
-        append_count(&mut message, chained.onward, "onward flight", "linked as filed");
-        append_count(&mut message, chained.broken.len(), "link", "not kept");
-        append_count(&mut message, selection.surface, "surface leg", "skipped");
-        let short = &chained.short_turns;
-        let costs =
-            if short.len() == 1 { "costs an extra airplane" } else { "cost extra airplanes" };
-        append_count(&mut message, short.len(), "short turn", costs);
-        let mut lines = broken_links(legs, &chained.broken);
-        lines.extend(broken_links(legs, short).iter().map(|line| format!("short turn: {line}")));
-        add_notice(output, message, &lines);
-        Ok(())
-    };
-    store_planned(access, "legs", Arc::new(plan), statement).await
+        let outcome = Outcome::Chain(ChainOutcome {
+            legs: count(selected),
+            rotations: count(chained.rotations.len()),
+            through_stops: count(chained.through),
+            onward_flights: count(chained.onward),
+            surface_legs: count(selection.surface),
+            broken_links: links(legs, &chained.broken),
+            short_turns: links(legs, &chained.short_turns),
+        });
+        let commands = commands(snapshot, legs, &chained, &new_id, &cancel)?;
+        Ok(Computation { notices: vec![outcome.into()], ..commands.into() })
+    }))
 }
 
 fn open_legs(arguments: &[Datum]) -> Result<OpenLegs> {
@@ -130,22 +119,27 @@ impl Filings {
     }
 }
 
-/// Describes the broken links, with one line for all days that share the flights, the airport and the reason.
-fn broken_links(legs: &[Leg], broken: &[BrokenLink]) -> Vec<String> {
+/// Groups the broken links that share the flights, the airport and the reason.
+fn links(legs: &[Leg], broken: &[BrokenLink]) -> Links {
     let mut series: BTreeMap<_, Vec<i32>> = BTreeMap::new();
     for link in broken {
         let leg = &legs[link.leg];
         let key = (leg.designator.flight, link.next, leg.arrival_airport, link.obstacle);
         series.entry(key).or_default().push(leg.designator.day_of_origin.0);
     }
-    let lines = series.iter().map(|((flight, next, airport, obstacle), days)| {
-        let [flight, next] = [*flight, *next].map(AggregateId::Flight);
-        let [from, to] = [days.iter().min(), days.iter().max()]
-            .map(|day| sqlstate::date(day.copied().unwrap_or_default()));
-        let (days, reason) = (counted(days.len(), "day"), reason(*obstacle));
-        format!("{flight} to {next} at {airport}, {days} from {from} to {to}: {reason}")
+    let series = series.iter().map(|((flight, next, airport, obstacle), days)| {
+        let date = |day: Option<&i32>| sqlstate::date(day.copied().unwrap_or_default());
+        LinkSeries {
+            flight: AggregateId::Flight(*flight).to_string(),
+            next_flight: AggregateId::Flight(*next).to_string(),
+            airport: airport.to_string(),
+            days: count(days.len()),
+            first_day: date(days.iter().min()),
+            last_day: date(days.iter().max()),
+            reason: reason(*obstacle),
+        }
     });
-    first_lines(EXPLANATIONS_MAX, series.len(), lines)
+    Links { count: count(broken.len()), series: Listed::first(EXPLANATIONS_MAX, series) }
 }
 
 fn reason(obstacle: LinkObstacle) -> String {
@@ -173,29 +167,24 @@ fn reason(obstacle: LinkObstacle) -> String {
     }
 }
 
-/// Sends the commands that create each rotation and move its legs into it.
-fn send(
+/// Returns the commands that create each rotation and move its legs into it.
+fn commands(
     snapshot: &Snapshot,
     legs: &[Leg],
     chained: &ChainedLegs,
     new_id: &dyn Fn() -> RotationId,
     cancel: &Cancel,
-    output: &mut CommandSink,
-) -> Result<()> {
-    let mut names = BTreeSet::new();
+) -> Result<Vec<CommandRequest>> {
+    let (mut commands, mut names) = (Vec::new(), BTreeSet::new());
     for rotation in &chained.rotations {
         cancel.check()?;
         let Some(first) = rotation.first() else { continue };
         let id = new_id();
         let name = rotation_name(snapshot, &legs[*first], &mut names)?;
-        output.send(
-            0,
-            [Request::new(AggregateId::Rotation(id), Command::CreateRotation(Some(name)))],
-        )?;
+        commands.push(request(AggregateId::Rotation(id), Command::CreateRotation(Some(name))));
         for leg in rotation.iter().map(|at| &legs[*at]) {
-            let requests = move_leg(leg, None, leg, Some(id));
-            output.send(0, requests.map(|it| Request::new(it.id, it.command)))?;
+            commands.extend(move_leg(leg, None, leg, Some(id)));
         }
     }
-    Ok(())
+    Ok(commands)
 }

@@ -1,35 +1,30 @@
 //! `CALL delay_leg(leg_id, by interval)`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use rotabase_engine::schedule::{AggregateId, Leg, LegId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{Part, Reads};
+use rotabase_queries::exec::{Cancel, Part, Reads};
 use rotabase_queries::planning::{Delay, Delayed, delay};
 use rotabase_queries::projection::Snapshot;
+use rotabase_queries::types::Datum;
 use rotabase_queries::types::compare::span;
-use rotabase_queries::types::{Datum, Interval, PgType};
-use rotabase_raft::Request;
 
-use super::{add_notice, check_privileges, counted, first_lines};
-use crate::state::roles::Privilege::{Select, Update};
+use super::PLANNED_LEGS;
 use crate::state::session::access::Access;
 use crate::state::session::open_transaction::OpenTransaction;
-use crate::state::session::running;
-use crate::state::sqlstate;
-use crate::statement::copy::{CommandSink, store_planned};
+use crate::state::session::outcome::{DelayOutcome, Listed, Outcome, ShiftedLeg};
+use crate::transaction::computed::{Computation, ComputedChange};
 
 /// The maximum number of delayed legs listed in the notice.
 const LEGS_SHOWN: usize = 10;
 
 /// Re-times a leg, and delays the following legs as far as minimum ground times require.
-pub(super) async fn delay_leg(
-    access: &mut Access,
+pub(super) fn delay_leg(
+    access: &Access,
     arguments: &[Datum],
-    statement: &running::Statement,
-) -> Result<()> {
-    check_privileges(access, &[(Select, "legs"), (Update, "legs")])?;
+    cancel: Cancel,
+) -> Result<ComputedChange> {
     let [Datum::Uuid(leg), Datum::Interval(by)] = arguments else {
         let message = "delay_leg requires a leg id and an interval";
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
@@ -39,8 +34,7 @@ pub(super) async fn delay_leg(
         .map_err(|_| SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
     let asked = Delay { leg: LegId(*leg), by: microseconds };
     let reads = access.transaction.open().and_then(OpenTransaction::serializable_reads);
-    let cancel = statement.cancel();
-    let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
+    Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let Some(delayed) = delay(snapshot, asked, &cancel)? else {
             let message = format!("leg {} does not exist", asked.leg);
             return Err(SqlError::new(SqlState::NO_DATA_FOUND, message));
@@ -48,25 +42,20 @@ pub(super) async fn delay_leg(
         if let Some(reads) = &reads {
             note_rotations(reads, &delayed, snapshot)?;
         }
-        output.send(0, delayed.commands().map(|it| Request::new(it.id, it.command)))?;
         let mut legs = delayed.legs();
-        let Some((leg, _)) = legs.next() else { return Ok(()) };
+        let Some((leg, _)) = legs.next() else { return Ok(Computation::default()) };
         let pushed: Vec<(&Leg, &Leg)> = legs.collect();
-        let direction = if asked.by < 0 { "earlier" } else { "later" };
-        let by = moved_by(asked.by);
-        let mut message = format!("leg {} departs {by} {direction}", leg.label());
-        if asked.by > 0 {
-            let legs = counted(pushed.len(), "leg");
-            message = format!("{message}; delay propagated to {legs}");
-        }
-        let lines = pushed.iter().map(|(before, after)| {
-            let by = after.block.departure().0 - before.block.departure().0;
-            format!("leg {} by {}", before.label(), moved_by(by))
+        let pushed = pushed.iter().map(|(before, after)| ShiftedLeg {
+            label: before.label().to_string(),
+            microseconds: after.block.departure().0 - before.block.departure().0,
         });
-        add_notice(output, message, &first_lines(LEGS_SHOWN, pushed.len(), lines));
-        Ok(())
-    };
-    store_planned(access, "legs", Arc::new(plan), statement).await
+        let outcome = Outcome::Delay(DelayOutcome {
+            leg: ShiftedLeg { label: leg.label().to_string(), microseconds },
+            propagated: Listed::first(LEGS_SHOWN, pushed),
+        });
+        let commands: Vec<_> = delayed.commands().collect();
+        Ok(Computation { notices: vec![outcome.into()], ..commands.into() })
+    }))
 }
 
 /// Records the rotations that determine which legs are pushed: those of the moved legs, and all others of their airplanes.
@@ -87,10 +76,4 @@ fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Resu
         reads.note([(id, snapshot.version(&id)?, Part::Whole)]);
     }
     Ok(())
-}
-
-/// Formats the absolute value of a time shift as an interval.
-fn moved_by(microseconds: i64) -> String {
-    let interval = Interval { months: 0, days: 0, microseconds: microseconds.saturating_abs() };
-    sqlstate::text_of(&Datum::Interval(interval), PgType::Interval)
 }

@@ -1,31 +1,24 @@
 //! `CALL apply_fix(fix)` and `CALL repair_routing(from_time, to_time, aircraft_types)`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use rotabase_engine::schedule::{AircraftType, UtcTime};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::planning::{Fix, Repair, Repaired, repair};
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::planning::{Fix, Repair, Repaired, Rerouting, repair};
 use rotabase_queries::types::Datum;
 
-use super::{
-    EXPLANATIONS_MAX, PlanSender, add_notice, check_privileges, counted, first_lines, grouped,
-    parse_code, rotation_ids,
-};
-use crate::state::roles::Privilege::{Select, Update};
+use super::{EXPLANATIONS_MAX, PLANNED_LEGS, parse_code, rotation_ids};
 use crate::state::session::access::Access;
-use crate::state::session::running;
-use crate::statement::copy::{CommandSink, store_planned};
+use crate::state::session::outcome::{FixOutcome, Listed, Outcome, RepairOutcome, count};
+use crate::transaction::computed::{Computation, ComputedChange};
 
 /// Applies a result of `suggest_fixes`.
-pub(super) async fn apply_fix(
-    access: &mut Access,
+pub(super) fn apply_fix(
+    access: &Access,
     arguments: &[Datum],
-    statement: &running::Statement,
-) -> Result<()> {
-    check_privileges(access, &[(Select, "legs"), (Update, "legs")])?;
-    access.require_planning("applying a fix")?;
+    cancel: Cancel,
+) -> Result<ComputedChange> {
     let fix = match arguments {
         [Datum::Jsonb(fix)] => Fix::parse(&fix.to_string())?,
         _ => {
@@ -35,37 +28,30 @@ pub(super) async fn apply_fix(
             ));
         }
     };
-    let (sender, new_id) = (PlanSender::of(access), rotation_ids(access));
-    let cancel = statement.cancel();
-    let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
+    let new_id = rotation_ids(access);
+    Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let rerouting = fix.apply(snapshot, &cancel, &mut &new_id)?;
-        sender.send(snapshot, &rerouting.depends_on, rerouting.commands.into_iter(), output)?;
-        let [moved, delayed, opened] = fix.counts();
-        let message =
-            format!("{} moved, {delayed} delayed, {opened} opened", counted(moved, "leg"));
-        add_notice(output, message, &[]);
-        Ok(())
-    };
-    store_planned(access, "legs", Arc::new(plan), statement).await
+        let [moved, delayed, opened] = fix.counts().map(count);
+        Ok(computation(rerouting, Outcome::Fix(FixOutcome { moved, delayed, opened })))
+    }))
 }
 
 /// Reassigns the legs in a window at the lowest cost.
-pub(super) async fn repair_routing(
-    access: &mut Access,
+pub(super) fn repair_routing(
+    access: &Access,
     arguments: &[Datum],
-    statement: &running::Statement,
-) -> Result<()> {
-    check_privileges(access, &[(Select, "legs"), (Update, "legs")])?;
-    access.require_planning("repairing a routing")?;
-    let (wanted, cancel) = (repair_of(arguments)?, statement.cancel());
-    let (sender, new_id) = (PlanSender::of(access), rotation_ids(access));
-    let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
+    cancel: Cancel,
+) -> Result<ComputedChange> {
+    let (wanted, new_id) = (repair_of(arguments)?, rotation_ids(access));
+    Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let repaired = repair(snapshot, &wanted, &cancel, &mut &new_id)?;
-        add_notice(output, summary(&repaired), &details(&repaired));
-        let rerouting = repaired.rerouting;
-        sender.send(snapshot, &rerouting.depends_on, rerouting.commands.into_iter(), output)
-    };
-    store_planned(access, "legs", Arc::new(plan), statement).await
+        let outcome = Outcome::Repair(outcome(&repaired));
+        Ok(computation(repaired.rerouting, outcome))
+    }))
+}
+
+fn computation(Rerouting { commands, depends_on }: Rerouting, outcome: Outcome) -> Computation {
+    Computation { commands, depends_on, notices: vec![outcome.into()] }
 }
 
 fn repair_of(arguments: &[Datum]) -> Result<Repair> {
@@ -102,35 +88,15 @@ fn aircraft_types(codes: &[Datum]) -> Result<BTreeSet<AircraftType>> {
     if codes.is_empty() { Err(invalid()) } else { codes.iter().map(parse).collect() }
 }
 
-fn summary(repaired: &Repaired) -> String {
-    let (opened, assigned) = (grouped(repaired.opened.len()), grouped(repaired.assigned));
-    let (moved, violations) = (counted(repaired.moved, "leg"), repaired.remaining.len());
-    let remain = if violations == 1 { "remains" } else { "remain" };
-    format!(
-        "{moved} moved, {opened} opened, {assigned} assigned; {} {remain}",
-        counted(violations, "violation")
-    )
-}
-
-fn details(repaired: &Repaired) -> Vec<String> {
-    let Repaired { opened, remaining, skipped, left_open, unknown_types, .. } = repaired;
-    let mut lines: Vec<String> =
-        unknown_types.iter().map(|ty| format!("no airplane has type {ty}")).collect();
-    lines.extend(
-        skipped
-            .iter()
-            .map(|it| format!("skipped: airplane {it} has overlapping or shared rotations")),
-    );
-    lines.extend(first_lines(
-        EXPLANATIONS_MAX,
-        opened.len(),
-        opened.iter().map(|leg| format!("opened: leg {}", leg.label())),
-    ));
-    lines.extend(first_lines(
-        EXPLANATIONS_MAX,
-        remaining.len(),
-        remaining.iter().map(|it| format!("remains: {it}")),
-    ));
-    lines.extend((*left_open > 0).then(|| format!("still open: {}", counted(*left_open, "leg"))));
-    lines
+fn outcome(repaired: &Repaired) -> RepairOutcome {
+    let opened = repaired.opened.iter().map(|leg| leg.label().to_string());
+    RepairOutcome {
+        moved: count(repaired.moved),
+        opened: Listed::first(EXPLANATIONS_MAX, opened),
+        assigned: count(repaired.assigned),
+        still_open: count(repaired.left_open),
+        remaining: Listed::first(EXPLANATIONS_MAX, repaired.remaining.iter().cloned()),
+        skipped_airplanes: repaired.skipped.iter().map(ToString::to_string).collect(),
+        unknown_types: repaired.unknown_types.iter().map(ToString::to_string).collect(),
+    }
 }

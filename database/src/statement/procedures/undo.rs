@@ -1,50 +1,45 @@
 //! `CALL undo(..)`: reverses earlier changes by storing new events.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
-use rotabase_queries::undo::{self, Limits, Obstacle, Statement};
+use rotabase_queries::undo::{self, Obstacle, Statement};
 use uuid::Uuid;
 
-use super::store::ComputedChange;
 use crate::state::roles::Privilege;
 use crate::state::session::access::Access;
+use crate::state::session::cause::{Cause, LastCause};
 use crate::state::session::open_transaction::OpenTransaction;
-use crate::state::session::running;
+use crate::transaction::computed::{ComputedChange, Origin};
 use crate::transaction::leg_id_repair::is_repair;
 
 /// Undoes the given changes atomically.
-pub(super) async fn undo(
-    access: &mut Access,
-    arguments: &[Datum],
-    statement: &running::Statement,
-) -> Result<()> {
+pub(super) fn undo(access: &Access, arguments: &[Datum]) -> Result<ComputedChange> {
     let privileges = UndoPrivileges::of(access)?;
-    access.require_planning("undo")?;
     let changes = changes(arguments)?;
     let undone = access.transaction.open().map(OpenTransaction::undone);
     if let Some(change) = undone.into_iter().flatten().find(|it| changes.contains(it)) {
         return Err(refused(&change, "It was undone by this transaction."));
     }
-    let ids = changes.clone();
-    let compute = Arc::new(move |snapshot: &_, limits: &Limits| {
+    let (ids, cause) = (changes.clone(), access.cause.clone());
+    let mut change = ComputedChange::new(Origin::Restored, move |snapshot, limits| {
         refuse_repairs(snapshot, &ids)?;
         match undo::undo(snapshot, &ids, limits)? {
-            Ok(undoing) => Ok(undoing.commands),
+            Ok(undoing) => Ok(undoing.commands.into()),
             Err(obstacle) => {
                 let statements = undo::reversing_statements(snapshot, &ids, limits)?;
                 privileges.check(&statements)?;
-                Err(privileges.redact(explain(&obstacle, &ids), &statements))
+                Err(privileges.redact(explain(&obstacle, &ids, &cause), &statements))
             }
         }
     });
-    ComputedChange { undoes: changes, note: None, compute }.store(access, statement).await
+    change.undoes = changes;
+    Ok(change)
 }
 
 /// The privileges of the session's role that decide how an obstacle to an undo is reported.
@@ -129,7 +124,7 @@ fn refused(change: &Uuid, detail: &str) -> SqlError {
 }
 
 /// Converts the obstacle to an undo into the error for the client.
-fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
+fn explain(obstacle: &Obstacle, ids: &[Uuid], cause: &LastCause) -> SqlError {
     match obstacle {
         Obstacle::Unknown(id) => SqlError::new(SqlState::NO_DATA_FOUND, format!("change {id} does not exist"))
             .with_hint("Change ids are listed in the relation changes, and in the column transaction_id of the history \
@@ -152,10 +147,9 @@ fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
                 Some(later) => {
                     let all: Vec<String> =
                         ids.iter().chain([&later]).map(|id| format!("'{id}'")).collect();
-                    error.with_hint(format!(
-                        "To undo the conflicting change as well, use CALL undo({}).",
-                        all.join(", ")
-                    ))
+                    let hint = format!("To undo the conflicting change as well, use CALL undo({}).", all.join(", "));
+                    let error = error.with_hint(hint).with_remedy(Remedy::UndoLaterChange);
+                    cause.record(error, Cause::LaterChange { change: later.to_string() })
                 }
                 None => error,
             }

@@ -15,6 +15,7 @@ use crate::state::blocking::blocking;
 use crate::state::session::access::Access;
 use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
+use crate::transaction::newest_snapshot;
 
 /// Waits until the session's consistency level is satisfied and returns the execution context for a query. The context
 /// has the latest snapshot, or that of `rotabase.as_of`, and one snapshot for each AS OF clause.
@@ -87,21 +88,6 @@ pub(crate) fn read_snapshot(access: &mut Access) -> Result<Snapshot> {
         Some(snapshot) => Ok(snapshot.clone()),
         None => newest_snapshot(access),
     }
-}
-
-/// Returns the latest snapshot, or the transaction's view if a transaction is open.
-pub(crate) fn newest_snapshot(access: &mut Access) -> Result<Snapshot> {
-    let newest = access.database.shared().projections.snapshot();
-    if access.transaction.open().is_none() {
-        return Ok(newest);
-    }
-    let now = access.now();
-    let Some(txn) = access.transaction.open_mut() else { return Ok(newest) };
-    // Do not advance between the parts of a statement, which are all decided on one snapshot.
-    if access.parts.snapshot().is_none() {
-        txn.advance(&newest)?;
-    }
-    txn.snapshot(now)
 }
 
 /// Returns whether [`wait_until_readable`] can be skipped, which is the common case.

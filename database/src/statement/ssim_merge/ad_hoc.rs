@@ -82,8 +82,8 @@ impl AdHocDays {
         if self.exist {
             merge.filed.append(&mut self.filed);
             merge.filed.sort_shared_by_key(|leg| (leg.day(), layer(leg)));
-            merge.tally.same += self.superseded;
-            merge.tally.superseded += self.superseded;
+            merge.tally.counts.same += self.superseded;
+            merge.tally.counts.superseded += self.superseded;
         }
         self.exist
     }

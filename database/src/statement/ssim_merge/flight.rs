@@ -291,7 +291,7 @@ impl FlightMerge {
         match known.now {
             None if !terms.overwrite => self.tally.kept_cancelled(),
             None => {
-                self.tally.scheduled += 1;
+                self.tally.counts.scheduled += 1;
                 self.changes.push((file.record, LegChange::Scheduled(file.leg)));
             }
             Some(now) => {
@@ -312,7 +312,7 @@ impl FlightMerge {
     /// Adds a leg of the file that matches no known leg.
     fn new_leg(&mut self, mut file: FileLeg, ids: &mut FxHashSet<LegId>) {
         file.leg.id = free_id(&file.leg, ids);
-        self.tally.scheduled += 1;
+        self.tally.counts.scheduled += 1;
         self.changes.push((file.record, LegChange::Scheduled(file.leg)));
         self.filed.push(file);
     }
@@ -334,14 +334,14 @@ impl FlightMerge {
                 self.cancel(known);
                 continue;
             }
-            self.tally.absent += u64::from(is_lacking && known.now.is_some());
+            self.tally.counts.absent += u64::from(is_lacking && known.now.is_some());
             self.filed.extend(known.filed.cloned());
         }
     }
 
     fn cancel(&mut self, known: &KnownLeg<'_>) {
         if let Some(now) = known.now {
-            self.tally.cancelled += 1;
+            self.tally.counts.cancelled += 1;
             if let Some(filed) = known.filed {
                 self.tally.count_overruled(&filed.leg, &now.leg, None);
             }

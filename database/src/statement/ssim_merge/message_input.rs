@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 use rotabase_engine::schedule::AirportCode;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_ssim::{
     MessageErrorKind, MessageOptions, Messages, MessagesRefused, parse_messages,
     parse_valid_messages,
 };
 
+use crate::state::session::cause::{Cause, LastCause};
 use crate::statement::copy::spool::disk_error;
 
 /// The maximum size of the input, which is parsed in memory.
@@ -27,7 +28,8 @@ pub(crate) fn read_messages(
     if input.starts_with(b"1AIRLINE STANDARD SCHEDULE") {
         let message = "the input is an SSIM file, not an SSM or ASM message";
         return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message)
-            .with_hint("Use COPY ssim FROM STDIN."));
+            .with_hint("Use COPY ssim FROM STDIN.")
+            .with_remedy(Remedy::ReadAsSsim));
     }
     if input.len() > INPUT_BYTES_MAX {
         let message = format!("schedule messages exceed the limit of {INPUT_BYTES_MAX} bytes");
@@ -80,6 +82,14 @@ pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
         }
     };
     let error = SqlError::new(state, first.to_string()).with_hint(hint);
+    let error = match first.kind {
+        MessageErrorKind::Syntax | MessageErrorKind::NotOperating => {
+            error.with_remedy(Remedy::SkipErrors)
+        }
+        MessageErrorKind::NeedsSentOn => error.with_remedy(Remedy::SetSentOn),
+        MessageErrorKind::NeedsHorizon => error.with_remedy(Remedy::SetHorizon),
+        _ => error,
+    };
     if refused.count < 2 {
         return error;
     }
@@ -95,14 +105,22 @@ pub(super) fn listed(mut items: Vec<String>, count: usize, separator: &str) -> S
     items.join(separator)
 }
 
-/// Returns the error for airports whose time zone a message needs.
-pub(crate) fn missing_zones(airports: &BTreeSet<AirportCode>) -> SqlError {
-    let codes: Vec<&str> = airports.iter().map(AirportCode::as_str).collect();
-    let subject = if codes.len() == 1 { "airport has" } else { "airports have" };
-    SqlError::new(
-        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-        format!("{subject} no time zone: {}", codes.join(", ")),
-    )
-    .with_detail("Schedule messages contain no UTC offsets.")
-    .with_hint("Register the airports, and set airports.time_zone.")
+/// Returns the error for airports whose time zone a message needs. It names them only if the role `may_read` legs.
+pub(crate) fn missing_zones(
+    airports: &BTreeSet<AirportCode>,
+    may_read: bool,
+    cause: &LastCause,
+) -> SqlError {
+    let airports: Vec<String> =
+        airports.iter().filter(|_| may_read).map(ToString::to_string).collect();
+    let message = match airports.len() {
+        0 => "an airport has no time zone".to_owned(),
+        1 => format!("airport has no time zone: {}", airports[0]),
+        _ => format!("airports have no time zone: {}", airports.join(", ")),
+    };
+    let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_detail("Schedule messages contain no UTC offsets.")
+        .with_hint("Register the airports, and set airports.time_zone.")
+        .with_remedy(Remedy::SetTimeZones);
+    cause.record(error, Cause::MissingTimeZones { airports })
 }

@@ -10,24 +10,20 @@ use rotabase_ssim::{
 
 use super::message_input::listed;
 use crate::state::session::api::Severity;
+use crate::state::session::outcome::{ImportOutcome, Listed, Outcome};
 use crate::state::sqlstate::describe;
 use crate::statement::copy::CommandSink;
 
 /// Sends the summary, and notices about the parts of the messages that had no effect.
 pub(super) fn notify(
-    mut summary: SqlError,
+    mut summary: ImportOutcome,
     report: &MessageReport,
     messages: &Messages,
     output: &mut CommandSink,
 ) {
-    let count = report.registrations.len();
-    if count > 0 {
-        let names =
-            listed(report.registrations.iter().take(ERRORS_MAX).cloned().collect(), count, " ");
-        let noun = if count == 1 { "registration" } else { "registrations" };
-        summary.message = format!("{}; {count} {noun} not assigned ({names})", summary.message);
-    }
-    output.notice(Severity::Notice, summary);
+    summary.unassigned_registrations =
+        Listed::first(ERRORS_MAX, report.registrations.iter().cloned());
+    output.outcome(Outcome::Import(summary));
     let mut notice = |message: String| {
         output.notice(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     };

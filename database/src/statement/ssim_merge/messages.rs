@@ -22,7 +22,6 @@ use rotabase_ssim::{
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::counts::ImportCounts;
 use super::flight::{FileLeg, FlightMerge, LegChange, free_id, merged};
 use super::message_input::{missing_zones, refusal};
 use super::message_notices::{
@@ -30,6 +29,7 @@ use super::message_notices::{
 };
 use super::{FiledAttributes, Import, ImportState, LoadOptions, MergedFlight, filing};
 use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::outcome::LegCounts;
 use crate::statement::copy::CommandSink;
 
 /// The cause of a refused message for a role that cannot read `legs`.
@@ -84,7 +84,7 @@ pub(crate) fn apply_messages(
     }
     let may_read = output.effects.may_read(Target::Legs);
     let (MessageOutcome { mut filings, sources, report }, skipped, moves) =
-        run(messages, skips_errors, schedule, snapshot, may_read, cancel, uses_known_zones)?;
+        run(messages, skips_errors, schedule, snapshot, output, cancel, uses_known_zones)?;
     output.leg_ids = LegIdSource::FoundFree;
     let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
     for source in sources.iter().filter(|it| !it.is_continued) {
@@ -113,10 +113,10 @@ pub(crate) fn apply_messages(
     Import { options, snapshot, is_empty: false, may_be_named: false, cancel }
         .rotations(&mut state, output)?;
     state.tally.note_effects(&mut output.effects);
-    state.tally.superseded = report.superseded;
-    let ImportCounts { scheduled, retimed, changed, cancelled, .. } = state.tally;
+    state.tally.counts.superseded = report.superseded;
+    let LegCounts { scheduled, retimed, changed, cancelled, .. } = state.tally.counts;
     let affected = scheduled + retimed + changed + cancelled;
-    notify(state.tally.notice(affected), &report, messages, output);
+    notify(state.tally.outcome(affected), &report, messages, output);
     notify_restored(&restored, output);
     notify_moves(&moves, may_read, output);
     notify_skipped(skipped, output);
@@ -146,16 +146,17 @@ fn wiped_periods(
 }
 
 /// Applies all instructions to the filings, and returns the skipped messages and the distant moves. Errors describe
-/// stored legs only if the role `may_read` them.
+/// stored legs only if the role can read them.
 fn run(
     messages: &Messages,
     skips_errors: bool,
     mut schedule: MessageSchedule,
     snapshot: &Snapshot,
-    may_read: bool,
+    output: &CommandSink,
     cancel: &Cancel,
     uses_known_zones: bool,
 ) -> Result<(MessageOutcome, Vec<MessageError>, DistantMoves)> {
+    let may_read = output.effects.may_read(Target::Legs);
     let (mut refused, mut skipped) = (MessagesRefused::default(), messages.skipped.clone());
     let apply_all = |offsets: UtcOffsets<'_>| {
         for together in messages.instructions.chunk_by(Instruction::is_sent_with) {
@@ -188,11 +189,7 @@ fn run(
     let outcome = schedule.finish();
     // Other errors may only result from the missing zones.
     if !outcome.report.missing_zones.is_empty() {
-        let mut error = missing_zones(&outcome.report.missing_zones);
-        if !may_read {
-            "an airport has no time zone".clone_into(&mut error.message);
-        }
-        return Err(error);
+        return Err(missing_zones(&outcome.report.missing_zones, may_read, &output.cause));
     }
     if refused.count > 0 { Err(refusal(&refused)) } else { Ok((outcome, skipped, moves)) }
 }
@@ -261,7 +258,7 @@ impl MessageMerge<'_> {
 
     fn cancel(&self, source: &SourceLeg, merge: &mut FlightMerge) {
         let Some(now) = self.stored(source) else { return };
-        merge.tally.cancelled += 1;
+        merge.tally.counts.cancelled += 1;
         merge.tally.count_overruled(&source.leg, &now.leg, None);
         merge.changes.push((0, LegChange::Cancelled(*now)));
     }
@@ -279,7 +276,7 @@ impl MessageMerge<'_> {
         for stated in legs.iter_mut().filter(|it| it.is_stated) {
             if let Some(source) = stated.source.take_if(|it| self.stored(&sources[*it]).is_none()) {
                 stated.leg.id = sources[source].leg.id;
-                merge.tally.overruled += 1;
+                merge.tally.counts.overruled += 1;
                 restored.push(stated.leg);
             }
         }
@@ -300,7 +297,7 @@ impl MessageMerge<'_> {
                     leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
                 }
                 leg.id = free_id(&leg, &mut taken);
-                merge.tally.scheduled += 1;
+                merge.tally.counts.scheduled += 1;
                 merge.changes.push((0, LegChange::Scheduled(leg)));
             }
             merge.filed.push(FileLeg {
@@ -326,11 +323,11 @@ impl MessageMerge<'_> {
         base.designator.flight = leg.designator.flight;
         let mut result = merged(Some(&base), leg, &now.leg);
         result.designator.flight = leg.designator.flight;
-        let unchanged = merge.tally.same;
+        let unchanged = merge.tally.counts.same;
         merge.tally.merge_matched(&now.leg, &result, leg, true);
-        if has_new_attributes && merge.tally.same > unchanged {
-            merge.tally.same = unchanged;
-            merge.tally.changed += 1;
+        if has_new_attributes && merge.tally.counts.same > unchanged {
+            merge.tally.counts.same = unchanged;
+            merge.tally.counts.changed += 1;
         }
         if result != now.leg {
             merge.tally.count_overruled(&source.leg, &now.leg, Some(&result));

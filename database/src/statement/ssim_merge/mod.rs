@@ -41,7 +41,7 @@ pub(crate) use messages::{apply_messages, with_offsets};
 use rotabase_engine::schedule::{
     AggregateId, Carrier, Command, DayOfOrigin, Filing, FlightId, Leg, LegId, RotationId,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{Count, Snapshot};
 use rotabase_raft::Request;
@@ -55,6 +55,7 @@ use violations::ViolationCounter;
 use crate::state::node::copy_progress::Entry;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Severity;
+use crate::state::session::outcome::Outcome;
 use crate::statement::copy::CommandSink;
 use crate::statement::copy::offset_warning;
 use crate::statement::copy::spool::disk_error;
@@ -118,7 +119,7 @@ pub(crate) fn load(
     }
     load.rotations(&mut loaded, output)?;
     loaded.tally.note_effects(&mut output.effects);
-    output.notice(Severity::Notice, loaded.tally.notice(summary.legs));
+    output.outcome(Outcome::Import(loaded.tally.outcome(summary.legs)));
     Ok(summary.legs)
 }
 
@@ -154,11 +155,12 @@ fn refusal(refused: &SsimRefused, head: &[u8]) -> SqlError {
     if is_schedule_message(head) {
         let message = "the input is an SSM or ASM message, not an SSIM file";
         return SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message)
-            .with_hint("Use COPY schedule_messages FROM STDIN.");
+            .with_hint("Use COPY schedule_messages FROM STDIN.")
+            .with_remedy(Remedy::ReadAsMessages);
     }
     let mut error = SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, refused.to_string());
     if refused.errors.iter().any(|error| error.code == "E326") {
-        error = error.with_hint(
+        error = error.with_remedy(Remedy::SetHorizon).with_hint(
             "Specify the last day of operation, as in COPY ssim FROM STDIN WITH (HORIZON '2027-03-27').",
         );
     }

@@ -8,6 +8,7 @@ use rotabase_engine::schedule::{
 use rotabase_queries::projection::{LegOwner, LegRow};
 
 use super::*;
+use crate::state::session::outcome::{LegCounts, Outcome};
 
 const HOUR: i64 = 3_600_000_000;
 const DAY: i64 = 24 * HOUR;
@@ -143,11 +144,11 @@ fn missing_legs_are_cancelled_only_with_replace() {
     let period = Some(Period { from: 0, to: 2, utc: false });
     let terms = MergeOptions { period, ..MergeOptions::default() };
     let (compared, legs) = next_file(&terms, &last, &now, &last[..1]);
-    assert_eq!(compared.tally.absent, 2);
+    assert_eq!(compared.tally.counts.absent, 2);
     assert_eq!(legs.len(), 5);
     let terms = MergeOptions { replace: true, ..terms };
     let (compared, mut legs) = next_file(&terms, &last, &now, &last[..1]);
-    assert_eq!((compared.tally.cancelled, compared.tally.absent), (2, 0));
+    assert_eq!((compared.tally.counts.cancelled, compared.tally.counts.absent), (2, 0));
     legs.sort_by_key(|leg| leg.block.departure());
     assert_eq!(legs, [last[0], by_hand, last[3]]);
 }
@@ -156,14 +157,14 @@ fn missing_legs_are_cancelled_only_with_replace() {
 fn two_records_for_a_designator_and_day_stay_two_legs() {
     let file = [leg(0, "FRA-MUC", 8, 1, 1), leg(0, "FRA-MUC", 12, 1, 1)];
     let (compared, legs) = next_file(&MergeOptions::default(), &[], &[], &file);
-    assert_eq!((compared.tally.scheduled, compared.tally.appeared), (2, 2));
+    assert_eq!((compared.tally.counts.scheduled, compared.tally.counts.appeared), (2, 2));
     assert_eq!(legs.len(), 2, "the second has an id of its own");
     let last: Vec<Leg> = compared.filed.iter().map(|filed| filed.leg).collect();
     let (compared, again) = next_file(&MergeOptions::default(), &last, &legs, &file);
     assert_eq!(compared.tally, ImportCounts { same: 2, ..ImportCounts::default() });
     assert_eq!(again, legs);
     let (compared, again) = next_file(&MergeOptions::default(), &last, &legs, &file[1..]);
-    assert_eq!((compared.tally.cancelled, compared.tally.ended), (1, 2));
+    assert_eq!((compared.tally.counts.cancelled, compared.tally.counts.ended), (1, 2));
     assert_eq!(again[0].block, file[1].block);
 }
 
@@ -181,17 +182,18 @@ fn legacy_legs_with_utc_day_of_origin_match_by_local_date() {
 
 #[test]
 fn summary_notice_lists_the_counts() {
-    let tally = ImportCounts {
+    let counts = LegCounts {
         scheduled: 3,
         retimed: 18,
         same: 1183,
         appeared: 2,
         ended: 5,
         kept: 4,
-        ..ImportCounts::default()
+        ..LegCounts::default()
     };
+    let tally = ImportCounts { counts, ..ImportCounts::default() };
     assert_eq!(
-        tally.notice(1204).message,
+        Outcome::Import(tally.outcome(1204)).notice().message,
         "1,204 legs: 3 new, 18 re-timed, 0 cancelled, 1,183 unchanged; 2 violations appeared, 5 ended; 4 with planners' edits kept"
     );
 }

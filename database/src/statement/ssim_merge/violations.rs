@@ -62,8 +62,8 @@ impl<'a> ViolationCounter<'a> {
     /// Counts the changed violations that depend on several rotations: between them, and of maintenance periods.
     pub(super) fn finish(self, counts: &mut ImportCounts) -> Result<()> {
         let (appeared, ended) = self.snapshot.steps_changed(&self.ends)?;
-        counts.appeared += appeared;
-        counts.ended += ended;
+        counts.counts.appeared += appeared;
+        counts.counts.ended += ended;
         for (registration, replanned) in self.maintained {
             let mut before = Vec::new();
             for assigned in self.snapshot.rotations_of_airplane(registration)? {

@@ -13,10 +13,11 @@ use rotabase_queries::types::Datum;
 use super::insert::insert_changes;
 use super::rows::StatementCommands;
 use crate::state::session::access::Access;
+use crate::state::session::cause::Cause;
 use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::sqlstate;
-use crate::statement::read::newest_snapshot;
 use crate::transaction::assignments::prepare_assignments;
+use crate::transaction::newest_snapshot;
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
 pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";
@@ -43,7 +44,7 @@ pub(super) fn assignment_changes(
             let id = AggregateId::Rotation(rotation);
             reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
         }
-        let missing = |id| sqlstate::refused_row(&Refusal::Missing(id), "airplane_rotations");
+        let missing = |id| access.cause.refused_row(&Refusal::Missing(id), "airplane_rotations");
         if snapshot.airplane(registration)?.is_none() {
             return Err(missing(AggregateId::Airplane(registration)));
         }
@@ -57,7 +58,10 @@ pub(super) fn assignment_changes(
             continue;
         }
         if !skips {
-            return Err(sqlstate::rotation_already_assigned(registration, rotation));
+            let (table, key) =
+                (Target::AirplaneRotations.table(), format!("{registration}, {rotation}"));
+            let error = sqlstate::rotation_already_assigned(registration, rotation);
+            return Err(access.cause.record(error, Cause::DuplicateKey { table, key }));
         }
         if let Some(reads) = &reads {
             let id = AggregateId::Airplane(registration);

@@ -11,7 +11,7 @@ use super::rows::StatementCommands;
 use crate::state::session::access::Access;
 use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
-use crate::statement::read::newest_snapshot;
+use crate::transaction::newest_snapshot;
 use crate::transaction::row_locks::read_newest;
 
 /// Omits the rows whose key exists or occurs in an earlier row. The first command of each row must create it.

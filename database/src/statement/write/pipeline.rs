@@ -88,7 +88,7 @@ pub(crate) async fn insert_pipelined(
     let results = pipeline.submit(access).await.into_iter().zip(rows);
     let results = results.map(|(result, rows)| match result {
         Ok(()) => Ok(Execution::Done(format!("INSERT 0 {rows}"))),
-        Err(error) => Err(row_error(error, target, statement)),
+        Err(error) => Err(row_error(access, error, target, statement)),
     });
     results.collect()
 }

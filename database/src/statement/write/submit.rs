@@ -45,7 +45,7 @@ pub(super) fn not_written(
     if access.transaction.open().is_none() && changes.are_stale(&error) {
         return request_recomputation(access, changes, parameters);
     }
-    row_error(error, target, statement)
+    row_error(access, error, target, statement)
 }
 
 /// Marks the statement for recomputation, and returns the serialization failure to report if it is not recomputed.
@@ -73,13 +73,14 @@ pub(super) async fn try_submit(
 
 /// Converts a failed submission into a SQL error that names the target table.
 pub(super) fn row_error(
+    access: &Access,
     error: SubmitError,
     target: Target,
     statement: &running::Statement,
 ) -> SqlError {
     match error {
         SubmitError::Write(WriteError::Refused { refusal, .. }) => {
-            sqlstate::refused_row(&refusal, target.table())
+            access.cause.refused_row(&refusal, target.table())
         }
         error => error.into_sql_error(statement),
     }

@@ -13,6 +13,7 @@ use super::expression::call::CallName;
 use super::expression::named_argument;
 use super::scope::{Clause, Level, Namespace};
 use crate::bound::{Bound, CallProcedure};
+use crate::catalog::PROCEDURES;
 
 impl Binder<'_> {
     pub(super) fn bind_call_statement(mut self, function: &ast::Function) -> Result<Bound> {
@@ -29,6 +30,9 @@ impl Binder<'_> {
                 .with_hint("Query the value first, and pass it as a parameter.")
                 .at(name.position));
         }
+        let definition = PROCEDURES.iter().find(|it| it.signature.oid == procedure.oid);
+        let procedure =
+            definition.ok_or_else(|| SqlError::internal("procedure has no definition"))?;
         let parameters = self.parameters.finish()?;
         Ok(Bound::Call(CallProcedure { procedure, arguments, parameters }))
     }

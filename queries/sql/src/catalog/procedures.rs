@@ -1,100 +1,222 @@
-//! The signatures of the procedures that `CALL` runs. They are implemented in `database/src/statement/procedures/`.
+//! The table of the procedures that `CALL` runs. They are implemented in `database/src/statement/procedures/`.
 
+use rotabase_executor::exec::AggregateKind::{self, Airplane, Airport, Flight, Rotation};
 use rotabase_values::PgType::{
     Date, Int8, Interval, Jsonb, Text, TextArray, TimestampTz, Uuid, UuidArray,
 };
 use rotabase_values::functions::Procedure;
 
+use crate::utility::Privilege::{self, Delete, Insert, Select, Update};
+
+/// Selects the implementation of a procedure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the names match those of the procedures")]
+pub enum ProcedureId {
+    Undo,
+    DelayLeg,
+    ChainOpenLegs,
+    AssignOpenRotations,
+    ApplyFix,
+    RepairRouting,
+    CreateScenario,
+    DropScenario,
+    DropScenarioChange,
+    MergeScenario,
+}
+
+/// A feature that all nodes of a cluster must have, and the operation that the error names if one lacks it.
+#[derive(Clone, Copy, Debug)]
+pub enum Upgrade {
+    /// Undo, notes and several rotations per airplane.
+    Planning(&'static str),
+    /// Scenarios.
+    Scenarios(&'static str),
+}
+
+/// A procedure's signature, and the conditions that `CALL` checks before it runs the procedure.
+#[derive(Debug)]
+pub struct ProcedureDefinition {
+    /// The implementation.
+    pub id: ProcedureId,
+    /// The name and the parameters.
+    pub signature: Procedure,
+    /// The privileges on tables that every call requires. The commands of a call may require more.
+    pub privileges: &'static [(Privilege, &'static str)],
+    /// The feature that a rolling upgrade must have brought to all nodes.
+    pub upgrade: Option<Upgrade>,
+    /// The kinds of aggregates that a call counts as having read in full. It records its other reads one by one.
+    pub reads: &'static [AggregateKind],
+    /// Whether the procedure can run in a scenario.
+    pub runs_in_scenario: bool,
+}
+
+const WHOLE_PLAN: &[AggregateKind] = &[Airport, Airplane, Rotation, Flight];
+
+/// Returns the signatures of all procedures.
+pub(crate) fn signatures() -> impl Iterator<Item = &'static Procedure> {
+    PROCEDURES.iter().map(|it| &it.signature)
+}
+
 /// All procedures. They are in `public`, so that `\df` shows them.
-pub(crate) static PROCEDURES: &[Procedure] = &[
-    Procedure {
-        oid: 16950,
-        name: "undo",
-        arguments: &[UuidArray],
-        argument_names: &["changes"],
-        optional: 0,
-        variadic: true,
-        description: "Undoes changes by restoring the values that they replaced.",
+pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
+    ProcedureDefinition {
+        id: ProcedureId::Undo,
+        signature: Procedure {
+            oid: 16950,
+            name: "undo",
+            arguments: &[UuidArray],
+            argument_names: &["changes"],
+            optional: 0,
+            variadic: true,
+            description: "Undoes changes by restoring the values that they replaced.",
+        },
+        privileges: &[],
+        upgrade: Some(Upgrade::Planning("undo")),
+        reads: WHOLE_PLAN,
+        runs_in_scenario: false,
     },
-    Procedure {
-        oid: 16951,
-        name: "delay_leg",
-        arguments: &[Uuid, Interval],
-        argument_names: &["leg_id", "by"],
-        optional: 0,
-        variadic: false,
-        description: "Moves a leg in time and propagates a delay to following legs as minimum ground times require.",
+    ProcedureDefinition {
+        id: ProcedureId::DelayLeg,
+        signature: Procedure {
+            oid: 16951,
+            name: "delay_leg",
+            arguments: &[Uuid, Interval],
+            argument_names: &["leg_id", "by"],
+            optional: 0,
+            variadic: false,
+            description: "Moves a leg in time and propagates a delay to following legs as minimum ground times require.",
+        },
+        privileges: &[(Select, "legs"), (Update, "legs")],
+        upgrade: None,
+        reads: &[Airport, Airplane],
+        runs_in_scenario: true,
     },
-    Procedure {
-        oid: 16952,
-        name: "chain_open_legs",
-        arguments: &[Text, Date, Date],
-        argument_names: &["carrier", "from_day", "to_day"],
-        optional: 3,
-        variadic: false,
-        description: "Chains open legs into new rotations.",
+    ProcedureDefinition {
+        id: ProcedureId::ChainOpenLegs,
+        signature: Procedure {
+            oid: 16952,
+            name: "chain_open_legs",
+            arguments: &[Text, Date, Date],
+            argument_names: &["carrier", "from_day", "to_day"],
+            optional: 3,
+            variadic: false,
+            description: "Chains open legs into new rotations.",
+        },
+        privileges: &[(Select, "legs"), (Update, "legs"), (Insert, "rotations")],
+        upgrade: None,
+        reads: WHOLE_PLAN,
+        runs_in_scenario: true,
     },
-    Procedure {
-        oid: 16953,
-        name: "assign_open_rotations",
-        arguments: &[],
-        argument_names: &[],
-        optional: 0,
-        variadic: false,
-        description: "Assigns rotations that have no airplane to available airplanes.",
+    ProcedureDefinition {
+        id: ProcedureId::AssignOpenRotations,
+        signature: Procedure {
+            oid: 16953,
+            name: "assign_open_rotations",
+            arguments: &[],
+            argument_names: &[],
+            optional: 0,
+            variadic: false,
+            description: "Assigns rotations that have no airplane to available airplanes.",
+        },
+        privileges: &[(Select, "legs"), (Insert, "airplane_rotations")],
+        upgrade: Some(Upgrade::Planning("assigning several rotations to an airplane")),
+        reads: &[Airport, Airplane, Rotation],
+        runs_in_scenario: true,
     },
-    Procedure {
-        oid: 16954,
-        name: "apply_fix",
-        arguments: &[Jsonb],
-        argument_names: &["fix"],
-        optional: 0,
-        variadic: false,
-        description: "Applies a fix that suggest_fixes has returned.",
+    ProcedureDefinition {
+        id: ProcedureId::ApplyFix,
+        signature: Procedure {
+            oid: 16954,
+            name: "apply_fix",
+            arguments: &[Jsonb],
+            argument_names: &["fix"],
+            optional: 0,
+            variadic: false,
+            description: "Applies a fix that suggest_fixes has returned.",
+        },
+        privileges: &[(Select, "legs"), (Update, "legs")],
+        upgrade: Some(Upgrade::Planning("applying a fix")),
+        reads: &[],
+        runs_in_scenario: true,
     },
-    Procedure {
-        oid: 16955,
-        name: "repair_routing",
-        arguments: &[TimestampTz, TimestampTz, TextArray],
-        argument_names: &["from_time", "to_time", "aircraft_types"],
-        optional: 1,
-        variadic: false,
-        description: "Reassigns the legs in a window of time, to end violations and to fit open legs.",
+    ProcedureDefinition {
+        id: ProcedureId::RepairRouting,
+        signature: Procedure {
+            oid: 16955,
+            name: "repair_routing",
+            arguments: &[TimestampTz, TimestampTz, TextArray],
+            argument_names: &["from_time", "to_time", "aircraft_types"],
+            optional: 1,
+            variadic: false,
+            description: "Reassigns the legs in a window of time, to end violations and to fit open legs.",
+        },
+        privileges: &[(Select, "legs"), (Update, "legs")],
+        upgrade: Some(Upgrade::Planning("repairing a routing")),
+        reads: WHOLE_PLAN,
+        runs_in_scenario: true,
     },
-    Procedure {
-        oid: 16956,
-        name: "create_scenario",
-        arguments: &[Text, Text],
-        argument_names: &["name", "comment"],
-        optional: 1,
-        variadic: false,
-        description: "Creates an empty scenario.",
+    ProcedureDefinition {
+        id: ProcedureId::CreateScenario,
+        signature: Procedure {
+            oid: 16956,
+            name: "create_scenario",
+            arguments: &[Text, Text],
+            argument_names: &["name", "comment"],
+            optional: 1,
+            variadic: false,
+            description: "Creates an empty scenario.",
+        },
+        privileges: &[(Insert, "scenarios")],
+        upgrade: Some(Upgrade::Scenarios("creating a scenario")),
+        reads: &[],
+        runs_in_scenario: false,
     },
-    Procedure {
-        oid: 16957,
-        name: "drop_scenario",
-        arguments: &[Text],
-        argument_names: &["name"],
-        optional: 0,
-        variadic: false,
-        description: "Removes a scenario and its changes.",
+    ProcedureDefinition {
+        id: ProcedureId::DropScenario,
+        signature: Procedure {
+            oid: 16957,
+            name: "drop_scenario",
+            arguments: &[Text],
+            argument_names: &["name"],
+            optional: 0,
+            variadic: false,
+            description: "Removes a scenario and its changes.",
+        },
+        privileges: &[(Delete, "scenarios")],
+        upgrade: None,
+        reads: &[],
+        runs_in_scenario: false,
     },
-    Procedure {
-        oid: 16958,
-        name: "drop_scenario_change",
-        arguments: &[Text, Text, Text],
-        argument_names: &["name", "relation", "key"],
-        optional: 0,
-        variadic: false,
-        description: "Removes the change of one row from a scenario.",
+    ProcedureDefinition {
+        id: ProcedureId::DropScenarioChange,
+        signature: Procedure {
+            oid: 16958,
+            name: "drop_scenario_change",
+            arguments: &[Text, Text, Text],
+            argument_names: &["name", "relation", "key"],
+            optional: 0,
+            variadic: false,
+            description: "Removes the change of one row from a scenario.",
+        },
+        privileges: &[(Update, "scenarios")],
+        upgrade: None,
+        reads: &[],
+        runs_in_scenario: false,
     },
-    Procedure {
-        oid: 16959,
-        name: "merge_scenario",
-        arguments: &[Text, Int8],
-        argument_names: &["name", "version"],
-        optional: 1,
-        variadic: false,
-        description: "Applies the changes of a scenario to the plan, and empties the scenario.",
+    ProcedureDefinition {
+        id: ProcedureId::MergeScenario,
+        signature: Procedure {
+            oid: 16959,
+            name: "merge_scenario",
+            arguments: &[Text, Int8],
+            argument_names: &["name", "version"],
+            optional: 1,
+            variadic: false,
+            description: "Applies the changes of a scenario to the plan, and empties the scenario.",
+        },
+        privileges: &[(Update, "scenarios")],
+        upgrade: None,
+        reads: WHOLE_PLAN,
+        runs_in_scenario: false,
     },
 ];

@@ -111,7 +111,11 @@ impl Functions {
 
     /// Adds the procedures of a schema.
     #[must_use]
-    pub fn with_procedures(mut self, schema: &'static str, all: &'static [Procedure]) -> Self {
+    pub fn with_procedures(
+        mut self,
+        schema: &'static str,
+        all: impl Iterator<Item = &'static Procedure>,
+    ) -> Self {
         for it in all {
             self.add(schema, Callee::Procedure(it));
         }

@@ -28,7 +28,8 @@ use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::access::Access;
 use crate::state::session::running;
-use crate::statement::read::{newest_snapshot, wait_until_latest};
+use crate::statement::read::wait_until_latest;
+use crate::transaction::newest_snapshot;
 
 /// Returns whether the client is asked for a binary transfer, without which psql truncates a workbook. A text format keeps the
 /// line `\.` working, which ends the data within a script.

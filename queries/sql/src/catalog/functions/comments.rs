@@ -9,7 +9,7 @@ use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 
 use super::context::{objects, text_or_null};
 use crate::catalog::objects::Class;
-use crate::catalog::procedures::PROCEDURES;
+use crate::catalog::procedures;
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -39,7 +39,7 @@ fn of(context: &EvalContext, oid: u32, catalog: Option<&str>) -> Result<Datum> {
         Some(schema.comment).filter(|comment| !comment.is_empty())
     };
     let procedure =
-        || PROCEDURES.iter().find(|procedure| procedure.oid == oid).map(|it| it.description);
+        || procedures::signatures().find(|procedure| procedure.oid == oid).map(|it| it.description);
     text_or_null(match catalog {
         Some("pg_class") => class(),
         Some("pg_namespace") => schema(),

@@ -25,7 +25,7 @@ use std::sync::LazyLock;
 use rotabase_values::functions::{FunctionTable, Functions, registry};
 
 use super::PUBLIC;
-use super::procedures::PROCEDURES;
+use super::procedures;
 
 static TABLES: &[&FunctionTable] = &[
     &access::TABLE,
@@ -49,7 +49,7 @@ static TABLES: &[&FunctionTable] = &[
 
 static ALL: LazyLock<Functions> = LazyLock::new(|| {
     Functions::of(registry::TABLES.iter().chain(TABLES).copied())
-        .with_procedures(PUBLIC, PROCEDURES)
+        .with_procedures(PUBLIC, procedures::signatures())
 });
 
 /// Returns every callable function and procedure, including those of the `values` crate.

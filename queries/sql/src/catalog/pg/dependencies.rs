@@ -6,7 +6,7 @@ use crate::catalog::PUBLIC;
 use crate::catalog::cell::{int4, letter, oid};
 use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
-use crate::catalog::procedures::PROCEDURES;
+use crate::catalog::procedures;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::of_names(
@@ -44,7 +44,7 @@ fn dependencies(objects: &Objects, rows: &mut TableBuilder<'_>) {
     }
     // Give each procedure an internal dependency on the `public` schema, so that `pg_dump` omits it.
     let schema = (PG_NAMESPACE, objects.namespace_oid(PUBLIC), None);
-    for procedure in PROCEDURES {
+    for procedure in procedures::signatures() {
         depend(rows, (PG_PROC, procedure.oid, None), schema, b'i');
     }
     for class in objects.classes.iter().filter(|class| class.schema == PUBLIC) {

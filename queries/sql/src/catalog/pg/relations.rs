@@ -7,7 +7,7 @@ use crate::catalog::cell::{array, bool, int2, int4, letter, oid, text};
 use crate::catalog::functions::sizes::sizes;
 use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::objects::{Attribute, Class, Objects};
-use crate::catalog::procedures::PROCEDURES;
+use crate::catalog::procedures;
 use crate::catalog::state::{BOOTSTRAP_ROLE, GrantRow};
 use crate::catalog::system_columns::{SYSTEM_COLUMNS, SystemColumn};
 use crate::catalog::table::TableBuilder;
@@ -306,7 +306,7 @@ fn descriptions(objects: &Objects, rows: &mut TableBuilder<'_>) {
             }
         }
     }
-    for procedure in PROCEDURES {
+    for procedure in procedures::signatures() {
         rows.push([oid(procedure.oid), oid(PG_PROC), int4(0), text(procedure.description)]);
     }
     for schema in objects.namespaces.iter().filter(|schema| !schema.comment.is_empty()) {

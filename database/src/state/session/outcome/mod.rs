@@ -1,0 +1,256 @@
+//! The results of procedures and imports as data. [`text`] renders each as the notice that SQL clients receive.
+//!
+//! Strings in an outcome are names or descriptions for display.
+
+mod text;
+
+use serde::Serialize;
+
+pub use self::text::Figure;
+pub(crate) use self::text::counted;
+
+/// The result of a procedure or an import. In JSON, the field `kind` names the variant in snake case.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Outcome {
+    /// The result of `chain_open_legs`.
+    Chain(ChainOutcome),
+    /// The result of `assign_open_rotations`.
+    Assign(AssignOutcome),
+    /// The result of `delay_leg`.
+    Delay(DelayOutcome),
+    /// The result of `apply_fix`.
+    Fix(FixOutcome),
+    /// The result of `repair_routing`.
+    Repair(RepairOutcome),
+    /// The result of `merge_scenario`.
+    Merge(MergeOutcome),
+    /// The result of importing an SSIM file or schedule messages.
+    Import(ImportOutcome),
+}
+
+/// The first items of a list, and its full length.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Listed<T> {
+    /// The first items.
+    pub items: Vec<T>,
+    /// The number of items, including the omitted ones.
+    pub count: u64,
+}
+
+impl<T> Default for Listed<T> {
+    fn default() -> Self {
+        Self { items: Vec::new(), count: 0 }
+    }
+}
+
+impl<T> Listed<T> {
+    /// Keeps the first `limit` of `items`.
+    pub(crate) fn first(limit: usize, items: impl ExactSizeIterator<Item = T>) -> Self {
+        Self { count: count(items.len()), items: items.take(limit).collect() }
+    }
+}
+
+/// Converts a length to the type of the counts in outcomes.
+pub(crate) fn count(length: usize) -> u64 {
+    u64::try_from(length).unwrap_or(u64::MAX)
+}
+
+/// The result of `chain_open_legs`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ChainOutcome {
+    /// The number of chained legs.
+    pub legs: u64,
+    /// The number of new rotations.
+    pub rotations: u64,
+    /// The number of linked stops of through flights.
+    pub through_stops: u64,
+    /// The number of onward flights that were linked as filed.
+    pub onward_flights: u64,
+    /// The number of skipped surface legs.
+    pub surface_legs: u64,
+    /// The filed links that were not kept.
+    pub broken_links: Links,
+    /// The turns below the minimum ground time that each cost an extra airplane.
+    pub short_turns: Links,
+}
+
+/// Links between legs that could not be made.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Links {
+    /// The number of links on all days.
+    pub count: u64,
+    /// The links, grouped by flights, airport and reason.
+    pub series: Listed<LinkSeries>,
+}
+
+/// The days on which one flight could not be linked to another for one reason.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct LinkSeries {
+    /// The arriving flight.
+    pub flight: String,
+    /// The departing flight.
+    pub next_flight: String,
+    /// The code of the airport.
+    pub airport: String,
+    /// The number of days, each with one link.
+    pub days: u64,
+    /// The first day of origin, as `2026-03-29`.
+    pub first_day: String,
+    /// The last day of origin.
+    pub last_day: String,
+    /// The description of the obstacle.
+    pub reason: String,
+}
+
+/// The result of `assign_open_rotations`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct AssignOutcome {
+    /// The number of assigned rotations.
+    pub assigned: u64,
+    /// The rotations that stay unassigned.
+    pub unassigned: Listed<UnassignedRotation>,
+    /// The number of skipped surface rotations.
+    pub surface_rotations: u64,
+}
+
+/// A rotation for which no airplane was found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct UnassignedRotation {
+    /// The name of the rotation, without control characters.
+    pub name: String,
+    /// The description of the obstacle.
+    pub reason: String,
+}
+
+/// The result of `delay_leg`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct DelayOutcome {
+    /// The leg that the call names.
+    pub leg: ShiftedLeg,
+    /// The following legs that the delay propagated to.
+    pub propagated: Listed<ShiftedLeg>,
+}
+
+/// A leg that moved in time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ShiftedLeg {
+    /// The label of the leg, such as `LH400/29MAR26 FRA-JFK`.
+    pub label: String,
+    /// The shift in microseconds, which is negative if the leg departs earlier.
+    pub microseconds: i64,
+}
+
+/// The result of `apply_fix`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct FixOutcome {
+    /// The number of legs that changed airplanes.
+    pub moved: u64,
+    /// The number of delayed legs.
+    pub delayed: u64,
+    /// The number of legs that lost their airplane.
+    pub opened: u64,
+}
+
+/// The result of `repair_routing`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct RepairOutcome {
+    /// The number of legs that changed airplanes.
+    pub moved: u64,
+    /// The labels of the legs that lost their airplane.
+    pub opened: Listed<String>,
+    /// The number of open legs that got an airplane.
+    pub assigned: u64,
+    /// The number of legs that were open and stay open.
+    pub still_open: u64,
+    /// The descriptions of the violations that remain in the window.
+    pub remaining: Listed<String>,
+    /// The airplanes that stay unchanged because their rotations overlap or are shared.
+    pub skipped_airplanes: Vec<String>,
+    /// The requested aircraft types that no airplane has.
+    pub unknown_types: Vec<String>,
+}
+
+/// The result of `merge_scenario`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct MergeOutcome {
+    /// The number of merged rows.
+    pub rows: u64,
+    /// The number of violations that the merge added.
+    pub appeared: u64,
+    /// The number of violations that the merge resolved.
+    pub ended: u64,
+}
+
+/// The result of importing an SSIM file or schedule messages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ImportOutcome {
+    /// The number of legs in the file, or of those that the messages affect.
+    pub legs: u64,
+    /// The effects on legs and violations.
+    pub counts: LegCounts,
+    /// The descriptions of the legs that became open because of an overlap.
+    pub released: Listed<String>,
+    /// The registrations that messages name. An import does not assign them.
+    pub unassigned_registrations: Listed<String>,
+}
+
+/// The numbers of legs and violations that an import has affected.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct LegCounts {
+    /// New legs.
+    pub scheduled: u64,
+    /// Legs whose times or airports changed.
+    pub retimed: u64,
+    /// Legs that changed only in other fields.
+    pub changed: u64,
+    /// Cancelled legs.
+    pub cancelled: u64,
+    /// Legs in the file that are unchanged.
+    pub same: u64,
+    /// Legs for which a planner's edit or cancellation was kept.
+    pub kept: u64,
+    /// Legs in which the import replaced a planner's edit, or that it cancelled although a planner had edited them.
+    pub overruled: u64,
+    /// Legs that changed only in the basic schedule, because an ASM takes precedence.
+    pub superseded: u64,
+    /// Changed legs without an earlier filing, for which a planner's edit may have been overwritten.
+    pub unknown: u64,
+    /// Legs from earlier files that this file lacks and that were kept.
+    pub absent: u64,
+    /// Violations that the import added.
+    pub appeared: u64,
+    /// Violations that the import resolved.
+    pub ended: u64,
+}
+
+impl LegCounts {
+    pub(crate) fn add(&mut self, other: Self) {
+        self.scheduled += other.scheduled;
+        self.retimed += other.retimed;
+        self.changed += other.changed;
+        self.cancelled += other.cancelled;
+        self.same += other.same;
+        self.kept += other.kept;
+        self.overruled += other.overruled;
+        self.superseded += other.superseded;
+        self.unknown += other.unknown;
+        self.absent += other.absent;
+        self.appeared += other.appeared;
+        self.ended += other.ended;
+    }
+}

@@ -1,0 +1,220 @@
+//! Renders an [`Outcome`] as a notice.
+
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::types::{Datum, Interval, PgType};
+use serde::Serialize;
+
+use super::{
+    AssignOutcome, ChainOutcome, DelayOutcome, ImportOutcome, LinkSeries, Listed, Outcome,
+    RepairOutcome, count,
+};
+use crate::state::sqlstate;
+
+/// A number in the message of a notice, with the words that follow it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Figure {
+    /// The name of the outcome's field that has the number.
+    pub field: &'static str,
+    /// The number.
+    pub count: u64,
+    /// The words after the number, such as `legs moved`.
+    pub label: String,
+    /// The text before the number.
+    #[serde(skip)]
+    separator: &'static str,
+}
+
+/// The figures of a message, in its order.
+#[derive(Default)]
+struct Figures(Vec<Figure>);
+
+impl Figures {
+    /// Adds a figure. Each `(s)` in `label` becomes a plural ending unless the count is 1.
+    fn add(&mut self, separator: &'static str, field: &'static str, count: u64, label: &str) {
+        let label = label.replace("(s)", if count == 1 { "" } else { "s" });
+        self.0.push(Figure { field, count, label, separator });
+    }
+
+    /// Adds a clause after a semicolon, unless the count is zero.
+    fn clause(&mut self, field: &'static str, count: u64, label: &str) {
+        if count > 0 {
+            self.add("; ", field, count, label);
+        }
+    }
+
+    fn of_chain(&mut self, it: &ChainOutcome) {
+        let label = format!("leg(s) chained into {}", counted(it.rotations, "rotation"));
+        self.add("", "legs", it.legs, &label);
+        self.clause("through_stops", it.through_stops, "stop(s) of through flights linked");
+        self.clause("onward_flights", it.onward_flights, "onward flight(s) linked as filed");
+        self.clause("broken_links", it.broken_links.count, "link(s) not kept");
+        self.clause("surface_legs", it.surface_legs, "surface leg(s) skipped");
+        let label = match it.short_turns.count {
+            1 => "short turn costs an extra airplane",
+            _ => "short turns cost extra airplanes",
+        };
+        self.clause("short_turns", it.short_turns.count, label);
+    }
+
+    fn of_import(&mut self, ImportOutcome { legs, counts, released, .. }: &ImportOutcome) {
+        self.add("", "legs", *legs, "leg(s)");
+        self.add(": ", "scheduled", counts.scheduled, "new");
+        self.add(", ", "retimed", counts.retimed, "re-timed");
+        if counts.changed > 0 {
+            self.add(", ", "changed", counts.changed, "with other changes");
+        }
+        self.add(", ", "cancelled", counts.cancelled, "cancelled");
+        self.add(", ", "same", counts.same, "unchanged");
+        self.of_violations(counts.appeared, counts.ended);
+        self.clause("kept", counts.kept, "with planners' edits kept");
+        self.clause("overruled", counts.overruled, "with planners' edits overruled");
+        self.clause("superseded", counts.superseded, "superseded by ad hoc messages");
+        self.clause("unknown", counts.unknown, "changed with no earlier filing to compare against");
+        self.clause("absent", counts.absent, "from earlier imports kept although not in the file");
+        self.clause("released", released.count, "removed from their rotations because of overlaps");
+    }
+
+    fn of_violations(&mut self, appeared: u64, ended: u64) {
+        self.add("; ", "appeared", appeared, "violation(s) appeared");
+        self.add(", ", "ended", ended, "ended");
+    }
+}
+
+impl Outcome {
+    /// Returns the figures of the notice's message, in its order. The message of a delay has none.
+    pub fn figures(&self) -> Vec<Figure> {
+        let mut figures = Figures::default();
+        match self {
+            Self::Chain(it) => figures.of_chain(it),
+            Self::Assign(it) => {
+                figures.add("", "assigned", it.assigned, "rotation(s) assigned to airplanes");
+                figures.clause("unassigned", it.unassigned.count, "rotation(s) left unassigned");
+                figures.clause(
+                    "surface_rotations",
+                    it.surface_rotations,
+                    "surface rotation(s) skipped",
+                );
+            }
+            Self::Delay(_) => {}
+            Self::Fix(it) => {
+                figures.add("", "moved", it.moved, "leg(s) moved");
+                figures.add(", ", "delayed", it.delayed, "delayed");
+                figures.add(", ", "opened", it.opened, "opened");
+            }
+            Self::Repair(it) => {
+                figures.add("", "moved", it.moved, "leg(s) moved");
+                figures.add(", ", "opened", it.opened.count, "opened");
+                figures.add(", ", "assigned", it.assigned, "assigned");
+                let label =
+                    if it.remaining.count == 1 { "violation remains" } else { "violations remain" };
+                figures.add("; ", "remaining", it.remaining.count, label);
+            }
+            Self::Merge(it) => {
+                figures.add("", "rows", it.rows, "row(s) merged");
+                figures.of_violations(it.appeared, it.ended);
+            }
+            Self::Import(it) => {
+                figures.of_import(it);
+                let Listed { count, .. } = it.unassigned_registrations;
+                let names = it.unassigned_registrations.lines(String::clone).join(" ");
+                let label = format!("registration(s) not assigned ({names})");
+                figures.clause("unassigned_registrations", count, &label);
+            }
+        }
+        figures.0
+    }
+
+    /// Returns the notice that reports the outcome.
+    pub(crate) fn notice(&self) -> SqlError {
+        let text = |it: &Figure| format!("{}{} {}", it.separator, grouped(it.count), it.label);
+        let message = self.figures().iter().map(text).collect::<String>();
+        let mut notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+        let lines = match self {
+            Self::Chain(it) => {
+                let mut lines = it.broken_links.series.lines(link_line);
+                let turns = it.short_turns.series.lines(link_line);
+                lines.extend(turns.iter().map(|line| format!("short turn: {line}")));
+                lines
+            }
+            Self::Assign(AssignOutcome { unassigned, .. }) => {
+                unassigned.lines(|it| format!("{}: {}", it.name, it.reason))
+            }
+            Self::Delay(it) => {
+                notice.message = delay_message(it);
+                it.propagated.lines(|it| format!("leg {} by {}", it.label, shift(it.microseconds)))
+            }
+            Self::Fix(_) | Self::Merge(_) => Vec::new(),
+            Self::Repair(it) => repair_lines(it),
+            Self::Import(it) => {
+                let hint =
+                    "To list the overruled edits, pass the id of this change to overruled_edits().";
+                notice.hint = (it.counts.overruled > 0).then(|| hint.to_owned());
+                let heading = (it.released.count > 0).then(|| "Legs that are now open:".to_owned());
+                heading.into_iter().chain(it.released.lines(String::clone)).collect()
+            }
+        };
+        notice.detail = (!lines.is_empty()).then(|| lines.join("\n"));
+        notice
+    }
+}
+
+impl<T> Listed<T> {
+    /// Returns a line for each item, followed by one with the number of omitted items.
+    pub(crate) fn lines(&self, line: impl Fn(&T) -> String) -> Vec<String> {
+        let omitted = self.count - count(self.items.len());
+        self.items
+            .iter()
+            .map(line)
+            .chain((omitted > 0).then(|| format!("and {omitted} more")))
+            .collect()
+    }
+}
+
+fn link_line(series: &LinkSeries) -> String {
+    let LinkSeries { flight, next_flight, airport, days, first_day, last_day, reason } = series;
+    let days = counted(*days, "day");
+    format!(
+        "{flight} to {next_flight} at {airport}, {days} from {first_day} to {last_day}: {reason}"
+    )
+}
+
+fn delay_message(DelayOutcome { leg, propagated }: &DelayOutcome) -> String {
+    let direction = if leg.microseconds < 0 { "earlier" } else { "later" };
+    let message = format!("leg {} departs {} {direction}", leg.label, shift(leg.microseconds));
+    if leg.microseconds > 0 {
+        return format!("{message}; delay propagated to {}", counted(propagated.count, "leg"));
+    }
+    message
+}
+
+fn repair_lines(it: &RepairOutcome) -> Vec<String> {
+    let mut lines: Vec<String> =
+        it.unknown_types.iter().map(|ty| format!("no airplane has type {ty}")).collect();
+    let skipped = |it| format!("skipped: airplane {it} has overlapping or shared rotations");
+    lines.extend(it.skipped_airplanes.iter().map(skipped));
+    lines.extend(it.opened.lines(|leg| format!("opened: leg {leg}")));
+    lines.extend(it.remaining.lines(|violation| format!("remains: {violation}")));
+    lines.extend(
+        (it.still_open > 0).then(|| format!("still open: {}", counted(it.still_open, "leg"))),
+    );
+    lines
+}
+
+/// Formats the absolute value of a time shift as an interval.
+fn shift(microseconds: i64) -> String {
+    let interval = Interval { months: 0, days: 0, microseconds: microseconds.saturating_abs() };
+    sqlstate::text_of(&Datum::Interval(interval), PgType::Interval)
+}
+
+/// Formats a count with its noun, as in `1 leg` or `2 legs`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
+/// Formats a number with thousands separators.
+fn grouped(number: u64) -> String {
+    let digits = number.to_string();
+    let groups = digits.as_bytes().rchunks(3).rev().map(|it| String::from_utf8_lossy(it));
+    groups.collect::<Vec<_>>().join(",")
+}
