@@ -108,18 +108,19 @@ fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
     cluster.kill(1);
     cluster.kill(2);
     assert_eq!(cluster.node(3).psql_with(&eventual, count).expect_success(), "SET\n1\n");
-    for sql in ["SELECT count(*) FROM airports;", "INSERT INTO airports (code) VALUES ('MUC');"] {
-        let refused = cluster.node(3).psql_with(&eventual, sql);
-        assert!(refused.err.contains("57P03"), "{sql}: {refused:?}");
-    }
-    // Waiting for an unreachable position times out.
     let ahead = "SET rotabase.consistency = session; SET rotabase.read_after = '0:9000000000000000'; \
         SELECT count(*) FROM airports;";
-    let refused = cluster.node(3).psql_with(&eventual, ahead);
-    assert!(
-        refused.err.contains("57P03") && refused.err.contains("cannot reach the data"),
-        "{refused:?}"
-    );
+    // Each statement waits for a timeout, so they run at the same time.
+    let survivor = cluster.node(3);
+    let statements =
+        ["SELECT count(*) FROM airports;", "INSERT INTO airports (code) VALUES ('MUC');", ahead];
+    let errors = std::thread::scope(|scope| {
+        statements
+            .map(|sql| scope.spawn(move || survivor.psql_with(&eventual, sql).err))
+            .map(|thread| thread.join().unwrap())
+    });
+    assert!(errors.iter().all(|error| error.contains("57P03")), "{errors:?}");
+    assert!(errors[2].contains("cannot reach the data"), "{errors:?}");
     cluster.restart(1);
     // On a busy host, the election may outlast a statement's timeout.
     cluster.node(3).retry("INSERT INTO airports (code) VALUES ('HAM');");

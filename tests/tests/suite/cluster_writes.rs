@@ -5,8 +5,14 @@ use rotabase_tests::cluster::{Cluster, eventually};
 use tokio_postgres::SimpleQueryMessage;
 
 #[tokio::test]
-async fn a_write_sees_rows_that_another_node_has_acknowledged() {
+async fn writes_see_rows_that_another_node_has_acknowledged() {
     let cluster = Cluster::start_with_shards(3, 4);
+    check_single_writes(&cluster).await;
+    check_writes_after_a_first_statement(&cluster).await;
+    check_reverts(&cluster).await;
+}
+
+async fn check_single_writes(cluster: &Cluster) {
     let (first, second) = (cluster.node(1).connect().await, cluster.node(2).connect().await);
     let statements = [
         "UPDATE legs SET service_type = 'C' WHERE flight_number = @",
@@ -85,11 +91,6 @@ async fn check_writes_after_a_first_statement(cluster: &Cluster) {
 }
 
 #[tokio::test]
-async fn a_write_on_a_kept_snapshot_sees_acknowledged_rows_in_all_shards() {
-    check_writes_after_a_first_statement(&Cluster::start_with_shards(3, 4)).await;
-}
-
-#[tokio::test]
 async fn only_transactions_that_may_write_ask_the_leader_for_their_snapshot() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     check_writes_after_a_first_statement(&cluster).await;
@@ -108,9 +109,8 @@ async fn only_transactions_that_may_write_ask_the_leader_for_their_snapshot() {
     }
 }
 
-#[tokio::test]
-async fn a_transaction_can_revert_a_change_that_another_node_has_acknowledged() {
-    let cluster = Cluster::start_with_shards(3, 2);
+/// Checks that a transaction can revert a change that another node has just acknowledged.
+async fn check_reverts(cluster: &Cluster) {
     let (first, second) = (cluster.node(1).connect().await, cluster.node(2).connect().await);
     first.batch_execute("INSERT INTO airplanes (registration) VALUES ('D-AIZA')").await.unwrap();
     let set = |value| {
