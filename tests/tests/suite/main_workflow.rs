@@ -1,7 +1,5 @@
 //! Tests the main workflow end to end: import a schedule, list its violations, fix one, export and restart.
 
-use std::io::Write as _;
-
 use rotabase_tests::files::in_repository;
 use rotabase_tests::schedule::CONTENTS;
 use rotabase_tests::server::Server;
@@ -117,37 +115,4 @@ fn both_time_modes_give_the_legs_that_the_example_lists() {
         expected.sort_unstable();
         assert_eq!(found, expected, "{file}");
     }
-}
-
-#[test]
-fn sample_files_load_and_strict_mode_rejects_invalid_ones() {
-    let samples = in_repository("tests").join("../../shared/data/ssim");
-    let Ok(readme) = std::fs::read_to_string(samples.join("README.md")) else {
-        // Writing to the handle bypasses the test harness, which hides the output of passing tests.
-        let _ = writeln!(std::io::stderr(), "skipped: {} is missing", samples.display());
-        return;
-    };
-    let server = Server::start();
-    let mut seen = 0;
-    for line in readme.lines().filter(|line| line.starts_with("| `")) {
-        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        let (file, strict, legs) = (cells[1].trim_matches('`'), cells[5], cells[6]);
-        let copy = |options: &str| {
-            let path = samples.join(file);
-            server.psql(&format!("\\copy ssim from '{}' {options}\n", path.display()))
-        };
-        let strictly = copy("with (strict)");
-        if strict == "accept" {
-            assert_eq!(strictly.expect_success(), format!("COPY {legs}\n"), "{file}");
-        } else {
-            assert!(!strictly.success, "{file}: {}", strictly.out);
-            assert!(strictly.err.contains("record"), "{file}: {}", strictly.err);
-        }
-        // One file has an open-ended period, so its leg count depends on the horizon.
-        let legs = if file.starts_with("oag") { "1273" } else { legs };
-        let loosely = copy("with (horizon '2009-03-28')");
-        assert_eq!(loosely.expect_success(), format!("COPY {legs}\n"), "{file}");
-        seen += 1;
-    }
-    assert!(seen > 0, "the README of the samples lists no files");
 }

@@ -100,6 +100,7 @@ mod shapes;
 mod slt;
 mod sorted_limits;
 mod spreadsheets;
+mod ssim_variants;
 mod start_stop;
 mod statistics;
 mod subscribe;
