@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use futures::{SinkExt as _, StreamExt as _, stream};
 use tokio_postgres::error::DbError;
+use tokio_postgres::types::Type;
 use tokio_postgres::{AsyncMessage, Client, Error, NoTls, SimpleQueryMessage};
 
 use crate::server::Server;
@@ -55,6 +56,18 @@ pub async fn copy(client: &Client, sql: &str, input: &[u8]) -> Result<u64, Error
     let mut sink = Box::pin(client.copy_in(sql).await?);
     sink.send(Bytes::copy_from_slice(input)).await?;
     sink.as_mut().finish().await
+}
+
+/// Returns the letter by which scripts state the type of a column: `I` for integers, `R` for other numbers, `B` for
+/// booleans, `D` for dates, times and intervals, and `T` for the rest.
+pub fn type_letter(ty: &Type) -> char {
+    match *ty {
+        Type::INT2 | Type::INT4 | Type::INT8 => 'I',
+        Type::NUMERIC | Type::FLOAT4 | Type::FLOAT8 => 'R',
+        Type::BOOL => 'B',
+        Type::DATE | Type::TIME | Type::TIMESTAMP | Type::TIMESTAMPTZ | Type::INTERVAL => 'D',
+        _ => 'T',
+    }
 }
 
 /// Returns the SQLSTATE of an error, or an empty string if the connection failed.

@@ -28,4 +28,5 @@ pub mod server;
 pub mod small_disk;
 pub mod ssim;
 pub mod tool;
+pub mod transcript;
 pub mod walk;

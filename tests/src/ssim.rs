@@ -29,6 +29,14 @@ pub struct Record<'a> {
     pub aircraft_type: &'a str,
 }
 
+impl<'a> Record<'a> {
+    /// Returns a daily flight from FRA to MUC with an A320, between two dates.
+    pub fn daily(flight: u32, (from, to): (&'a str, &'a str), minutes: (u32, u32)) -> Self {
+        let (period, airports) = ((from, to, "1234567"), ("FRA", "MUC"));
+        Self { flight, variation: 1, sequence: 1, period, airports, minutes, aircraft_type: "320" }
+    }
+}
+
 /// Builds a file for one carrier with the validity period `from` to `to`.
 #[must_use]
 pub fn file(carrier: &str, from: &str, to: &str, records: &[Record<'_>]) -> String {

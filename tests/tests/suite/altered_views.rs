@@ -98,27 +98,3 @@ fn names_and_comments_survive_a_restart() {
         "SELECT obj_description('report'::regclass), col_description('report'::regclass, 1)";
     assert_eq!(restarted.run(query), "kept|too\n");
 }
-
-#[test]
-fn built_in_relations_cannot_be_renamed_or_commented() {
-    let server = Server::start();
-    for (statement, state) in [
-        ("ALTER TABLE legs RENAME TO other", "0A000"),
-        ("COMMENT ON COLUMN legs.id IS 'x'", "0A000"),
-        ("ALTER VIEW open_legs RENAME TO other", "42501"),
-        ("CREATE VIEW own AS SELECT 1; ALTER VIEW own RENAME TO open_legs", "42P07"),
-        ("COMMENT ON VIEW schedule_violations IS 'x'", "42501"),
-    ] {
-        let printed = server.psql(&format!("\\set VERBOSITY sqlstate\n{statement}"));
-        assert!(printed.err.contains(state), "{statement}: {printed:?}");
-    }
-}
-
-/// An ORM sends a constant default itself, which would override the offset of the airport's time zone.
-#[test]
-fn the_catalog_declares_no_constant_default_for_utc_offsets() {
-    let query = "SELECT column_default FROM information_schema.columns \
-                 WHERE table_name = 'legs' AND column_name LIKE '%utc_offset'";
-    let defaults = Server::start().run(query);
-    assert_eq!(defaults.lines().filter(|it| it.starts_with("COALESCE(")).count(), 2, "{defaults}");
-}

@@ -287,13 +287,9 @@ fn file_with_onward_flights(legs: &[SingleLeg<'_>]) -> String {
     let dates: Vec<String> = legs.iter().map(|leg| ssim::date((2026, 11, leg.2))).collect();
     let records =
         legs.iter().zip(&dates).map(|(&(flight, sequence, _, route, times, _), day)| Record {
-            flight,
-            variation: 1,
             sequence,
-            period: (day, day, "1234567"),
             airports: route.into(),
-            minutes: times.into(),
-            aircraft_type: "320",
+            ..Record::daily(flight, (day, day), times.into())
         });
     let file = ssim::file("X1", "01NOV26", "30NOV26", &records.collect::<Vec<_>>());
     let (mut legs, mut text) = (legs.iter(), String::new());

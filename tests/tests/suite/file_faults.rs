@@ -34,49 +34,6 @@ async fn saved_exports_load_with_and_without_quotes() {
     }
 }
 
-#[tokio::test]
-async fn empty_cell_selects_the_default() {
-    let (_server, client, _) = two_clients().await;
-    let copy = "COPY rotations (id, name, revision) FROM STDIN (FORMAT csv)";
-    assert_eq!(client.copy(copy, ",A,\n,,\n\"\",\"\",\"\"\n\"\",B,\"\"\n").await.unwrap(), 2);
-    assert_eq!(
-        client.rows("SELECT name, revision FROM rotations WHERE name < 'R' ORDER BY 1").await,
-        ["A|1", "B|1"]
-    );
-    client
-        .run("UPDATE airports SET minimum_ground_time = '1 hour', time_zone = 'Europe/Berlin'")
-        .await;
-    let copy =
-        "COPY airports (code, minimum_ground_time) FROM STDIN (FORMAT csv, ON_CONFLICT update)";
-    client.copy(copy, "FRA,\n").await.unwrap();
-    assert_eq!(
-        client.rows("SELECT minimum_ground_time FROM airports ORDER BY code").await,
-        ["00:00:00", "01:00:00"]
-    );
-    let copy = format!(
-        "COPY legs ({LEG_COLUMNS}, departure_utc_offset, service_type) FROM STDIN (FORMAT csv)"
-    );
-    client
-        .copy(&copy, ",LH,2,2026-03-01,FRA,MUC,2026-03-01 08:00Z,2026-03-01 09:00Z,,\"\"\n")
-        .await
-        .unwrap();
-    assert_eq!(
-        client
-            .one("SELECT departure_utc_offset, service_type FROM legs WHERE flight_number = 2")
-            .await,
-        "60|J"
-    );
-    for (options, input) in [
-        ("(FORMAT csv)", "\"\",00:30\n"),
-        ("(FORMAT csv, NULL 'NA')", "HAM,NA\n"),
-        ("", "HAM\t\\N\n"),
-    ] {
-        let copy = format!("COPY airports (code, minimum_ground_time) FROM STDIN {options}");
-        let error = client.copy(&copy, input).await.unwrap_err();
-        assert_eq!(error.code().unwrap().code(), "23502", "{input}");
-    }
-}
-
 /// Returns the SQLSTATE of a failing COPY, and the list of bad records in its detail.
 async fn bad_records(client: &TestClient, copy: &str, input: &str) -> (String, Vec<String>) {
     let error = client.copy(copy, input).await.unwrap_err();
@@ -135,13 +92,8 @@ fn ssim_offset_that_contradicts_the_time_zone_loads_with_a_warning() {
     server.run("INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin');");
     let load = |last_day| {
         let record = ssim::Record {
-            flight: 1,
-            variation: 1,
-            sequence: 1,
-            period: ("01MAR26", last_day, "1234567"),
             airports: ("MUC", "FRA"),
-            minutes: (480, 540),
-            aircraft_type: "320",
+            ..ssim::Record::daily(1, ("01MAR26", last_day), (480, 540))
         };
         let file = ssim::file("XX", "01MAR26", "30MAR26", &[record]);
         server.psql(&format!("COPY ssim FROM STDIN;\n{file}")).err

@@ -58,21 +58,6 @@ async fn nested_locking_clauses_lock_their_rows() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn locking_clauses_that_cannot_lock_are_rejected() {
-    let (_server, one, _) = two_clients().await;
-    for sql in [
-        "SELECT FROM legs WHERE EXISTS (SELECT FROM airports WHERE code = arrival_airport FOR UPDATE)",
-        "SELECT FROM (SELECT count(*) FROM airports) a FOR UPDATE",
-        "WITH d AS (DELETE FROM legs RETURNING arrival_airport)
-         SELECT FROM airports WHERE code IN (SELECT * FROM d) FOR UPDATE",
-        "DELETE FROM legs RETURNING (SELECT code FROM airports LIMIT 1 FOR UPDATE)",
-    ] {
-        one.refused(sql, "0A000").await;
-    }
-    assert_eq!(one.one("SELECT count(*) FROM legs").await, "1");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_queue_in_one_statement_gives_each_job_to_one_worker() {
     let server = Server::start_sharded();
     let workers = join_all((0..4).map(|_| TestClient::strong(&server))).await;

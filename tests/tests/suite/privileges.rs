@@ -171,17 +171,6 @@ async fn a_locking_clause_needs_update_from_the_role_that_wrote_it() {
 }
 
 #[tokio::test]
-async fn an_insert_returns_its_own_rows_without_select() {
-    let server = Server::start();
-    let talk = TestClient::to(&server).await;
-    talk.run(SETUP).await;
-    talk.run("GRANT INSERT ON airports TO anna; SET ROLE anna").await;
-    let insert =
-        "INSERT INTO airports (code) VALUES ('FRA'), ('CGN') ON CONFLICT (code) DO NOTHING";
-    assert_eq!(talk.rows(&format!("{insert} RETURNING code")).await, ["CGN"]);
-}
-
-#[tokio::test]
 async fn createrole_does_not_lead_to_a_superuser_or_to_the_log() {
     compare(
         "rotabase: ALTER ROLE anna CREATEROLE; CREATE ROLE backup REPLICATION
@@ -193,31 +182,6 @@ async fn createrole_does_not_lead_to_a_superuser_or_to_the_log() {
          ben: GRANT author TO anna",
     )
     .await;
-}
-
-#[tokio::test]
-async fn procedure_arguments_and_past_reads_are_checked() {
-    let server = Server::start();
-    let talk = TestClient::to(&server).await;
-    talk.run(SETUP).await;
-    talk.run("CREATE VIEW hubs AS SELECT code FROM airports WHERE code = 'FRA'").await;
-    talk.run("GRANT SELECT ON hubs TO anna; SET ROLE anna").await;
-    assert_eq!(talk.one("SELECT * FROM hubs FOR SYSTEM_TIME AS OF now()").await, "FRA");
-    for sql in [
-        "SELECT * FROM airports FOR SYSTEM_TIME AS OF now()",
-        "COPY (SUBSCRIBE TO events) TO STDOUT",
-        "COPY (SUBSCRIBE TO rotabase.entries) TO STDOUT",
-        "COPY ssim TO STDOUT",
-        "CALL assign_open_rotations()",
-        "CALL chain_open_legs()",
-        "CALL delay_leg(gen_random_uuid(), '1 hour')",
-        "CALL undo(gen_random_uuid())",
-    ] {
-        talk.refused(sql, "42501").await;
-    }
-    // The error of the cast would contain the name.
-    let read = "CALL delay_leg((SELECT max(name) FROM rotations)::uuid, '1 hour')";
-    assert!(!format!("{:?}", talk.0.batch_execute(read).await.unwrap_err()).contains("JFK"));
 }
 
 #[tokio::test]

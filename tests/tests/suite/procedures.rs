@@ -5,8 +5,6 @@ use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, postgres_program};
 use tokio_postgres::types::Type;
 
-const NOBODYS: &str = "00000000-0000-4000-8000-00000000dead";
-
 #[test]
 fn tools_show_procedures() {
     let server = Server::start();
@@ -27,30 +25,10 @@ fn tools_show_procedures() {
 }
 
 #[tokio::test]
-async fn procedures_are_called_by_both_protocols() {
+async fn parameters_of_a_call_get_their_types() {
     let server = Server::start();
     let talk = TestClient::to(&server).await;
-    talk.refused(&format!("CALL undo('{NOBODYS}')"), "P0002").await;
     let call = talk.0.prepare("CALL undo($1, $2)").await.expect("parameters get their types");
     assert_eq!(call.params(), [Type::UUID, Type::UUID]);
     assert!(call.columns().is_empty());
-    let unknown = talk.refused("CALL nothing(now())", "42883").await;
-    assert_eq!(unknown.message(), "procedure nothing(timestamp with time zone) does not exist");
-    let function = talk.refused("CALL version()", "42809").await;
-    assert_eq!(function.hint(), Some("To call a function, use SELECT."));
-    let procedure = talk.refused(&format!("SELECT undo('{NOBODYS}')"), "42809").await;
-    assert_eq!(procedure.hint(), Some("To call a procedure, use CALL."));
-}
-
-#[tokio::test]
-async fn procedures_fail_in_read_only_transactions() {
-    let server = Server::start();
-    let talk = TestClient::to(&server).await;
-    let call = format!("CALL undo('{NOBODYS}')");
-    talk.run("BEGIN READ ONLY").await;
-    talk.refused(&call, "25006").await;
-    talk.run("ROLLBACK").await;
-    talk.run("INSERT INTO airports (code) VALUES ('FRA')").await;
-    talk.run("SET rotabase.as_of = '2026-01-01'").await;
-    talk.refused(&call, "25006").await;
 }

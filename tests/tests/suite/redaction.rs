@@ -94,30 +94,6 @@ async fn passwords_appear_in_no_view_and_no_log_line() {
 }
 
 #[tokio::test]
-async fn undo_checks_privileges_before_it_describes_an_obstacle() {
-    let (_server, one, other) = two_clients().await;
-    let last = "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1";
-    one.run("UPDATE airports SET minimum_ground_time = '1 hour' WHERE code = 'FRA'").await;
-    let undo = format!("CALL undo('{}')", one.one(last).await);
-    one.run("UPDATE airports SET minimum_ground_time = '2 hours' WHERE code = 'FRA'").await;
-    let later = one.one(last).await;
-    one.run("CREATE ROLE anna").await;
-    other.run("SET ROLE anna").await;
-    for (grant, state, is_described) in [
-        ("SELECT ON legs", "42501", false),
-        ("UPDATE ON legs", "42501", false),
-        ("UPDATE ON airports", "55000", false),
-        ("SELECT ON airports", "55000", true),
-    ] {
-        one.run(&format!("GRANT {grant} TO anna")).await;
-        let error = format!("{:?}", other.refused(&undo, state).await);
-        for fact in ["FRA", "by rotabase", &later] {
-            assert_eq!(error.contains(fact), is_described, "{grant}: {error}");
-        }
-    }
-}
-
-#[tokio::test]
 async fn errors_and_notices_describe_stored_legs_only_to_their_readers() {
     let (server, one, other) = two_clients().await;
     one.run("CREATE ROLE loader; GRANT INSERT ON legs TO loader").await;

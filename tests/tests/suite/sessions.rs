@@ -37,24 +37,6 @@ async fn an_advisory_lock_is_waited_for_until_its_session_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn transaction_advisory_lock_is_released_at_its_end() {
-    let server = Server::start();
-    let (mut first, second) = (server.connect().await, server.connect().await);
-    for commit in [true, false] {
-        let block = first.transaction().await.unwrap();
-        block.batch_execute("SELECT pg_advisory_xact_lock(1, 2)").await.unwrap();
-        assert!(!value::<bool>(&second, "SELECT pg_try_advisory_xact_lock(1, 2)").await);
-        if commit {
-            block.commit().await.unwrap();
-        } else {
-            block.rollback().await.unwrap();
-        }
-        assert!(value::<bool>(&second, "SELECT pg_try_advisory_xact_lock(1, 2)").await);
-        assert_eq!(value::<i64>(&second, "SELECT count(*) FROM pg_locks").await, 0);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiting_for_a_lock_ends_with_a_timeout_a_cancel_and_a_deadlock() {
     let server = Server::start();
     let (first, second) = (server.connect().await, server.connect().await);

@@ -1,12 +1,12 @@
-//! Runs the sqllogictest files. Each of `tests/slt/*.slt` runs on a new server, and `tests/slt/postgres/*.slt` also run
-//! on PostgreSQL 15.
+//! Runs the sqllogictest files in `tests/slt/postgres/` on Rotabase and on PostgreSQL 15.
 //!
-//! An error is written as `SQLSTATE message`, then `DETAIL …` and `HINT …`. The column types are `I` (integers), `R`
-//! (numeric and floats), `B` (boolean), `D` (dates, times, intervals) and `T` (everything else).
+//! An error is written as `SQLSTATE message`, then `DETAIL …` and `HINT …`. [`type_letter`] defines the
+//! column types.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use rotabase_tests::client::type_letter;
 use rotabase_tests::files::{in_repository, with_extension};
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
@@ -26,18 +26,6 @@ impl ColumnType for Letter {
 
     fn to_char(&self) -> char {
         self.0
-    }
-}
-
-impl From<&Type> for Letter {
-    fn from(ty: &Type) -> Self {
-        Self(match *ty {
-            Type::INT2 | Type::INT4 | Type::INT8 => 'I',
-            Type::NUMERIC | Type::FLOAT4 | Type::FLOAT8 => 'R',
-            Type::BOOL => 'B',
-            Type::DATE | Type::TIME | Type::TIMESTAMP | Type::TIMESTAMPTZ | Type::INTERVAL => 'D',
-            _ => 'T',
-        })
     }
 }
 
@@ -120,17 +108,11 @@ impl Connection {
         }
         let Some(columns) = columns else { return Ok(DBOutput::StatementComplete(count)) };
         let mut types: Vec<Letter> =
-            self.types(sql).await.iter().map(|(_, ty)| Letter::from(ty)).collect();
+            self.types(sql).await.iter().map(|(_, ty)| Letter(type_letter(ty))).collect();
         // Columns of statements that cannot be prepared (SHOW in a failed transaction, EXECUTE) count as text.
         types.resize(columns, Letter('T'));
         Ok(DBOutput::Rows { types, rows })
     }
-}
-
-fn files(directory: &str) -> Vec<PathBuf> {
-    let files = with_extension(&in_repository("tests").join(directory), "slt");
-    assert!(!files.is_empty());
-    files
 }
 
 async fn run(conninfo: &str, label: &str, file: &Path) -> Option<String> {
@@ -142,22 +124,19 @@ async fn run(conninfo: &str, label: &str, file: &Path) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn slt_files_pass() {
-    let mut failures = Vec::new();
-    for file in files("slt") {
-        let server = Server::start();
-        failures.extend(run(&server.conninfo(), "rotabase", &file).await);
-    }
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn shared_slt_files_pass_on_both_servers() {
     let postgres = Postgres::start();
     let schema = in_repository("tests/slt/postgres/schema.sql");
     let schema = std::fs::read_to_string(schema).unwrap();
     let mut failures = Vec::new();
-    for file in files("slt/postgres") {
+    let files = with_extension(&in_repository("tests/slt/postgres"), "slt");
+    assert!(!files.is_empty());
+    let ignored = with_extension(&in_repository("tests/slt"), "slt");
+    assert!(
+        ignored.is_empty(),
+        "scripts for Rotabase alone belong in tests/transcripts/: {ignored:?}"
+    );
+    for file in files {
         let server = Server::start();
         postgres.run(&schema);
         failures.extend(run(&postgres.conninfo(), "postgres", &file).await);

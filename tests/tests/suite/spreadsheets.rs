@@ -4,8 +4,6 @@
 use rotabase_tests::client::copy;
 use rotabase_tests::server::Server;
 
-const ROTATION: &str = "00000000-0000-4000-8000-000000000001";
-
 /// The rows that exist before each input is loaded.
 const BEFORE: &str = "INSERT INTO rotations (id, name) VALUES ('00000000-0000-4000-8000-000000000001', 'R1');
     INSERT INTO airplanes (registration) VALUES ('D-AIZB');
@@ -115,31 +113,6 @@ fn header_is_recognised_in_all_common_forms() {
     }
 }
 
-#[test]
-fn force_null_follows_the_header_order() {
-    let server = Server::start();
-    let input = "aircraft_type,registration\n\"NIX\",D-AIZA\n320,D-AIZB";
-    let copy = "airplanes FROM STDIN (FORMAT csv, HEADER, NULL 'NIX', FORCE_NULL (aircraft_type), FORCE_NOT_NULL (registration))";
-    let question = "SELECT registration, aircraft_type FROM airplanes ORDER BY 1";
-    assert_eq!(copied(&server, copy, input, question).0, "D-AIZA|\nD-AIZB|320");
-}
-
-#[test]
-fn rows_of_released_exports_load_without_a_heading() {
-    let server = Server::start();
-    let old = "00000000-0000-4000-8000-0000000000a1,,LH,1,\"\",2026-12-01,FRA,MUC,2026-12-01 08:00Z,2026-12-01 09:00Z,60,60,1,1,J,320";
-    let question = "SELECT aircraft_type, operating_carrier, version FROM legs";
-    let copy = "legs FROM STDIN (FORMAT csv)";
-    for (more, answer) in
-        [("", "320||1"), (",9", "320||1"), (",9,", "320||1"), (",9,EN", "320|EN|1")]
-    {
-        assert_eq!(copied(&server, copy, &format!("{old}{more}"), question).0, answer, "{more}");
-    }
-    // A non-numeric value in the `version` position is an error instead of being dropped silently.
-    let (_, err) = copied(&server, copy, &format!("{old},EN"), question);
-    assert!(err.contains("invalid input syntax for type bigint: \"EN\""), "{err}");
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_reads_utf16_and_legacy_encodings() {
     let server = Server::start();
@@ -177,47 +150,6 @@ async fn copy_reads_utf16_and_legacy_encodings() {
 }
 
 #[test]
-fn on_conflict_updates_or_ignores_existing_rows() {
-    let server = Server::start();
-    server.run(BEFORE);
-    server.run(&format!(
-        "INSERT INTO airports VALUES ('FRA', '45 min'), ('MUC', '30 min');
-             UPDATE airplanes SET rotation_id = '{ROTATION}', aircraft_type = '320';"
-    ));
-    let airports =
-        "SELECT string_agg(code || ' ' || minimum_ground_time, ', ' ORDER BY code) FROM airports";
-    let input = "FRA,00:50\nHAM,00:20";
-    let copy = |options: &str| format!("airports FROM STDIN (FORMAT csv{options})");
-    let (_, err) = copied(&server, &copy(""), input, airports);
-    assert!(err.contains("ON_CONFLICT update"), "{err}");
-    let (out, _) = copied(&server, &copy(", ON_CONFLICT update"), input, airports);
-    assert_eq!(out, "FRA 00:50:00, HAM 00:20:00, MUC 00:30:00");
-    let (out, err) = copied(&server, &copy(", ON_CONFLICT ignore"), input, airports);
-    assert_eq!(out, "FRA 00:45:00, HAM 00:20:00, MUC 00:30:00");
-    assert!(err.contains("1 existing row was skipped"), "{err}");
-
-    // Columns that the input lacks keep their values.
-    let airplanes = "SELECT registration, aircraft_type, minimum_ground_time, rotation_id IS NULL FROM airplanes ORDER BY 1";
-    let copy = "airplanes FROM STDIN (FORMAT csv, HEADER, ON_CONFLICT update)";
-    let input = "registration,minimum_ground_time\nd-aizb ,00:40\nD-AIZC,00:10";
-    assert_eq!(
-        copied(&server, copy, input, airplanes).0,
-        "D-AIZB|320|00:40:00|f\nD-AIZC||00:10:00|t"
-    );
-    let (_, err) = copied(&server, copy, "registration\nD-AIZB\nD-AIZB", airplanes);
-    assert!(err.contains("\"D-AIZB\" of \"airplanes\" already appears in line 2"), "{err}");
-    let (_, err) = copied(&server, "leg_rotations FROM STDIN (ON_CONFLICT update)", "", airplanes);
-    assert!(err.contains("does not accept ON_CONFLICT"), "{err}");
-
-    // The same works outside a transaction.
-    let script =
-        "COPY airports FROM STDIN (FORMAT csv, ON_CONFLICT update);\nFRA,00:55\nFRB,00:55\n\\.\n";
-    assert_eq!(server.run(script), "COPY 2\n");
-    let found = server.psql("SELECT minimum_ground_time FROM airports WHERE code = 'FRA'");
-    assert_eq!(found.expect_success(), "00:55:00\n");
-}
-
-#[test]
 fn reloaded_export_does_not_overwrite_newer_changes() {
     let server = Server::start();
     server.run(BEFORE);
@@ -244,56 +176,6 @@ fn reloaded_export_does_not_overwrite_newer_changes() {
     assert_eq!(before, format!("{count}|{count}|J"), "nothing has changed");
     let (after, _) = copied(&server, copy, &legs.trim_end().replace(",J,", ",C,"), question);
     assert_eq!(after, format!("{count}|{}|C", 2 * count));
-}
-
-#[test]
-fn suspicious_values_cause_warnings() {
-    let server = Server::start();
-    server.run(BEFORE);
-    let question = "SELECT code, minimum_ground_time FROM airports ORDER BY 1";
-    for (written, read) in [("45", "00:00:45"), ("0045", "00:00:45"), ("0.03125", "00:00:00.03125")]
-    {
-        let input = format!("FRA,00:45\nHAM,{written}");
-        let copy = "airports FROM STDIN (FORMAT csv)";
-        let (out, err) = copied(&server, copy, &input, question);
-        assert_eq!(out, format!("FRA|00:45:00\nHAM|{read}"));
-        let told =
-            format!("WARNING:  minimum ground time \"{written}\" in line 2 was read as {read}");
-        assert!(err.contains(&told), "{err}");
-    }
-    let told = server
-        .psql("INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-AIZX', '45')");
-    assert!(
-        told.err.contains("WARNING:  minimum ground time was read as 00:00:45"),
-        "{}",
-        told.err
-    );
-    let told = server
-        .psql("UPDATE airplanes SET minimum_ground_time = '00:45' WHERE registration = 'D-AIZX'");
-    assert_eq!(told.err, "");
-    let (_, err) = copied(&server, "airports FROM STDIN (FORMAT csv)", "FRA,0\nHAM,30 s", question);
-    assert_eq!(err, "");
-
-    // An ambiguous day-first date causes a warning.
-    let heading = "carrier,flight_number,day_of_origin,departure_airport,arrival_airport,departure_time,arrival_time";
-    let days = "SELECT day_of_origin FROM legs WHERE flight_number = 2";
-    let leg = format!("{heading}\nLH,2,01.12.2026,HAM,MUC,2026-12-01 08:00Z,2026-12-01 09:00Z");
-    let (out, err) = copied(&server, "legs FROM STDIN (FORMAT csv, HEADER)", &leg, days);
-    assert_eq!(out, "2026-01-12");
-    assert!(err.contains("date \"01.12.2026\" in line 2 was read as 2026-01-12"), "{err}");
-
-    // Unregistered airports are listed in a view and reported by COPY.
-    let unregistered = "SELECT code, legs FROM unregistered_airports ORDER BY 1";
-    assert_eq!(server.run(unregistered), "FRA|1\nMUC|1\n");
-    let (out, _) = copied(&server, "airports FROM STDIN (FORMAT csv)", "FRA,00:45", unregistered);
-    assert_eq!(out, "MUC|1");
-    let leg = leg.replace("01.12.2026", "2026-12-01");
-    let (out, err) = copied(&server, "legs FROM STDIN (FORMAT csv, HEADER)", &leg, unregistered);
-    assert_eq!(out, "FRA|1\nHAM|1\nMUC|2");
-    assert!(
-        err.contains("2 airports are not registered, so only airplanes' minimum ground times apply there: HAM, MUC"),
-        "{err}"
-    );
 }
 
 #[test]

@@ -48,20 +48,3 @@ async fn holder_of_a_lock_works_while_more_sessions_wait_than_queries_can_run() 
     };
     tokio::join!(join_all(waiters.iter().map(|waiter| waiter.run(lock))), hold);
 }
-
-#[tokio::test]
-async fn volatile_output_is_computed_only_for_the_returned_rows() {
-    let (_server, client, _) = two_clients().await;
-    for (rest, locks) in [
-        ("ORDER BY g DESC LIMIT 1", "50"),
-        ("ORDER BY g % 10, g LIMIT 2", "10,20"),
-        ("WHERE g > 3 LIMIT 1", "4"),
-    ] {
-        client
-            .run(&format!("SELECT pg_try_advisory_lock(g) FROM generate_series(1, 50) g {rest}"))
-            .await;
-        let held = "SELECT string_agg(objid::text, ',' ORDER BY objid) FROM pg_locks WHERE locktype = 'advisory'";
-        assert_eq!(client.one(held).await, locks, "{rest}");
-        client.run("SELECT pg_advisory_unlock_all()").await;
-    }
-}

@@ -19,20 +19,6 @@ fn open_leg(number: u64, flight: u64) -> String {
 }
 
 #[tokio::test]
-async fn airport_change_affects_a_turn_without_continuity() {
-    let server = Server::start();
-    let session = with_rotation(&server).await;
-    let first = leg_row(1, Some(ROTATION), 1, ["FRA", "MUC"], [360, 420]);
-    let second = leg_row(2, Some(ROTATION), 2, ["FRA", "MUC"], [450, 510]);
-    session.run(&format!("{INSERT_LEGS} VALUES {first}, {second}")).await;
-    session.run("SET rotabase.verdict = on").await;
-    let insert = "INSERT INTO airports (code, minimum_ground_time) VALUES ('MUC', '1 hour')";
-    let change = session.change(insert).await;
-    assert_eq!(verdicts(&session), ["1 violation appeared, 0 ended"]);
-    assert_eq!(effects(&session, &change).await, ["appeared|ground_time|1"]);
-}
-
-#[tokio::test]
 async fn former_holder_of_a_designator_counts_after_thousands_of_changes() {
     let server = Server::start();
     let session = TestClient::to(&server).await;
@@ -50,33 +36,6 @@ async fn former_holder_of_a_designator_counts_after_thousands_of_changes() {
         let causes = session.rows("SELECT change_id FROM violation_causes() ORDER BY leg_id").await;
         assert_eq!(causes, [second.clone(), third.clone()]);
     }
-}
-
-#[tokio::test]
-async fn uncommitted_violation_has_no_cause() {
-    let server = Server::start();
-    let session = TestClient::to(&server).await;
-    session.run(&open_leg(1, 7)).await;
-    session.run(&open_leg(2, 7)).await;
-    session.run(&format!("UPDATE legs SET flight_number = 8 WHERE id = {}", id(2))).await;
-    session.run("BEGIN; UPDATE legs SET flight_number = 7").await;
-    assert_eq!(session.rows("SELECT change_id FROM violation_causes()").await, ["", ""]);
-}
-
-#[tokio::test]
-async fn past_time_shows_no_later_undo_or_author() {
-    let server = Server::start();
-    let session = TestClient::to(&server).await;
-    let insert = session.change(&open_leg(1, 7)).await;
-    let time = session.one("SELECT clock_timestamp()").await;
-    session.run("CREATE ROLE ben SUPERUSER; SET ROLE ben").await;
-    let undo = session.change(&format!("CALL undo('{insert}')")).await;
-    let undone_by = format!("SELECT undone_by FROM changes WHERE id = '{insert}'");
-    assert_eq!(session.one(&undone_by).await, undo);
-    session.run(&format!("SET rotabase.as_of = '{time}'")).await;
-    assert_eq!(session.one(&undone_by).await, "");
-    let since = session.rows("SELECT effect, changed_by FROM changes_since('2000-01-02')").await;
-    assert_eq!(since, ["added|rotabase"]);
 }
 
 #[tokio::test]

@@ -74,15 +74,7 @@ async fn every_kind_of_statement_applies_once() {
 #[tokio::test]
 async fn copy_applies_once() {
     let (_server, client, _) = two_clients().await;
-    let record = ssim::Record {
-        flight: 1,
-        variation: 1,
-        sequence: 1,
-        period: ("02NOV26", "08NOV26", "1234567"),
-        airports: ("FRA", "MUC"),
-        minutes: (480, 540),
-        aircraft_type: "320",
-    };
+    let record = ssim::Record::daily(1, ("02NOV26", "08NOV26"), (480, 540));
     let file = ssim::file("XX", "01NOV26", "30NOV26", &[record]);
     for (key, sql, input) in [
         ("names", "COPY rotations (name) FROM STDIN", "A\nB\n"),
@@ -98,31 +90,6 @@ async fn copy_applies_once() {
         assert!(is_duplicate(&error), "{sql}: {error:?}");
         assert_eq!((shown_key(&client).await, client.one(EVENTS).await), (String::new(), events));
     }
-}
-
-#[tokio::test]
-async fn key_stays_until_a_write_commits_or_its_own_transaction_rolls_back() {
-    let (_server, client, _) = two_clients().await;
-    client.run_all(&[&set_key("kept"), "SELECT 1", "CREATE VIEW one AS SELECT 1"]).await;
-    client.run_all(&["BEGIN", &airport("HAM"), "ROLLBACK"]).await;
-    client.refused(&leg(Some(R1), 2, 8, "FRA", "MUC"), "23P01").await;
-    assert_eq!(client.refused(&airport("FRA"), "23505").await.constraint(), Some("airports_pkey"));
-    assert_eq!(shown_key(&client).await, "kept");
-    client.run_all(&[&airport("HAM"), &airport("CGN")]).await;
-    client.refused(&format!("{}; {}", set_key("together"), airport("FRA")), "23505").await;
-    assert_eq!(shown_key(&client).await, "");
-    client.run_all(&["BEGIN", &set_key("failed")]).await;
-    client.refused(&airport("FRA"), "23505").await;
-    client.run_all(&["ROLLBACK", &airport("JFK")]).await;
-    client.run_all(&["BEGIN", &set_key("rolled back"), "ROLLBACK"]).await;
-    let local = "BEGIN; SET LOCAL rotabase.idempotency_key = 'local'";
-    client.refused(&format!("{local}; {}", airport("FRA")), "23505").await;
-    client.run("ROLLBACK").await;
-    assert_eq!(shown_key(&client).await, "");
-    client.run(&format!("{local}; {}; COMMIT", airport("LAX"))).await;
-    let keys =
-        "SELECT idempotency_key FROM changes WHERE idempotency_key IS NOT NULL ORDER BY changed_at";
-    assert_eq!(client.rows(keys).await, ["kept", "local"]);
 }
 
 #[tokio::test]
@@ -164,46 +131,6 @@ async fn write_that_changes_nothing_uses_its_key() {
     let mut server = server;
     server.terminate();
     verify(server.data());
-}
-
-#[test]
-fn local_key_outside_a_transaction_block_gets_a_warning() {
-    let server = rotabase_tests::server::Server::start();
-    let set = "SELECT set_config('rotabase.idempotency_key', 'k', true)";
-    for (script, warns) in [
-        (format!("{set};"), true),
-        (format!("{set} \\; SELECT 1;"), true),
-        (format!("{set} \\; {};", airport("HAM")), false),
-    ] {
-        let printed = server.psql(&script);
-        assert_eq!(printed.err.contains("key was not used"), warns, "{script}: {printed:?}");
-    }
-}
-
-#[tokio::test]
-async fn savepoint_does_not_rescue_a_duplicate() {
-    let (_server, client, _) = two_clients().await;
-    client.run_all(&[&set_key("once"), &airport("HAM"), &set_key("once")]).await;
-    client.run_all(&["BEGIN", "SAVEPOINT s"]).await;
-    for code in ["HAM", "CGN"] {
-        assert_duplicate(&client, &airport(code)).await;
-        client.run("ROLLBACK TO s").await;
-    }
-    assert_duplicate(&client, "COMMIT").await;
-    assert_eq!(shown_key(&client).await, "");
-}
-
-#[tokio::test]
-async fn open_transaction_fails_at_commit_if_another_commits_its_key() {
-    let (_server, first, second) = two_clients().await;
-    let no_change = "DELETE FROM airports WHERE code = 'XXX'".to_owned();
-    for (code, late) in [("HAM", airport("HAM")), ("CGN", airport("JFK")), ("LAX", no_change)] {
-        second.run_all(&[&set_key(code), "BEGIN", &late]).await;
-        first.run_all(&[&set_key(code), &airport(code)]).await;
-        assert_duplicate(&second, "COMMIT").await;
-        assert_eq!(shown_key(&second).await, "");
-    }
-    assert_eq!(first.one("SELECT count(*) FROM airports WHERE code = 'JFK'").await, "0");
 }
 
 #[tokio::test]
@@ -250,19 +177,4 @@ async fn set_config_applies_to_prepared_and_pipelined_statements() {
         assert_duplicate(&client, &sql).await;
         assert_eq!(shown_key(&client).await, "");
     }
-}
-
-#[tokio::test]
-async fn keys_belong_to_a_role_and_have_a_length_limit() {
-    let (_server, client, _) = two_clients().await;
-    let key = "ü".repeat(100);
-    client.refused(&set_key(&format!("{key}x")), "22023").await;
-    client
-        .refused(&format!("SELECT set_config('rotabase.idempotency_key', '{key}x', true)"), "22023")
-        .await;
-    client.refused("ALTER ROLE rotabase SET rotabase.idempotency_key = 'always'", "22023").await;
-    client.run_all(&["CREATE ROLE slots", "GRANT INSERT ON airports TO slots"]).await;
-    client.run_all(&[&set_key(&key), &airport("HAM"), "SET ROLE slots"]).await;
-    client.run_all(&[&set_key(&key), &airport("CGN"), &set_key(&key)]).await;
-    assert!(assert_duplicate(&client, &airport("CGN")).await.starts_with("Change "));
 }

@@ -5,8 +5,7 @@ use rotabase_tests::command::{back_up, rebuild, restore};
 use rotabase_tests::server::Server;
 
 use super::{
-    AIRPORTS, RB100, apply, assert_fails, copy_in, copy_out, load_file, on_day, schedule, send,
-    verbose, with_flight,
+    AIRPORTS, RB100, apply, copy_in, copy_out, load_file, on_day, schedule, send, with_flight,
 };
 
 const ASM_0820: &str = "ASM|UTC|TIM|RB100/04NOV26|FRA0820 MUC0920";
@@ -38,15 +37,6 @@ fn an_asm_takes_precedence_after_restart_rebuild_and_restore() {
         assert_eq!(on_day(&server, 100, 6), on_day(&server, 100, 5));
         assert_eq!(departures(&server), ["FRA0805", "FRA0805"]);
     }
-}
-
-#[test]
-fn only_xasm_cancels_ad_hoc_dates() {
-    let server = with_flight();
-    apply(&server, &format!("{ASM_0820}|//|NEW|RB100/01NOV26|J 320 Y|FRA0800 MUC0900"));
-    assert_eq!(apply(&server, "SSM|CNL|RB100|01NOV26 29NOV26 1234567"), 54);
-    assert_eq!(apply(&server, "SSM|CNL XASM|RB100|01NOV26 29NOV26 1234567"), 3);
-    assert_eq!(server.rows("SELECT count(*) FROM filed_legs"), "0");
 }
 
 #[test]
@@ -126,21 +116,6 @@ fn rollback_and_undo_also_withdraw_the_precedence() {
     server.rows(&format!("CALL undo('{change}')"));
     assert_eq!(apply(&server, SSM_0805), 27);
     assert_eq!(departures(&server), ["FRA0805", "FRA0805"]);
-}
-
-#[test]
-fn messages_need_privileges_on_legs() {
-    let server = with_flight();
-    server.rows("CREATE ROLE guest");
-    let export = "COPY schedule_messages TO STDOUT (SINCE '2020-01-01');".to_owned();
-    for script in [copy_in(ASM_0820, ""), export] {
-        assert_fails(&verbose(&server, &format!("SET ROLE guest;\n{script}")), "42501", "legs");
-    }
-    assert_fails(
-        &verbose(&server, &format!("BEGIN READ ONLY;\n{}", copy_in(ASM_0820, ""))),
-        "25006",
-        "",
-    );
 }
 
 #[test]

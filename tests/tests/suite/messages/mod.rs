@@ -1,11 +1,8 @@
 //! SSM and ASM messages in and out, and the SSIM import and export around them.
 
-mod accounting;
-mod actions;
 mod export;
 mod input;
 mod merging;
-mod moves;
 mod partners;
 mod planner_edits;
 mod round_trip;

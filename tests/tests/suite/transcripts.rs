@@ -1,0 +1,30 @@
+//! Runs the files of `tests/transcripts/`, each as a test of its own.
+
+use rotabase_tests::files::{in_repository, with_extension};
+use rotabase_tests::transcript;
+
+macro_rules! transcripts {
+    ($($name:ident),* $(,)?) => {
+        const NAMES: &[&str] = &[$(stringify!($name)),*];
+        $(#[tokio::test]
+        async fn $name() {
+            let file = concat!("tests/transcripts/", stringify!($name), ".txt");
+            transcript::run(&in_repository(file)).await;
+        })*
+    };
+}
+
+transcripts! {
+    airplane_rotations, changes, commands, consistency, csv_files, errors, events, explain,
+    history, idempotency, known_airports, local_time, message_actions, message_times,
+    multi_leg_updates, operating_carrier, own_deletion, planning_procedures, planning_views,
+    privileges, scenario_merges, scenarios, serializable_reads, session_state, settings,
+    system_columns, time_travel, transaction_blocks, transaction_conflicts, transactions, undo,
+    violations, whole_rows,
+}
+
+#[test]
+fn every_transcript_is_listed() {
+    let files = with_extension(&in_repository("tests/transcripts"), "txt");
+    assert_eq!(files.iter().map(|file| file.file_stem().unwrap()).collect::<Vec<_>>(), NAMES);
+}
