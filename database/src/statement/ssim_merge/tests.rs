@@ -74,6 +74,10 @@ fn next_file(
     (compared, legs.into_values().collect())
 }
 
+fn tally(counts: LegCounts) -> ImportCounts {
+    ImportCounts { counts, ..ImportCounts::default() }
+}
+
 #[test]
 fn renumbered_variation_keeps_the_leg_id() {
     let last: Vec<Leg> = (0..5).map(|day| leg(day, "FRA-MUC", 8, 1, 1)).collect();
@@ -82,7 +86,7 @@ fn renumbered_variation_keeps_the_leg_id() {
     file[3].itinerary_variation = 3;
     file[4].itinerary_variation = 3;
     let (compared, legs) = next_file(&MergeOptions::default(), &last, &last, &file);
-    assert_eq!(compared.tally, ImportCounts { retimed: 1, same: 4, ..ImportCounts::default() });
+    assert_eq!(compared.tally, tally(LegCounts { retimed: 1, same: 4, ..LegCounts::default() }));
     assert_eq!(legs.len(), 5);
     assert!(legs.iter().zip(&last).all(|(now, then)| now.id == then.id));
     assert_eq!(legs[2].block, file[2].block);
@@ -98,18 +102,18 @@ fn intermediate_stops_are_added_and_removed() {
     let (compared, legs) = next_file(&MergeOptions::default(), &direct, &direct, &stop);
     assert_eq!(
         compared.tally,
-        ImportCounts { scheduled: 1, retimed: 1, ..ImportCounts::default() }
+        tally(LegCounts { scheduled: 1, retimed: 1, ..LegCounts::default() })
     );
     assert_eq!(legs.len(), 2);
     let (compared, legs) = next_file(&MergeOptions::default(), &stop, &stop, &direct);
     assert_eq!(
         compared.tally,
-        ImportCounts { retimed: 1, cancelled: 1, ..ImportCounts::default() }
+        tally(LegCounts { retimed: 1, cancelled: 1, ..LegCounts::default() })
     );
     assert_eq!(legs, direct);
     let elsewhere = [leg(0, "DUS-JFK", 8, 1, 1)];
     let (compared, legs) = next_file(&MergeOptions::default(), &direct, &direct, &elsewhere);
-    assert_eq!(compared.tally, ImportCounts { retimed: 1, ..ImportCounts::default() });
+    assert_eq!(compared.tally, tally(LegCounts { retimed: 1, ..LegCounts::default() }));
     assert_eq!(legs, [Leg { id: direct[0].id, ..elsewhere[0] }]);
 }
 
@@ -121,14 +125,14 @@ fn planner_edits_are_kept_where_the_file_is_unchanged() {
         vec![Leg { block: leg(0, "FRA-MUC", 9, 1, 1).block, ..last[0] }, last[2], last[3]];
     now[1].aircraft_type = "321".parse().ok();
     let (compared, legs) = next_file(&MergeOptions::default(), &last, &now, &last);
-    assert_eq!(compared.tally, ImportCounts { same: 4, kept: 3, ..ImportCounts::default() });
+    assert_eq!(compared.tally, tally(LegCounts { same: 4, kept: 3, ..LegCounts::default() }));
     assert_eq!(legs, now);
     // The file's new times win, and the planner's aircraft type is kept.
     let file: Vec<Leg> = (0..4).map(|day| leg(day, "FRA-MUC", 10, 1, 1)).collect();
     let (compared, legs) = next_file(&MergeOptions::default(), &last, &now, &file);
     assert_eq!(
         compared.tally,
-        ImportCounts { same: 1, retimed: 3, kept: 2, overruled: 1, ..ImportCounts::default() }
+        tally(LegCounts { same: 1, retimed: 3, kept: 2, overruled: 1, ..LegCounts::default() })
     );
     assert_eq!(legs, [file[0], Leg { aircraft_type: now[1].aircraft_type, ..file[2] }, file[3]]);
     let overwrite = MergeOptions { overwrite: true, ..MergeOptions::default() };
@@ -161,7 +165,7 @@ fn two_records_for_a_designator_and_day_stay_two_legs() {
     assert_eq!(legs.len(), 2, "the second has an id of its own");
     let last: Vec<Leg> = compared.filed.iter().map(|filed| filed.leg).collect();
     let (compared, again) = next_file(&MergeOptions::default(), &last, &legs, &file);
-    assert_eq!(compared.tally, ImportCounts { same: 2, ..ImportCounts::default() });
+    assert_eq!(compared.tally, tally(LegCounts { same: 2, ..LegCounts::default() }));
     assert_eq!(again, legs);
     let (compared, again) = next_file(&MergeOptions::default(), &last, &legs, &file[1..]);
     assert_eq!((compared.tally.counts.cancelled, compared.tally.counts.ended), (1, 2));
@@ -176,7 +180,7 @@ fn legacy_legs_with_utc_day_of_origin_match_by_local_date() {
     let mut file = Leg { block: old.block, ..leg(5, "FRA-MUC", 1, 1, 1) };
     file.departure_utc_offset_minutes = 120;
     let (compared, legs) = next_file(&MergeOptions::default(), &[], &[old], &[file]);
-    assert_eq!(compared.tally, ImportCounts { same: 1, ..ImportCounts::default() });
+    assert_eq!(compared.tally, tally(LegCounts { same: 1, ..LegCounts::default() }));
     assert_eq!(legs, [Leg { id: old.id, ..file }]);
 }
 
@@ -191,9 +195,8 @@ fn summary_notice_lists_the_counts() {
         kept: 4,
         ..LegCounts::default()
     };
-    let tally = ImportCounts { counts, ..ImportCounts::default() };
     assert_eq!(
-        Outcome::Import(tally.outcome(1204)).notice().message,
+        Outcome::Import(tally(counts).outcome(1204)).notice().message,
         "1,204 legs: 3 new, 18 re-timed, 0 cancelled, 1,183 unchanged; 2 violations appeared, 5 ended; 4 with planners' edits kept"
     );
 }
