@@ -15,6 +15,8 @@ pub(crate) struct HttpError {
 
 pub(crate) type Result<T> = std::result::Result<T, HttpError>;
 
+pub(crate) type SqlResult<T> = std::result::Result<T, SqlError>;
+
 impl HttpError {
     pub(crate) fn new(status: StatusCode, state: SqlState, message: impl Into<String>) -> Self {
         Self { status, error: SqlError::new(state, message) }
@@ -28,6 +30,11 @@ impl HttpError {
     /// Returns a 403 error for a request that is not allowed.
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, SqlState::INSUFFICIENT_PRIVILEGE, message)
+    }
+
+    /// Returns a 404 error for an object that does not exist.
+    pub(crate) fn not_found(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, SqlState::NO_DATA_FOUND, message)
     }
 
     /// Returns a 401 error for a request without a valid login.

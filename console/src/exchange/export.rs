@@ -16,13 +16,15 @@ use serde::Deserialize;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::csv::{records, write_record};
+use super::filter::{FilterTerm, condition};
+use super::parameters::{date_literal, literal, parse_time_mode};
 use super::tables::{VIOLATIONS, exported_tables, is_child, read_only_expression, sort_order};
-use super::workbook_writer::{self, Content};
-use super::{date_literal, literal, parse_time_mode};
+use super::workbook_writer;
+use super::workbook_writer::Content;
 use crate::error::{HttpError, Result};
-use crate::filter::{FilterTerm, condition};
-use crate::logins::AuthenticatedRequest;
-use crate::sessions::{SessionResult, ask_optional, settings};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{ask_optional, settings};
+use crate::sessions::work::SessionResult;
 
 /// The maximum number of row batches queued for the writer of a workbook.
 const BATCHES_MAX: usize = 4;
@@ -302,8 +304,8 @@ pub(crate) async fn download(
         }
         "xlsx" => {
             let (table, time_mode) = (options.table()?, time_mode.unwrap_or(TimeMode::Utc));
-            let uses_zones = time_mode == TimeMode::Local
-                && !visit.rows(MAY_READ_ZONES, Vec::new()).await?.is_empty();
+            let uses_zones =
+                time_mode == TimeMode::Local && !visit.rows(MAY_READ_ZONES, &[]).await?.is_empty();
             let tables = match table {
                 Some(only) => vec![only],
                 None => workbook_tables(visit).await?,
@@ -425,7 +427,7 @@ async fn workbook(
     sheets: Vec<SheetQuery>,
     time_mode: TimeMode,
 ) -> Result<Vec<u8>> {
-    let directory = visit.console.database().path().to_owned();
+    let directory = visit.console.database.path().to_owned();
     let written = visit.work(settings, move |session| {
         Box::pin(async move {
             let (sender, receiver) = mpsc::channel(BATCHES_MAX);

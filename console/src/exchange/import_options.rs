@@ -9,7 +9,7 @@ use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Answer, ColumnLayout, DateOrder, Format, Layout};
 use serde::Deserialize;
 
-use super::{date_literal, literal, malformed, parse_time_mode};
+use super::parameters::{date_literal, literal, malformed, parse_time_mode};
 
 /// The values of the parameter `encoding`. Any other means UTF-8.
 const ENCODINGS: [&str; 3] = ["WIN1250", "WIN1251", "WIN1252"];

@@ -6,10 +6,10 @@ use rotabase_sheets::tables::Kind::{Date, Decimal, Number, Text};
 use rotabase_sheets::tables::{Column, Kind, Usage};
 use serde::Deserialize;
 
-use super::date_literal;
 use super::export::{SheetQuery, workbook_download};
+use super::parameters::date_literal;
 use crate::error::{HttpError, Result};
-use crate::logins::AuthenticatedRequest;
+use crate::sessions::request::AuthenticatedRequest;
 
 /// A report. Its query has the placeholders `{days}`, which follows a date, and `{station}`.
 pub(crate) struct Report {

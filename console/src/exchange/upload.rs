@@ -11,6 +11,7 @@ use rotabase_sheets::{CSV_BYTES_MAX, Format, HEAD_BYTES, Report, WORKBOOK_BYTES_
 use tokio::sync::oneshot;
 
 use super::import_options::ImportOptions;
+use crate::sessions::statements::affected_rows;
 
 /// A file whose beginning has been received.
 pub(crate) struct Upload {
@@ -43,7 +44,7 @@ impl Upload {
 
     /// Stores the file as one change, in the session's transaction if one is open. Returns the number of rows or legs.
     /// After an error, the caller must roll back.
-    pub(crate) async fn store(mut self, session: &mut Session) -> Result<u64> {
+    pub(crate) async fn store(&mut self, session: &mut Session) -> Result<u64> {
         session.begin_copy(&self.statement).await?;
         let tag = match self.send(session).await {
             Ok(()) => session.finish_copy().await.map_err(with_location),
@@ -55,7 +56,7 @@ impl Upload {
         if let Some(report) = session.take_import_report() {
             *self.report.lock() = report;
         }
-        Ok(tag?.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0))
+        Ok(affected_rows(&tag?))
     }
 
     async fn send(&mut self, session: &mut Session) -> Result<()> {
@@ -67,6 +68,11 @@ impl Upload {
             session.copy_piece(&chunk).await?;
             next = self.rest.next().await.transpose().map_err(interrupted)?;
         }
+        self.check_connected()
+    }
+
+    /// Fails if the browser has dropped the request.
+    pub(crate) fn check_connected(&self) -> Result<()> {
         if self.request.is_closed() { Err(interrupted("the browser disconnected")) } else { Ok(()) }
     }
 }

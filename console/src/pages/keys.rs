@@ -3,7 +3,8 @@
 use axum::response::Response;
 use maud::html;
 
-use super::{Reader, layout};
+use super::common::layout;
+use super::common::reader::Reader;
 
 type Keys = &'static [(&'static [&'static str], &'static str)];
 

@@ -1,14 +1,23 @@
 //! The login page and the logout action.
 
+use std::sync::Arc;
+
 use axum::extract::{Query, State};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::http::HeaderMap;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Form, Json};
 use maud::{Markup, html};
 use serde::Deserialize;
+use serde_json::json;
 
-use super::address::Address;
-use super::{Reader, layout};
+use super::common::layout;
+use super::common::reader::{Reader, accepts_html};
 use crate::error::HttpError;
-use crate::{Console, PasswordPolicy, login};
+use crate::format::address::Address;
+use crate::sessions::authentication;
+use crate::sessions::authentication::{LoginForm, local_redirect};
+use crate::sessions::network::Peer;
+use crate::sessions::state::{ConsoleState, PasswordPolicy};
 
 /// The built-in role that every database has.
 const OWNER: &str = "rotabase";
@@ -27,14 +36,14 @@ pub(super) struct PageParams {
 }
 
 pub(super) async fn page(
-    State(console): State<Console>,
+    State(console): State<Arc<ConsoleState>>,
     Query(asked): Query<PageParams>,
 ) -> Response {
     let trusts = console.options().proofs[0] != PasswordPolicy::Password;
-    let may_continue = trusts && asked.key == console.key();
+    let may_continue = trusts && asked.key == console.key;
     let continue_link = html! {
         @if may_continue {
-            form method="post" action="/login" {
+            form method="post" action=(Address::in_plan("/login")) {
                 input type="hidden" name="user" value=(OWNER);
                 input type="hidden" name="key" value=(asked.key);
                 input type="hidden" name="next" value=(asked.next);
@@ -65,7 +74,7 @@ fn card(body: &Markup) -> Markup {
 
 fn form(user: &str, key: &str, next: &str) -> Markup {
     html! {
-        form method="post" action="/login" {
+        form method="post" action=(Address::in_plan("/login")) {
             label { "User" input name="user" value=(user) autocomplete="username" autocapitalize="none" spellcheck="false" required
                 autofocus[user.is_empty() && key.is_empty()]; }
             label { "Password" input name="password" type="password" autocomplete="current-password" autofocus[!user.is_empty()]; }
@@ -76,9 +85,29 @@ fn form(user: &str, key: &str, next: &str) -> Markup {
     }
 }
 
+/// Logs a role in. Redirects a browser to the requested page, and returns JSON to other clients.
+pub(crate) async fn log_in(
+    State(console): State<Arc<ConsoleState>>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+    Form(claim): Form<LoginForm>,
+) -> Response {
+    let is_page = accepts_html(&headers);
+    let answer = if is_page {
+        Address::in_plan(local_redirect(&claim.next)).redirect()
+    } else {
+        Json(json!({ "user": claim.user })).into_response()
+    };
+    match authentication::begin(&console, &peer, &claim, answer).await {
+        Ok(answer) => answer,
+        Err(refusal) if is_page => login_again(&refusal, &claim),
+        Err(refusal) => refusal.into_response(),
+    }
+}
+
 /// Renders the login page again, with the reason why the login failed.
-pub(crate) fn login_again(refusal: &HttpError, user: &str, key: &str, next: &str) -> Response {
-    let back = Address::new("/login", [("key", key), ("next", next)]);
+fn login_again(refusal: &HttpError, LoginForm { user, key, next, .. }: &LoginForm) -> Response {
+    let back = Address::in_plan("/login").and([("key", key), ("next", next)]);
     let body = card(&html! {
         (layout::error(&refusal.error))
         (form(user, key, next))
@@ -89,5 +118,5 @@ pub(crate) fn login_again(refusal: &HttpError, user: &str, key: &str, next: &str
 
 /// Ends the login and redirects to the login page.
 pub(super) async fn leave(Reader(visit): Reader) -> Response {
-    login::end(&visit, Redirect::to("/login"))
+    authentication::end(&visit, Address::in_plan("/login").redirect())
 }

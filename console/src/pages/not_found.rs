@@ -1,16 +1,19 @@
 //! The 404 response for unknown URLs.
 
+use std::sync::Arc;
+
 use axum::extract::{FromRequestParts as _, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use maud::html;
 use rotabase_queries::error::SqlState;
 
-use super::{Reader, layout, wants_page};
-use crate::Console;
+use super::common::layout;
+use super::common::reader::{Reader, wants_page};
 use crate::error::HttpError;
+use crate::sessions::state::ConsoleState;
 
-pub(super) async fn page(State(console): State<Console>, request: Request) -> Response {
+pub(super) async fn page(State(console): State<Arc<ConsoleState>>, request: Request) -> Response {
     let (mut parts, _) = request.into_parts();
     let path = parts.uri.path().to_owned();
     if !wants_page(&parts.method, &parts.headers) {
@@ -26,7 +29,7 @@ pub(super) async fn page(State(console): State<Console>, request: Request) -> Re
         main.page.message {
             h1 { "Page not found" }
             p { "There is no page at " code { (path) } ". The link may be wrong or incomplete." }
-            p.actions { a.button.main href="/" { "Go to the board" } }
+            p.actions { a.button.main href=(visit.link("/")) { "Go to the board" } }
         }
     };
     let mut response = layout::page(&visit, "", "Page not found", html! {}, body).await;

@@ -6,11 +6,12 @@ use maud::{Markup, html};
 use rotabase_sheets::tables::Kind;
 use serde::Deserialize;
 
-use super::address::Address;
-use super::{Reader, layout, listing, query, read, time, values};
+use super::common::reader::Reader;
+use super::common::{layout, listing};
 use crate::error::Result;
 use crate::exchange::reports::{REPORTS, Selection};
-use crate::logins::AuthenticatedRequest;
+use crate::format::time;
+use crate::sessions::request::AuthenticatedRequest;
 
 /// The query parameters besides the selection.
 #[derive(Debug, Default, Deserialize)]
@@ -42,20 +43,21 @@ async fn with_station(visit: &AuthenticatedRequest, mut selection: Selection) ->
     const BUSIEST: &str =
         "SELECT departure_airport FROM legs GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 1";
     if selection.report == "station" && selection.station.trim().is_empty() {
-        let [rows] = read(visit, [(BUSIEST, Vec::new())]).await?;
-        [selection.station] = values(rows.into_iter().next().unwrap_or_default());
+        [selection.station] = visit.row(BUSIEST, &[]).await?;
     }
     Ok(selection)
 }
 
 async fn body(visit: &AuthenticatedRequest, selection: &Selection, page: usize) -> Result<Markup> {
     let (report, Selection { from, to, station, .. }) = (selection.report()?, selection);
-    let rows = query(visit, format!("{} {}", selection.query()?, listing::limit(page)), Vec::new())
-        .await?;
-    let address = Address::new(
-        "/reports",
-        [("report", report.name), ("from", from), ("to", to), ("station", station)],
-    );
+    let rows =
+        visit.query(format!("{} {}", selection.query()?, listing::limit(page)), Vec::new()).await?;
+    let address = visit.link("/reports").and([
+        ("report", report.name),
+        ("from", from),
+        ("to", to),
+        ("station", station),
+    ]);
     let table = html! {
         table.rows.report {
             thead { tr { @for column in report.columns { th.number[column.is_number()] { (column.name) } } } }
@@ -79,7 +81,7 @@ async fn body(visit: &AuthenticatedRequest, selection: &Selection, page: usize) 
                     @for it in &REPORTS { a href=(address.with("report", it.name)) aria-current=[(it.name == report.name).then_some("true")] { (it.title) } }
                 }
             }
-            form.box.fields method="get" action="/reports" aria-label="Selection" {
+            form.box.fields method="get" action=(visit.link("/reports")) aria-label="Selection" {
                 input type="hidden" name="report" value=(report.name);
                 @if report.name == "station" { label { span { "Station" } input name="station" value=(station) size="5" maxlength="3"; } }
                 label { span { "Period from" } input type="date" name="from" value=(from); }

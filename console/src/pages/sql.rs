@@ -1,7 +1,6 @@
 //! The SQL page: runs statements and shows their rows, plans and notices. Transactions are read-only by default, unless
 //! the user allows changes.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use axum::Form;
@@ -9,17 +8,19 @@ use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
-use rotabase_database::session::{Notice, Reply, SessionApi as _, Severity};
+use rotabase_database::session::{Notice, Reply, Session, SessionApi as _};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
 use serde::Deserialize;
 
-use super::address::Address;
-use super::{Reader, grouped, layout, read, values};
+use super::common::layout;
+use super::common::reader::Reader;
 use crate::error::{HttpError, Result};
-use crate::logins::AuthenticatedRequest;
-use crate::sessions::TextRow;
+use crate::exchange::export;
+use crate::format::numbers::grouped;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{Settings, TextRow, values};
 
 /// The maximum number of rows shown per result. A CSV download has no limit.
 const ROWS_MAX: usize = 1000;
@@ -74,8 +75,8 @@ pub(super) struct PageParams {
 
 /// The results of running SQL text.
 struct Given {
-    /// The reply of each statement, with its rows as text.
-    results: Vec<(Reply, Vec<TextRow>)>,
+    /// The rows of each statement as text, and its reply.
+    results: Vec<(Vec<TextRow>, Reply)>,
     notices: Vec<Notice>,
     took: Duration,
     /// Whether the text left a transaction open, which was then rolled back.
@@ -104,22 +105,18 @@ pub(super) async fn run(Reader(visit): Reader, Form(asked): Form<PageParams>) ->
         (run_text(&visit, asked.sql.clone(), settings(&asked)).await, 0)
     };
     let answer = match given {
-        Ok(given) => self::given(&given),
+        Ok(given) => self::given(&visit, &given),
         Err(refusal) => failed(&asked.sql, &refusal.error, prefix),
     };
     show(&visit, &asked, answer).await
 }
 
-fn settings(asked: &PageParams) -> BTreeMap<String, String> {
+fn settings(asked: &PageParams) -> Settings {
     let read_only = if asked.write.is_some() { "off" } else { "on" };
     [("default_transaction_read_only".to_owned(), read_only.to_owned())].into()
 }
 
-async fn run_text(
-    visit: &AuthenticatedRequest,
-    sql: String,
-    settings: BTreeMap<String, String>,
-) -> Result<Given> {
+async fn run_text(visit: &AuthenticatedRequest, sql: String, settings: Settings) -> Result<Given> {
     let outcome = visit
         .work(settings, move |session| {
             Box::pin(async move {
@@ -128,11 +125,8 @@ async fn run_text(
                 let begun = Instant::now();
                 let replies = session.run_text(&sql, &[], ROWS_MAX).await?;
                 let took = begun.elapsed();
-                let results = replies.into_iter().map(|reply| {
-                    let rows = reply.text_rows(session);
-                    (reply, rows)
-                });
-                Ok((results.collect(), took, session.transaction_status() != b'I'))
+
+                Ok((with_rows(replies, session), took, session.transaction_status() != b'I'))
             })
         })
         .await?;
@@ -140,10 +134,14 @@ async fn run_text(
     Ok(Given { results, notices: outcome.notices, took, is_open, is_estimate: false })
 }
 
+fn with_rows(replies: Vec<Reply>, session: &Session) -> Vec<(Vec<TextRow>, Reply)> {
+    replies.into_iter().map(|reply| (reply.text_rows(session), reply)).collect()
+}
+
 /// Returns the plan of one statement. A query runs, so that its plan has measured times. A write never runs, even if
 /// the user allows changes: both attempts use a read-only transaction.
 async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
-    let result = visit.work(BTreeMap::new(), move |session| {
+    let result = visit.work(Settings::new(), move |session| {
         Box::pin(async move {
             let (begun, query) = (Instant::now(), format!("{EXPLAIN_QUERY}{sql}"));
             // The prefix applies only to the first statement, and a later one could end the transaction.
@@ -163,11 +161,8 @@ async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
                 }
                 replies => (replies?, false),
             };
-            let results = replies.into_iter().map(|reply| {
-                let rows = reply.text_rows(session);
-                (reply, rows)
-            });
-            let (results, took) = (results.collect(), begun.elapsed());
+
+            let (results, took) = (with_rows(replies, session), begun.elapsed());
             session.run_text("ROLLBACK", &[], 0).await?;
             Ok(Given { results, notices: Vec::new(), took, is_open: false, is_estimate })
         })
@@ -179,7 +174,7 @@ async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
 /// Returns the rows of a query as a CSV download.
 async fn csv(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Response> {
     let query = asked.sql.trim().trim_end_matches(';');
-    let rows = crate::exchange::export::csv(visit, settings(asked), query);
+    let rows = export::csv(visit, settings(asked), query);
     let rows = rows.await.map_err(|mut refusal: HttpError| {
         // The position refers to the COPY statement, not to the user's text.
         refusal.error.position = None;
@@ -193,26 +188,25 @@ async fn csv(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Respons
 }
 
 async fn show(visit: &AuthenticatedRequest, asked: &PageParams, answer: Markup) -> Response {
-    let script = visit.console.shared.files.address("pages/sql.js");
-    let more = html! { script type="module" src=(script) {} };
+    let more = layout::script(visit, "pages/sql.js");
     let tables = tables(visit).await.unwrap_or_default();
     let body = html! {
         main.page.split.sql {
             (layout::title("SQL", "Statements are read-only unless you allow changes", &html! {}))
             aside aria-label="Statements" {
                 section.group #saved hidden { h2 { "Saved" } ul {} }
-                (group("Examples", EXAMPLES.iter().map(|(name, sql)| (*name, *sql, ""))))
-                (group("Tables", tables.iter().map(|[name, query, columns]| (name.as_str(), query.as_str(), columns.as_str()))))
+                (group(visit, "Examples", EXAMPLES.iter().map(|(name, sql)| (*name, *sql, ""))))
+                (group(visit, "Tables", tables.iter().map(|[name, query, columns]| (name.as_str(), query.as_str(), columns.as_str()))))
             }
-            section.main { (form(asked)) (answer) }
+            section.main { (form(visit, asked)) (answer) }
         }
     };
     layout::page(visit, "/sql", "SQL", more, body).await
 }
 
-fn form(asked: &PageParams) -> Markup {
+fn form(visit: &AuthenticatedRequest, asked: &PageParams) -> Markup {
     html! {
-        form #statement method="post" action="/sql" {
+        form #statement method="post" action=(visit.link("/sql")) {
             textarea name="sql" rows="7" spellcheck="false" autocapitalize="none" autofocus aria-label="Statement"
                 placeholder="SELECT … FROM legs" { (asked.sql) }
             div.bar {
@@ -228,13 +222,17 @@ fn form(asked: &PageParams) -> Markup {
     }
 }
 
-fn group<'s>(title: &str, statements: impl Iterator<Item = (&'s str, &'s str, &'s str)>) -> Markup {
+fn group<'s>(
+    visit: &AuthenticatedRequest,
+    title: &str,
+    statements: impl Iterator<Item = (&'s str, &'s str, &'s str)>,
+) -> Markup {
     html! {
         section.group {
             h2 { (title) }
             ul {
                 @for (name, sql, about) in statements {
-                    li { a href=(Address::new("/sql", [("sql", sql)])) title=[Some(about).filter(|it| !it.is_empty())] { (name) } }
+                    li { a href=(visit.link("/sql").with("sql", sql)) title=[Some(about).filter(|it| !it.is_empty())] { (name) } }
                 }
             }
         }
@@ -246,20 +244,20 @@ async fn tables(visit: &AuthenticatedRequest) -> Result<Vec<[String; 3]>> {
     const TABLES: &str = "SELECT table_name, 'SELECT * FROM ' || quote_ident(table_name) || ' LIMIT 100',
             string_agg(column_name, ', ' ORDER BY ordinal_position)
         FROM information_schema.columns WHERE table_schema = 'public' GROUP BY table_name ORDER BY table_name";
-    let [rows] = read(visit, [(TABLES, Vec::new())]).await?;
+    let rows = visit.rows(TABLES, &[]).await?;
     Ok(rows.into_iter().map(values).collect())
 }
 
-fn given(given: &Given) -> Markup {
+fn given(visit: &AuthenticatedRequest, given: &Given) -> Markup {
     html! {
         section #answer data-part {
-            @for notice in &given.notices { (self::notice(notice)) }
+            @for notice in &given.notices { (layout::notice(notice)) }
             @if given.is_estimate { p.note { "This statement writes, so it was not executed. The plan shows estimates." } }
-            @if given.results.last().is_some_and(|(reply, _)| reply.tag == "SET") {
+            @if given.results.last().is_some_and(|(_, reply)| reply.tag == "SET") {
                 p.notice { "The setting has had no effect, because it ends with the run. Put it before the statements that need it." }
             }
             @if given.is_open { p.notice { "The transaction was not committed and has been rolled back. Add COMMIT, or remove BEGIN." } }
-            @for (reply, rows) in &given.results { (result(reply, rows)) }
+            @for (rows, reply) in &given.results { (result(visit, reply, rows)) }
             p.quiet.took { (took(given.took)) }
         }
     }
@@ -274,34 +272,19 @@ fn took(took: Duration) -> String {
     }
 }
 
-/// Renders a notice or warning.
-pub(super) fn notice(notice: &Notice) -> Markup {
-    let severity = match notice.severity {
-        Severity::Warning => "Warning: ",
-        _ => "",
-    };
-    html! {
-        div.notice {
-            p { (severity) (notice.error.message) }
-            @if let Some(detail) = &notice.error.detail { p.detail { (detail) } }
-            @if let Some(hint) = &notice.error.hint { p.hint { (hint) } }
-        }
-    }
-}
-
-fn result(reply: &Reply, rows: &[TextRow]) -> Markup {
+fn result(visit: &AuthenticatedRequest, reply: &Reply, rows: &[TextRow]) -> Markup {
     let is_plan = reply.columns.len() == 1 && reply.columns[0].name == "QUERY PLAN";
     html! {
         @if is_plan {
             pre.plan tabindex="0" { @for line in rows.iter().flatten().flatten() { (line) "\n" } }
         } @else if reply.columns.is_empty() {
-            (copied(reply))
+            (copied(visit, reply))
             p.success { code { (reply.tag) } }
         } @else {
-            div.scroll tabindex="0" { (table(&reply.columns, rows)) }
+            div.scroll tabindex="0" { (table(visit, &reply.columns, rows)) }
             p.pages {
-                @if reply.has_more { "The first " (grouped_len(rows)) " rows. Download the CSV for all rows." }
-                @else if rows.len() == 1 { "1 row" } @else { (grouped_len(rows)) " rows" }
+                @if reply.has_more { "The first " (grouped(rows.len())) " rows. Download the CSV for all rows." }
+                @else if rows.len() == 1 { "1 row" } @else { (grouped(rows.len())) " rows" }
                 @if !reply.tag.starts_with("SELECT") { " · " code { (reply.tag) } }
             }
         }
@@ -309,7 +292,7 @@ fn result(reply: &Reply, rows: &[TextRow]) -> Markup {
 }
 
 /// Renders the first lines of the output of a `COPY … TO STDOUT`, which a reply holds in chunks of bytes.
-fn copied(reply: &Reply) -> Markup {
+fn copied(visit: &AuthenticatedRequest, reply: &Reply) -> Markup {
     let chunks = reply
         .rows
         .iter()
@@ -319,15 +302,11 @@ fn copied(reply: &Reply) -> Markup {
     let shown: Vec<u8> = lines.by_ref().take(ROWS_MAX).flatten().copied().collect();
     html! {
         @if !shown.is_empty() { pre.plan tabindex="0" { (String::from_utf8_lossy(&shown)) } }
-        @if lines.next().is_some() { p.pages { "The first " (ROWS_MAX) " lines. The " a href="/data" { "Data page" } " downloads whole files." } }
+        @if lines.next().is_some() { p.pages { "The first " (ROWS_MAX) " lines. The " a href=(visit.link("/data")) { "Data page" } " downloads whole files." } }
     }
 }
 
-fn grouped_len(rows: &[TextRow]) -> String {
-    grouped(u64::try_from(rows.len()).unwrap_or(u64::MAX))
-}
-
-fn table(columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
+fn table(visit: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
     let types: Vec<String> = columns.iter().map(|column| column.ty.to_string()).collect();
     let is_number = |at: usize| {
         matches!(
@@ -345,7 +324,7 @@ fn table(columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
                             td.number[is_number(at)] {
                                 @match value {
                                     None => span.null { "null" },
-                                    Some(id) if columns[at].name == "leg_id" => a href={ "/?leg=" (id) } title="Show on the board" { (id) },
+                                    Some(id) if columns[at].name == "leg_id" => a href=(visit.link_to_leg(id)) title="Show on the board" { (id) },
                                     Some(text) => (text),
                                 }
                             }

@@ -1,5 +1,6 @@
 //! Checks architecture and style rules by scanning the source files, like `src/tidy.zig` in `TigerBeetle`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The workspace crates that each product crate may depend on.
@@ -72,6 +73,10 @@ const MAY_USE: &[(&str, &[&str])] = &[
 
 /// The layers of `database/src`, from the top. Each may import only itself and later ones.
 const DATABASE_LAYERS: [&str; 5] = ["api", "session", "statement", "transaction", "state"];
+
+/// The layers of `console/src`, from the top. Each may import only itself and later ones.
+const CONSOLE_LAYERS: [&str; 9] =
+    ["guard", "pages", "api", "exchange", "changes", "sessions", "files", "format", "error"];
 
 /// The calls that send commands to the shards, which only the layer `transaction` may contain.
 const SUBMITTING_CALLS: [&str; 6] = [
@@ -242,6 +247,88 @@ fn database_layers_import_downward() {
         let code: String = code.split_whitespace().collect();
         for call in SUBMITTING_CALLS.iter().filter(|_| within[0] != "transaction") {
             assert!(!code.contains(call), "{} bypasses submit with {call}", path.display());
+        }
+    }
+}
+
+/// Returns the code of each module below the console's root by its path, without comments and unit tests.
+fn console_modules() -> BTreeMap<Vec<String>, String> {
+    let mut modules = BTreeMap::new();
+    for (path, text) in sources_of("console").iter().filter(|it| !it.0.ends_with("lib.rs")) {
+        let path =
+            path.strip_prefix(root().join("console/src")).expect("a source").with_extension("");
+        let names = path.iter().map(|it| it.display().to_string()).filter(|it| it != "mod");
+        let text = text.split("#[cfg(test)]").next().unwrap_or_default();
+        let code = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        modules.insert(names.collect(), code);
+    }
+    modules
+}
+
+/// Returns the paths from the crate's root that the code of `module` names with `crate` or `super`.
+fn named_paths(module: &[String], code: &str) -> Vec<Vec<String>> {
+    let mut paths = Vec::new();
+    for (at, _) in code.match_indices("crate::").chain(code.match_indices("super::")) {
+        let end = code[at..].find(|it: char| !it.is_alphanumeric() && !"_:".contains(it));
+        let (prefix, rest) = code[at..].split_at(end.unwrap_or_default());
+        let group = rest.strip_prefix('{').and_then(|it| it.split(';').next()).unwrap_or_default();
+        for item in
+            group.split([',', '}']).map(str::trim).filter(|it| group.is_empty() || !it.is_empty())
+        {
+            let mut path = module.to_vec();
+            for name in format!("{prefix}{item}").split("::") {
+                match name {
+                    "crate" => path.clear(),
+                    "super" => _ = path.pop(),
+                    _ => path.push(name.to_owned()),
+                }
+            }
+            paths.push(path);
+        }
+    }
+    paths
+}
+
+#[test]
+fn console_modules_import_downward_and_form_no_cycle() {
+    let modules = console_modules();
+    let layer = |path: &[String]| {
+        let layer = CONSOLE_LAYERS.iter().position(|layer| path[0] == *layer);
+        layer.unwrap_or_else(|| panic!("{} is in no layer", path.join("::")))
+    };
+    let mut imports = BTreeMap::new();
+    for (module, code) in &modules {
+        // A module depends on its submodules, so they must not import its own items.
+        let mut used: BTreeSet<_> = modules.keys().filter(|it| it.starts_with(module)).collect();
+        for path in named_paths(module, code) {
+            assert!(layer(&path) >= layer(module), "{module:?} imports {path:?}");
+            used.extend(modules.keys().rfind(|it| path.starts_with(it)));
+        }
+        used.remove(module);
+        imports.insert(module, used);
+    }
+    // Only the modules in a cycle, and those that import them, never become leaves.
+    while let Some(leaf) = imports.iter().find(|it| it.1.is_empty()).map(|it| *it.0) {
+        imports.remove(leaf);
+        imports.values_mut().for_each(|used| _ = used.remove(leaf));
+    }
+    assert!(imports.is_empty(), "these imports contain a cycle: {imports:#?}");
+}
+
+/// A literal address would leave the request's scenario, and a second COMMIT would bypass the check of the preview.
+#[test]
+fn console_builds_links_and_commits_in_one_place() {
+    let homes = [
+        (
+            ["format", "address"],
+            &["Redirect::", "href=\"/", "href={ \"/", "action=\"/", "action={ \"/"][..],
+        ),
+        (["changes", "save"], &["\"COMMIT"]),
+    ];
+    for (module, code) in console_modules() {
+        for (home, words) in homes.iter().filter(|(home, _)| module != home) {
+            let word = words.iter().find(|word| code.contains(**word));
+            assert!(word.is_none(), "{module:?} has {word:?}, which belongs to {home:?}");
         }
     }
 }

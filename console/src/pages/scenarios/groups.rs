@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_queries::tables::{ChangedRow, Target};
 use serde_json::Value;
 
+use crate::changes::difference::{Difference, flight, leg_verbs, other_name, other_verbs, text};
+use crate::changes::overruled;
+use crate::changes::overruled::Authors;
 use crate::error::Result;
-use crate::logins::AuthenticatedRequest;
-use crate::pages::action::{Sql, checksum};
-use crate::pages::overruled::{self, Authors};
-use crate::pages::summary::{Difference, flight, leg_verbs, other_name, other_verbs, text};
-use crate::pages::{settings, time, values};
-use crate::sessions::{TextRow, texts};
+use crate::format::numbers::checksum;
+use crate::format::time;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{Sql, TextRow, settings, texts, values};
 
 /// The description that the entries of a group share. Groups are listed in this order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +48,7 @@ pub(super) struct Group {
 impl Group {
     /// Identifies exactly these entries in a form.
     pub(super) fn id(&self, heading: &Heading) -> String {
-        checksum(&format!("{heading:?} {:?}", self.keys))
+        checksum(&(heading, &self.keys))
     }
 }
 
@@ -66,8 +67,8 @@ pub(super) async fn read(visit: &AuthenticatedRequest) -> Result<Changes> {
     const ENTRIES: &str = "SELECT relation, key, before, after, conflict FROM scenario_changes($1)";
     const OWNERS: &str = "SELECT r.id, coalesce(registration, name, 'an unnamed rotation')
         FROM rotations r LEFT JOIN airplane_rotations a ON a.rotation_id = r.id";
-    let name = [Some(super::name(visit)?.to_owned())];
-    let [owners] = crate::pages::read(visit, [(OWNERS, Vec::new())]).await?;
+    let name = [Some(visit.scenario_name()?.to_owned())];
+    let owners = visit.rows(OWNERS, &[]).await?;
     let plan = visit.within(None);
     let read = plan.work(settings(), move |session| {
         Box::pin(async move {

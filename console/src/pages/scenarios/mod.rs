@@ -1,25 +1,22 @@
-//! The pages of scenarios. [`crate::scope`] makes all other pages work in one.
+//! The pages of scenarios. All other pages work in a scenario through the prefix of their address.
 
-pub(super) mod decide;
+mod decide;
 mod groups;
-pub(super) mod list;
-pub(super) mod merge;
+mod list;
+mod merge;
 pub(super) mod review;
-pub(super) mod selector;
 
-use axum::http::StatusCode;
-use rotabase_queries::error::SqlState;
+use std::sync::Arc;
 
-use crate::error::{HttpError, Result};
-use crate::logins::AuthenticatedRequest;
+use axum::Router;
+use axum::routing::{get, post};
 
-/// Returns the name of the request's scenario. Fails if the address has none.
-fn name(visit: &AuthenticatedRequest) -> Result<&str> {
-    visit.scenario.as_deref().ok_or_else(|| {
-        HttpError::new(
-            StatusCode::NOT_FOUND,
-            SqlState::NO_DATA_FOUND,
-            "the address names no scenario",
-        )
-    })
+use crate::sessions::state::ConsoleState;
+
+pub(super) fn router() -> Router<Arc<ConsoleState>> {
+    Router::new()
+        .route("/scenarios", get(list::page).post(list::create))
+        .route("/scenario/delete", get(list::ask_delete).post(list::delete))
+        .route("/scenario/decide", post(decide::decide))
+        .route("/scenario/merge", get(merge::page).post(merge::page))
 }

@@ -6,25 +6,27 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::decide;
-use super::groups::{self, Group, Heading};
+use super::groups;
+use super::groups::{Group, Heading};
 use crate::error::{HttpError, Result};
-use crate::logins::AuthenticatedRequest;
-use crate::pages::address::Address;
-use crate::pages::labels::KINDS;
-use crate::pages::{counted, grouped, layout, listing, read, time, values};
+use crate::format::numbers::{counted, grouped};
+use crate::format::time;
+use crate::pages::common::labels::KINDS;
+use crate::pages::common::{layout, listing, saved};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::values;
 
 /// The query parameters of the page.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(in crate::pages) struct View {
-    pub(super) page: usize,
+pub(crate) struct View {
+    pub(crate) page: usize,
     /// The step that the user has just saved.
     saved: String,
 }
 
 /// Renders the page, with the error of a rejected form.
-pub(in crate::pages) async fn page(
+pub(crate) async fn page(
     visit: &AuthenticatedRequest,
     view: &View,
     refusal: Option<&HttpError>,
@@ -44,19 +46,17 @@ async fn body(
     const RIGHTS: &str = "SELECT has_table_privilege('scenarios', 'UPDATE'), has_table_privilege('scenarios', 'DELETE')
         WHERE NOT pg_is_in_recovery()";
     let (changes, plan) = (groups::read(visit).await?, visit.within(None));
-    let [rights] = read(&plan, [(RIGHTS, Vec::new())]).await?;
-    let [may_edit, may_delete] =
-        values(rights.into_iter().next().unwrap_or_default()).map(|it| it == "t");
-    let count = |is_wanted: fn(&Heading) -> bool| -> u64 {
+    let [may_edit, may_delete] = plan.row(RIGHTS, &[]).await?.map(|it| it == "t");
+    let count = |is_wanted: fn(&Heading) -> bool| -> usize {
         let groups = changes.groups.iter().filter(|(heading, _)| is_wanted(heading));
-        groups.map(|(_, group)| size(group)).sum()
+        groups.map(|(_, group)| group.keys.len()).sum()
     };
     let (all, conflicts, overruled) =
         (count(|_| true), count(|it| !it.is_applied), count(|it| !it.overrules_nothing));
     let buttons = html! {
-        @if may_delete { a.button.danger href="/scenario/delete" { "Delete scenario…" } }
+        @if may_delete { a.button.danger href=(visit.link("/scenario/delete")) { "Delete scenario…" } }
         @if may_edit && all > 0 && conflicts == 0 {
-            a.button.main href=(Address::new("/scenario/merge", [("version", &changes.version)])) { "Merge into the plan…" }
+            a.button.main href=(visit.link("/scenario/merge").with("version", &changes.version)) { "Merge into the plan…" }
         }
     };
     let shown: Vec<_> = changes
@@ -71,30 +71,26 @@ async fn body(
                 @for title in ["Flight", "Route", "STD (UTC)", "Change", "Period", "Days"] { th { (title) } }
                 th.number { "Rows" } (listing::unseen_heading("Actions"))
             } }
-            tbody { @for (heading, group) in shown.iter().take(listing::ROWS) { (row(heading, group, may_edit)) } }
+            tbody { @for (heading, group) in shown.iter().take(listing::ROWS) { (row(visit, heading, group, may_edit)) } }
         }
     };
     Ok(html! {
         main.page {
             (layout::title("Changes in this scenario", &counted(all, "changed row"), &buttons))
-            @match refusal { Some(refusal) => (layout::error(&refusal.error)), None => (decide::saved(visit, &view.saved)) }
+            @match refusal { Some(refusal) => (layout::error(&refusal.error)), None => (saved::message(visit, &view.saved).await) }
             @if conflicts > 0 {
                 p.notice { b { (counted(conflicts, "conflict")) " with the plan." } " The scenario shows the plan's values for these rows. Decide each before you merge." }
             }
             @if overruled > 0 { p.notice { "The scenario overrules planners' edits of " b { (counted(overruled, "leg")) } "." } }
             (comparison(visit).await?)
-            @if all == 0 { p.empty.box { "The scenario equals the plan. Edit it on the " a href="/" { "board" } " or on any other page." } }
-            @else { form method="post" action=(Address::new("/scenario/decide", []).with("page", view.page)) { (listing::frame("Changes by series", &table)) } }
-            (listing::pages(&Address::new("/changes", []), view.page, shown.len()))
+            @if all == 0 { p.empty.box { "The scenario equals the plan. Edit it on the " a href=(visit.link("/")) { "board" } " or on any other page." } }
+            @else { form method="post" action=(visit.link("/scenario/decide").with("page", view.page)) { (listing::frame("Changes by series", &table)) } }
+            (listing::pages(&visit.link("/changes"), view.page, shown.len()))
         }
     })
 }
 
-fn size(group: &Group) -> u64 {
-    u64::try_from(group.keys.len()).unwrap_or(u64::MAX)
-}
-
-fn row(heading: &Heading, group: &Group, may_edit: bool) -> Markup {
+fn row(visit: &AuthenticatedRequest, heading: &Heading, group: &Group, may_edit: bool) -> Markup {
     let Heading { subject, route, departure, change, authors, .. } = heading;
     let id = group.id(heading);
     let drop = match heading {
@@ -104,7 +100,7 @@ fn row(heading: &Heading, group: &Group, may_edit: bool) -> Markup {
     };
     html! {
         tr {
-            td { @if let Some(leg) = &group.leg { a href={ "/?leg=" (leg) } title="Show on the board" { b { (subject) } } } @else { b { (subject) } } }
+            td { @if let Some(leg) = &group.leg { a href=(visit.link_to_leg(leg)) title="Show on the board" { b { (subject) } } } @else { b { (subject) } } }
             td.tight { (route) }
             td { (departure) }
             td {
@@ -114,7 +110,7 @@ fn row(heading: &Heading, group: &Group, may_edit: bool) -> Markup {
             }
             td.tight { @if let (Some(first), Some(last)) = (group.days.first(), group.days.last()) { (time::period(first, last)) } }
             td.mono { @if heading.is_leg { (time::days_of_operation(group.days.iter().fold(0, |all, day| all | time::weekday_bit(day)))) } }
-            td.number { (grouped(size(group))) }
+            td.number { (grouped(group.keys.len())) }
             td.links {
                 @if may_edit {
                     @if !heading.is_applied { button type="submit" name="keep" value=(id) title="Legs in the way become unassigned" { "Keep the scenario's" } }
@@ -143,7 +139,7 @@ async fn totals(visit: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>> {
         UNION ALL SELECT 'aircraft', count(DISTINCT registration) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE legs > 0
         UNION ALL SELECT 'open', count(*) FROM open_legs
         UNION ALL SELECT kind, count(*) FROM schedule_violations GROUP BY kind";
-    let [rows] = read(visit, [(TOTALS, Vec::new())]).await?;
+    let rows = visit.rows(TOTALS, &[]).await?;
     Ok(rows
         .into_iter()
         .map(values)
@@ -152,7 +148,7 @@ async fn totals(visit: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>> {
 }
 
 /// Renders the totals of the plan and of the request's scenario.
-pub(super) async fn comparison(visit: &AuthenticatedRequest) -> Result<Markup> {
+pub(crate) async fn comparison(visit: &AuthenticatedRequest) -> Result<Markup> {
     let plan = visit.within(None);
     let (plan, scenario) = tokio::try_join!(totals(&plan), totals(visit))?;
     let counts = [

@@ -1,0 +1,218 @@
+//! `/api/change`: previews or commits an edit from the board, running all its statements in one transaction.
+
+use axum::Json;
+use rotabase_database::session::Session;
+use rotabase_database::session::inspection::Side;
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::planning::scenario::replay::Replay;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::parameter::Parameter;
+use super::sql::{notice, result};
+use crate::changes::effects::counts::Counts;
+use crate::changes::effects::{Detail, Effects};
+use crate::changes::save::{Applied, CORRELATION, Ending, Transaction, preview_or_save};
+use crate::error::{Result, SqlResult};
+use crate::format::numbers::checksum;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{array, inspected, settings, texts};
+use crate::sessions::work::SessionResult;
+
+/// The maximum number of attempts at a change that fails with serialization failures.
+const ATTEMPTS_MAX: usize = 3;
+
+/// How long a change waits for rows that another session has locked.
+const LOCK_TIMEOUT: &str = "5s";
+
+/// The request body: the statements of a change, and the violations to report.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct ChangeRequest {
+    statements: Vec<Statement>,
+    /// The step of the scenario to revert before the statements.
+    reverts: Option<String>,
+    /// Whether to roll the transaction back instead of committing it.
+    #[serde(default)]
+    preview: bool,
+    /// Whether to report everything that the statements change.
+    #[serde(default)]
+    effects: bool,
+    /// The counts of the preview. If the statements now have other counts, the transaction is rolled back.
+    previewed: Option<Counts>,
+    /// The rotations whose violations are reported before and after the change.
+    #[serde(default)]
+    rotations: Vec<String>,
+    /// The legs whose duplicate-designator violations are reported before and after the change.
+    #[serde(default)]
+    legs: Vec<String>,
+    /// The reason for the change, stored as `rotabase.note`.
+    note: Option<String>,
+    /// The idempotency key, which identifies the change if the browser resends it.
+    key: Option<String>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct Statement {
+    sql: String,
+    #[serde(default)]
+    parameters: Vec<Parameter>,
+    /// The expected number of affected rows. Another count means that the rows changed after the client read them.
+    rows: Option<u64>,
+}
+
+/// The result of a previewed or committed change.
+#[derive(Default, Serialize)]
+pub(crate) struct ChangeResult {
+    results: Vec<Value>,
+    before: Vec<Value>,
+    after: Vec<Value>,
+    /// The id of the committed change, for `undo`.
+    change: Option<String>,
+    /// The index of the first statement that affected an unexpected number of rows. If set, the transaction was rolled
+    /// back. It equals the number of statements if the effects differ from the preview.
+    outdated: Option<usize>,
+    effects: Option<Effects>,
+    notices: Vec<Value>,
+}
+
+/// Previews or commits a change. It retries after a conflict, and recognises a change that the browser has resent.
+pub(crate) async fn answer(
+    visit: AuthenticatedRequest,
+    Json(mut change): Json<ChangeRequest>,
+) -> Result<SessionResult<ChangeResult>> {
+    let mut attempts = 1;
+    loop {
+        let refusal = match attempt(&visit, change.clone()).await {
+            // If an earlier request committed this change, the rows differ from those that the client expects.
+            Ok(made)
+                if made.value.outdated.is_some() && change.key.is_some() && !change.preview =>
+            {
+                let committed = find_committed(&visit, change.key).await?;
+                return Ok(if committed.value.change.is_some() { committed } else { made });
+            }
+            Ok(made) => return Ok(made),
+            Err(refusal) => refusal,
+        };
+        match refusal.error.state {
+            SqlState::SERIALIZATION_FAILURE if attempts < ATTEMPTS_MAX => attempts += 1,
+            state @ SqlState::LOCK_NOT_AVAILABLE => {
+                let error = SqlError::new(state, "another session has locked these rows");
+                return Err(error.with_hint("Try again once its transaction has ended.").into());
+            }
+            _ if refusal.error.constraint.as_deref() == Some("changes_idempotency_key") => {
+                return find_committed(&visit, change.key).await;
+            }
+            // A cluster rejects keys during a rolling upgrade, and planners must be able to work meanwhile.
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE if change.key.is_some() => change.key = None,
+            _ => return Err(refusal),
+        }
+    }
+}
+
+/// Returns the result for a resent change, whose key an earlier request has committed.
+async fn find_committed(
+    visit: &AuthenticatedRequest,
+    key: Option<String>,
+) -> Result<SessionResult<ChangeResult>> {
+    const SQL: &str =
+        "SELECT id FROM changes WHERE idempotency_key = $1 AND changed_by = current_user
+        ORDER BY changed_at DESC LIMIT 1";
+    let settings = [("rotabase.consistency".to_owned(), "strong".to_owned())].into();
+    let own = visit.clone();
+    let result = visit.work(settings, move |session| {
+        Box::pin(async move {
+            let change = match own.scenario {
+                Some(_) => key.filter(|key| own.step(key).is_some()),
+                None => texts(session, SQL, &[key]).await?.into_iter().flatten().flatten().next(),
+            };
+            Ok(ChangeResult { change, ..ChangeResult::default() })
+        })
+    });
+    result.await
+}
+
+async fn attempt(
+    visit: &AuthenticatedRequest,
+    change: ChangeRequest,
+) -> Result<SessionResult<ChangeResult>> {
+    let mut settings = settings();
+    for (name, value) in [
+        ("lock_timeout", Some(LOCK_TIMEOUT.to_owned())),
+        ("rotabase.note", change.note.clone()),
+        ("rotabase.idempotency_key", change.key.clone().filter(|_| !change.preview)),
+        // A resent change finds its step under the key.
+        (CORRELATION, change.key.clone().filter(|_| visit.scenario.is_some())),
+    ] {
+        settings.extend(value.map(|value| (name.to_owned(), value)));
+    }
+    let (seen, statements) = (change.previewed.as_ref().map(checksum), change.statements.len());
+    let transaction =
+        Transaction { begin: Some("BEGIN"), settings, is_preview: change.preview, seen };
+    let revert = change.reverts.as_deref().map(|step| visit.revert(step)).transpose()?;
+    let result =
+        preview_or_save(visit, transaction, |session| Box::pin(apply(session, revert, change)))
+            .await?;
+    let notices = result.notices.iter().map(notice).collect();
+    Ok(result.map(|(mut made, ending)| {
+        match ending {
+            Ending::Previewed => {}
+            Ending::Outdated => made.outdated = made.outdated.or(Some(statements)),
+            Ending::Saved(id) => made.change = id.filter(|id| !id.is_empty()),
+        }
+        ChangeResult { notices, ..made }
+    }))
+}
+
+async fn apply(
+    session: &mut Session,
+    revert: Option<Replay>,
+    change: ChangeRequest,
+) -> SqlResult<Applied<ChangeResult>> {
+    let before = violations_of(session, &change).await?;
+    let mut made = ChangeResult { before, ..ChangeResult::default() };
+    if let Some(revert) = revert {
+        session.replay(revert).await?;
+    }
+    for (index, statement) in change.statements.iter().enumerate() {
+        let parameters: Vec<_> = statement.parameters.iter().map(|it| it.0.clone()).collect();
+        for reply in session.run_text(&statement.sql, &parameters, 1000).await? {
+            let rows = reply.tag.rsplit(' ').next().and_then(|count| count.parse().ok());
+            made.results.push(result(&reply, session));
+            if statement.rows.is_some_and(|expected| rows != Some(expected)) {
+                made.outdated = Some(index);
+            }
+        }
+        if made.outdated.is_some() {
+            return Ok(Applied { outcome: made, checksum: None, is_outdated: true });
+        }
+    }
+    if change.effects || change.previewed.is_some() {
+        made.effects = Some(Effects::read(session, Detail::Complete).await?);
+    }
+    if change.preview {
+        session.warn_as_commit_would();
+    }
+    made.after = violations_of(session, &change).await?;
+    let checksum = made.effects.as_ref().map(|it| checksum(&it.counts));
+    Ok(Applied::new(made, checksum))
+}
+
+/// Returns the violations of the rotations and legs that the request lists.
+async fn violations_of(session: &mut Session, change: &ChangeRequest) -> SqlResult<Vec<Value>> {
+    const SELECT: &str = "SELECT kind, rotation_id, leg_id, other_leg_id, detail, registration FROM schedule_violations";
+    const FIELDS: [&str; 6] = ["kind", "rotation", "leg", "other", "detail", "registration"];
+    let mut found = Vec::new();
+    for (column, ids) in
+        [("rotation_id", &change.rotations), ("kind = 'designator' AND leg_id", &change.legs)]
+    {
+        if !ids.is_empty() {
+            let sql = format!("{SELECT} WHERE {column} = ANY ($1::uuid[])");
+            let rows =
+                inspected(session, Side::After, &sql, &[array(ids.iter().map(String::as_str))])
+                    .await?;
+            found
+                .extend(rows.into_iter().map(|row| FIELDS.into_iter().zip(row).collect::<Value>()));
+        }
+    }
+    Ok(found)
+}

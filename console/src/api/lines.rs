@@ -1,0 +1,114 @@
+//! `/api/lines`: returns all data for the board's lines in one response: airports, airplanes, rotations,
+//! assignments, maintenance periods and ground time rules. The browser sorts the lines and packs unassigned rotations into them.
+
+use axum::Json;
+use futures::future::BoxFuture;
+use rotabase_database::session::{Reply, Session};
+use rotabase_queries::error::SqlError;
+use rotabase_queries::types::Datum;
+use rotabase_queries::types::datetime::calendar::UNIX_DAYS;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::error::Result;
+use crate::exchange::filter::{FilterTerm, condition, unassigned_condition};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{Plan, ask, ask_optional, group_reads};
+use crate::sessions::work::SessionResult;
+
+/// The maximum number of rotations on a board. It allows weekly rotations for 3,000 airplanes over a season.
+const ROTATIONS_MAX: usize = 100_000;
+
+/// Microseconds from 1970 to 2000.
+pub(crate) const TO_2000: i64 = UNIX_DAYS * 86_400_000_000;
+
+/// The request body: a filter, and an optional time range over which to total the matching legs.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct LinesRequest {
+    from: Option<String>,
+    to: Option<String>,
+    #[serde(default)]
+    filter: Vec<FilterTerm>,
+    #[serde(flatten)]
+    plan: Plan,
+}
+
+const AIRPORTS: &str =
+    "SELECT code, extract(epoch FROM minimum_ground_time)::float8 / 60, time_zone FROM airports";
+const AIRPLANES: &str =
+    "SELECT registration, aircraft_type, extract(epoch FROM minimum_ground_time)::float8 / 60
+    FROM airplanes ORDER BY registration";
+const PERIODS: &str = "SELECT registration, id, airport, extract(epoch FROM starts_at)::float8,
+    extract(epoch FROM ends_at)::float8, description, revision FROM maintenance_periods ORDER BY starts_at";
+const RULES: &str =
+    "SELECT airport, aircraft_type, extract(epoch FROM minimum_ground_time)::float8 / 60
+    FROM ground_time_rules";
+const ASSIGNMENTS: &str = "SELECT registration, rotation_id FROM airplane_rotations";
+const ROTATIONS: &str = "SELECT id, name, legs, first_departure, last_arrival FROM rotations
+    ORDER BY name, first_departure, id";
+const VIOLATIONS: &str = "SELECT rotation_id, kind, count(*) FROM schedule_violations
+    WHERE rotation_id IS NOT NULL GROUP BY 1, 2";
+
+/// Returns an object of row lists. Rows are arrays, which the browser reads by position.
+pub(crate) async fn answer(
+    visit: AuthenticatedRequest,
+    Json(request): Json<LinesRequest>,
+) -> Result<SessionResult<Value>> {
+    let condition = condition(&request.filter)?;
+    let unassigned = unassigned_condition(&request.filter)?;
+    let settings = request.plan.clone().settings();
+    visit.work(settings, move |session| read(session, request, condition, unassigned)).await
+}
+
+fn read(
+    session: &mut Session,
+    request: LinesRequest,
+    condition: Option<String>,
+    unassigned: Option<String>,
+) -> BoxFuture<'_, std::result::Result<Value, SqlError>> {
+    Box::pin(async move {
+        group_reads(session).await?;
+        let filter = condition.as_ref().map_or_else(String::new, |it| format!(" AND {it}"));
+        let in_view = format!(
+            "SELECT rotation_id, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60,
+                min(departure_time)
+             FROM legs WHERE departure_time >= $1 AND departure_time < $2{filter} GROUP BY 1"
+        );
+        let sums = match [request.from, request.to] {
+            days @ [Some(_), Some(_)] => rows(&ask(session, &in_view, &days).await?),
+            _ => Vec::new(),
+        };
+        let rotations = session.run_text(ROTATIONS, &[], ROTATIONS_MAX).await?.pop();
+        let rotations = rotations
+            .ok_or_else(|| SqlError::internal("the query for rotations returned no result"))?;
+        Ok(json!({
+            "airports": rows(&ask(session, AIRPORTS, &[]).await?),
+            "airplanes": rows(&ask(session, AIRPLANES, &[]).await?),
+            "periods": ask_optional(session, PERIODS, &[]).await?.as_ref().map(rows),
+            "rules": ask_optional(session, RULES, &[]).await?.as_ref().map(rows),
+            "flown": rows(&ask(session, ASSIGNMENTS, &[]).await?),
+            "rotations": rows(&rotations),
+            "has_more": rotations.has_more,
+            "in_view": sums,
+            "violations": rows(&ask(session, VIOLATIONS, &[]).await?),
+            "condition": condition,
+            "unassigned_condition": unassigned,
+        }))
+    })
+}
+
+/// Converts rows to JSON arrays. Timestamps become milliseconds since 1970.
+fn rows(reply: &Reply) -> Vec<Vec<Value>> {
+    reply.rows.iter().map(|row| row.iter().map(value).collect()).collect()
+}
+
+fn value(datum: &Datum) -> Value {
+    match datum {
+        Datum::Int8(number) => json!(number),
+        Datum::Float8(number) => json!(number),
+        Datum::TimestampTz(at) => json!((at + TO_2000) / 1000),
+        Datum::Text(text) => json!(text.as_str()),
+        Datum::Uuid(id) => json!(id.to_string()),
+        _ => Value::Null,
+    }
+}

@@ -1,0 +1,91 @@
+//! `/api/sql`: runs SQL text and returns the results as JSON.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use rotabase_database::session::{Notice, Reply, Session, Severity};
+use rotabase_queries::error::SqlError;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::parameter::Parameter;
+use crate::error::{Result, as_json};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::Plan;
+use crate::sessions::work::SessionResult;
+
+/// The maximum number of rows returned per statement.
+const ROWS_MAX: usize = 10_000;
+
+/// The request body: SQL text with its parameters and session settings.
+#[derive(Debug, Deserialize)]
+pub(crate) struct SqlRequest {
+    sql: String,
+    #[serde(default)]
+    parameters: Vec<Parameter>,
+    #[serde(default)]
+    settings: BTreeMap<String, String>,
+    #[serde(flatten)]
+    plan: Plan,
+}
+
+/// Returns the result of the last statement, with the results of the earlier ones in its `before` field.
+pub(crate) async fn answer(
+    visit: AuthenticatedRequest,
+    Json(request): Json<SqlRequest>,
+) -> Result<SessionResult<Value>> {
+    let SqlRequest { sql, parameters, settings: wanted, plan } = request;
+    let mut settings = plan.settings();
+    settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
+    let parameters: Vec<Option<String>> = parameters.into_iter().map(|it| it.0).collect();
+    let outcome = visit
+        .work(settings, move |session| {
+            Box::pin(async move { run(session, &sql, &parameters).await })
+        })
+        .await?;
+    let notices: Vec<Value> = outcome.notices.iter().map(notice).collect();
+    Ok(outcome.map(|mut results| {
+        let mut last =
+            results.pop().unwrap_or_else(|| json!({ "columns": [], "rows": [], "tag": "" }));
+        last["before"] = Value::Array(results);
+        last["notices"] = Value::Array(notices);
+        last
+    }))
+}
+
+async fn run(
+    session: &mut Session,
+    sql: &str,
+    parameters: &[Option<String>],
+) -> std::result::Result<Vec<Value>, SqlError> {
+    let replies = session.run_text(sql, parameters, ROWS_MAX).await?;
+    Ok(replies.iter().map(|reply| result(reply, session)).collect())
+}
+
+/// Converts a statement's result to JSON.
+pub(crate) fn result(reply: &Reply, session: &Session) -> Value {
+    let columns: Vec<Value> = reply
+        .columns
+        .iter()
+        .map(|column| json!({ "name": column.name, "type": column.ty.to_string() }))
+        .collect();
+    json!({
+        "columns": columns,
+        "rows": reply.text_rows(session),
+        "has_more": reply.has_more,
+        "tag": reply.tag,
+    })
+}
+
+/// Converts a notice to JSON.
+pub(crate) fn notice(notice: &Notice) -> Value {
+    let mut outcome = as_json(&notice.error);
+    outcome["severity"] = json!(match notice.severity {
+        Severity::Warning => "WARNING",
+        Severity::Notice => "NOTICE",
+        Severity::Info => "INFO",
+        Severity::Log => "LOG",
+        Severity::Debug => "DEBUG",
+    });
+    outcome
+}

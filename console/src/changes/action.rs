@@ -1,0 +1,158 @@
+//! The changes that the forms of pages make: a list of statements, with queries that describe their outcome.
+
+use rotabase_database::session::Session;
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::planning::scenario::replay::Replay;
+use serde::Deserialize;
+
+use super::effects::series::ViolationSeries;
+use super::effects::{Detail, Effects};
+use super::save::{Applied, Ending, Transaction, preview_or_save};
+use crate::error::{Result, SqlResult};
+use crate::format::numbers::checksum;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{Settings, Sql, TextRow, affected_rows, ask, settings, texts};
+
+/// The statements of a change.
+#[derive(Clone, Default)]
+pub(crate) struct Action {
+    pub(crate) statements: Vec<Sql>,
+    /// An edit of the scenario that follows the statements.
+    pub(crate) replay: Option<Replay>,
+    /// Queries that run before and after the statements. Their rows must not contain generated ids.
+    pub(crate) probes: Vec<Sql>,
+    /// Whether the preview has a summary.
+    pub(crate) is_summarised: bool,
+}
+
+/// The form fields that confirm a preview.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Confirmation {
+    /// The checksum of the preview.
+    pub(crate) seen: String,
+    /// The reason for the change.
+    pub(crate) note: String,
+}
+
+/// The observed outcome of an [`Action`].
+pub(crate) struct Preview {
+    /// The number of rows that the last statement affected.
+    pub(crate) rows: u64,
+    /// The rows of each probe before and after the change.
+    pub(crate) probes: Vec<[Vec<TextRow>; 2]>,
+    pub(crate) violations: ViolationSeries,
+    pub(crate) summary: Option<String>,
+    pub(crate) checksum: String,
+    /// The confirmation of an outdated preview that this one replaces.
+    pub(crate) rejected: Option<Confirmation>,
+}
+
+/// The result of running an [`Action`].
+pub(crate) enum Outcome {
+    Previewed(Preview),
+    /// The id of the committed change, or an empty string if the statements changed nothing.
+    Saved(String),
+}
+
+impl Action {
+    /// Returns the action of one statement.
+    pub(crate) fn of(sql: &str, parameters: Vec<Option<String>>) -> Self {
+        Self { statements: vec![(sql.to_owned(), parameters)], ..Self::default() }
+    }
+
+    /// Previews the action, or saves it if it has the confirmed outcome.
+    pub(crate) async fn run(
+        self,
+        visit: &AuthenticatedRequest,
+        confirmation: Option<Confirmation>,
+    ) -> Result<Outcome> {
+        let transaction = Transaction {
+            begin: None,
+            settings: with_note(confirmation.as_ref().map_or("", |it| &it.note)),
+            is_preview: confirmation.is_none(),
+            seen: confirmation.as_ref().map(|it| it.seen.clone()),
+        };
+        let result = preview_or_save(visit, transaction, |session| Box::pin(self.observe(session)));
+        Ok(match result.await?.value {
+            (_, Ending::Saved(change)) => Outcome::Saved(change.unwrap_or_default()),
+            (preview, _) => Outcome::Previewed(Preview { rejected: confirmation, ..preview }),
+        })
+    }
+
+    /// Saves the action without a preview. Returns the number of rows that its last statement affected, and the id as
+    /// [`Outcome::Saved`] holds it.
+    pub(crate) async fn save(
+        self,
+        visit: &AuthenticatedRequest,
+        note: &str,
+    ) -> Result<(u64, String)> {
+        // The step of a scenario is read from the open transaction.
+        let begin = (visit.scenario.is_some() || self.statements.len() > 1).then_some("BEGIN");
+        let transaction =
+            Transaction { begin, settings: with_note(note), is_preview: false, seen: None };
+        let result = preview_or_save(visit, transaction, |session| {
+            Box::pin(async move { Ok(Applied::new(self.apply(session).await?, None)) })
+        });
+        Ok(match result.await?.value {
+            (rows, Ending::Saved(Some(change))) => (rows, change),
+            (rows, _) => (rows, String::new()),
+        })
+    }
+
+    async fn apply(&self, session: &mut Session) -> SqlResult<u64> {
+        let mut rows = 0;
+        for (sql, parameters) in &self.statements {
+            rows = affected_rows(&ask(session, sql, parameters).await?.tag);
+        }
+        if let Some(replay) = &self.replay {
+            session.replay(replay.clone()).await?;
+        }
+        Ok(rows)
+    }
+
+    async fn observe(self, session: &mut Session) -> SqlResult<Applied<Preview>> {
+        let mut probes = Vec::new();
+        for (sql, parameters) in &self.probes {
+            probes.push([texts(session, sql, parameters).await?, Vec::new()]);
+        }
+        let rows = self.apply(session).await?;
+        for ([_, after], (sql, parameters)) in probes.iter_mut().zip(&self.probes) {
+            *after = texts(session, sql, parameters).await?;
+        }
+        let detail = if self.is_summarised { Detail::Summary } else { Detail::Violations };
+        let effects = Effects::read(session, detail).await?;
+        let violations = effects.violation_series(session).await?;
+        let checksum = checksum(&(&self.statements, rows, &probes, &violations));
+        let (summary, seen) = (effects.summary, Some(checksum.clone()));
+        Ok(Applied::new(
+            Preview { rows, probes, violations, summary, checksum, rejected: None },
+            seen,
+        ))
+    }
+}
+
+/// Returns the usual settings, and the reason for the change unless it is blank.
+fn with_note(note: &str) -> Settings {
+    let note = Some(note.trim()).filter(|it| !it.is_empty());
+    settings()
+        .into_iter()
+        .chain(note.map(|it| ("rotabase.note".to_owned(), it.to_owned())))
+        .collect()
+}
+
+impl Preview {
+    /// Returns the single number that a probe read before and after the change.
+    pub(crate) fn counts(&self, probe: usize) -> [u64; 2] {
+        let count = |rows: &Vec<TextRow>| rows.first()?.first()?.as_deref()?.parse::<u64>().ok();
+        self.probes
+            .get(probe)
+            .map_or([0; 2], |it| it.each_ref().map(|rows| count(rows).unwrap_or(0)))
+    }
+}
+
+/// Returns the error for a row that no longer has the revision that the page showed.
+pub(crate) fn stale_row() -> SqlError {
+    SqlError::new(SqlState::SERIALIZATION_FAILURE, "another user has changed or deleted this row")
+        .with_hint("Check the current values and try again.")
+}

@@ -1,0 +1,93 @@
+//! Finds the legs that changed their aircraft in a committed change, including those that went with their rotation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::difference::{Difference, assigned_rotations, text};
+use super::effects::summary::Reassignments;
+use crate::error::Result;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{array, values};
+
+const OWNERS: &str =
+    "SELECT rotation_id, registration FROM airplane_rotations FOR SYSTEM_TIME AS OF $1
+    WHERE rotation_id = ANY ($2::uuid[]) ORDER BY registration DESC";
+const SIZES: &str =
+    "SELECT id, legs FROM rotations FOR SYSTEM_TIME AS OF $1 WHERE id = ANY ($2::uuid[])";
+
+/// The rows of a change that decide the aircraft of legs.
+#[derive(Debug, Default)]
+pub(super) struct Assignments {
+    /// The number of written legs by their rotation before and after. `None` is an absent leg, and an open one has an
+    /// empty id.
+    legs: BTreeMap<[Option<String>; 2], u64>,
+    /// The airplane that each rotation has left, or `None` if it has only gained one.
+    former: BTreeMap<String, Option<String>>,
+}
+
+impl Assignments {
+    pub(super) fn of(rows: &[Difference]) -> Self {
+        let mut found = Self::default();
+        for row in rows {
+            let states = [&row.before, &row.after];
+            if row.table == "legs" {
+                let rotations =
+                    states.map(|leg| leg.is_object().then(|| text(leg, "rotation_id").to_owned()));
+                *found.legs.entry(rotations).or_default() += 1;
+            } else if row.table == "airplanes" {
+                let [before, after] = states.map(assigned_rotations);
+                found.former.extend(
+                    before.difference(&after).map(|id| ((*id).to_owned(), Some(row.key.clone()))),
+                );
+                for id in after.difference(&before) {
+                    found.former.entry((*id).to_owned()).or_default();
+                }
+            }
+        }
+        found
+    }
+
+    /// Reads the airplanes and the sizes of the rotations at `at`, the time of the change.
+    pub(super) async fn reassignments(
+        &self,
+        visit: &AuthenticatedRequest,
+        at: &str,
+    ) -> Result<Reassignments> {
+        let moved =
+            self.legs.keys().filter(|[from, to]| from != to && from.is_some() && to.is_some());
+        let ids: BTreeSet<&str> =
+            moved.flatten().flatten().chain(self.former.keys()).map(String::as_str).collect();
+        let mut found = Reassignments::default();
+        if ids.is_empty() {
+            return Ok(found);
+        }
+        let as_of = |ids| vec![Some(at.to_owned()), ids];
+        let statements = [
+            (OWNERS, as_of(array(ids))),
+            (SIZES, as_of(array(self.former.keys().map(String::as_str)))),
+        ];
+        let [owners, sizes] = visit.read(statements).await?;
+        let owners: BTreeMap<String, String> =
+            owners.into_iter().map(|row| values(row).into()).collect();
+        let after = |id: &str| owners.get(id).map(String::as_str);
+        let before = |id: &str| self.former.get(id).map_or_else(|| after(id), Option::as_deref);
+        for (rotations, legs) in &self.legs {
+            if let [Some(from), Some(to)] = rotations {
+                found.add(before(from), after(to), *legs);
+            }
+        }
+        for [id, size] in sizes.into_iter().map(values) {
+            let written: u64 = self
+                .legs
+                .iter()
+                .filter(|([_, to], _)| to.as_ref() == Some(&id))
+                .map(|it| it.1)
+                .sum();
+            found.add(
+                before(&id),
+                after(&id),
+                size.parse().unwrap_or(0_u64).saturating_sub(written),
+            );
+        }
+        Ok(found)
+    }
+}

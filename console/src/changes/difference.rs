@@ -1,0 +1,252 @@
+//! A changed row, and the phrases that describe such rows, as in `RB154 retimed +10 min, 9 days`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{ScenarioEntry, row_json};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_queries::tables::ChangedRow;
+use serde_json::Value;
+
+use crate::format::numbers::{counted, grouped};
+use crate::format::time;
+
+/// The maximum number of names per phrase, and of phrases per table.
+const NAMES_MAX: usize = 3;
+const PHRASES_MAX: usize = 3;
+
+/// The tables besides `legs`, each with its noun, in the order of the columns of `changes`.
+pub(crate) const OTHERS: [(&str, &str); 3] =
+    [("rotations", "rotation"), ("airplanes", "aircraft"), ("airports", "airport")];
+
+/// The tables whose rows belong to an airplane or an airport, each with its noun.
+const CHILDREN: [(&str, &str); 2] =
+    [("maintenance_periods", "maintenance period"), ("ground_time_rules", "ground time rule")];
+
+/// A changed row. `before` or `after` is null if the row did not exist then.
+#[derive(Debug)]
+pub(crate) struct Difference {
+    pub(crate) table: &'static str,
+    pub(crate) key: String,
+    pub(crate) before: Value,
+    pub(crate) after: Value,
+}
+
+impl Difference {
+    /// Converts a row that a transaction has changed.
+    pub(crate) fn of_entry(ScenarioEntry { key, before, after }: &ScenarioEntry) -> Self {
+        let [before, after] = [before, after].map(|row| {
+            let mut text = String::new();
+            row_json(row.as_ref()?, &mut text);
+            Some(text)
+        });
+        Self::new(ChangedRow { table: key.table(), key: key.to_string(), before, after })
+    }
+
+    pub(crate) fn new(row: ChangedRow) -> Self {
+        let parsed = |text: Option<String>| {
+            text.and_then(|it| serde_json::from_str(&it).ok()).unwrap_or_default()
+        };
+        Self {
+            table: row.table,
+            key: row.key,
+            before: parsed(row.before),
+            after: parsed(row.after),
+        }
+    }
+
+    /// Returns the row after the change, or before it if it was deleted.
+    pub(crate) fn latest(&self) -> &Value {
+        if self.after.is_null() { &self.before } else { &self.after }
+    }
+
+    pub(crate) fn differs(&self, field: &str) -> bool {
+        self.before[field] != self.after[field]
+    }
+}
+
+/// Returns a leg's flight, as in `RB154`.
+pub(crate) fn flight(leg: &Value) -> String {
+    format!("{}{}{}", text(leg, "carrier"), leg["flight_number"], text(leg, "suffix"))
+}
+
+pub(crate) fn text<'v>(row: &'v Value, field: &str) -> &'v str {
+    row[field].as_str().unwrap_or_default()
+}
+
+/// Describes changed rows, which are a sample unless `is_exact`.
+pub(crate) fn phrases(rows: &[Difference], is_exact: bool) -> Vec<String> {
+    let mut phrases = leg_phrases(rows, is_exact);
+    for (table, noun) in OTHERS.into_iter().chain(CHILDREN) {
+        // Examples from one table suffice, because the extent counts the rows of all tables.
+        if is_exact || phrases.is_empty() {
+            phrases.extend(other_phrases(rows, table, noun, is_exact));
+        }
+    }
+    phrases
+}
+
+/// The rows to which one verb applies.
+#[derive(Default)]
+struct Phrase {
+    names: BTreeSet<String>,
+    days: BTreeSet<String>,
+    rows: usize,
+}
+
+/// Formats the phrases with the most rows. Counts are omitted unless `is_exact`.
+fn worded(phrases: BTreeMap<String, Phrase>, noun: &str, is_exact: bool) -> Vec<String> {
+    let mut phrases: Vec<(String, Phrase)> = phrases.into_iter().collect();
+    phrases.sort_shared_by_key(|(_, phrase)| std::cmp::Reverse(phrase.rows));
+    let word = |(verb, Phrase { names, days, .. }): &(String, Phrase)| {
+        let first: Vec<&str> = names.iter().take(NAMES_MAX).map(String::as_str).collect();
+        let subject = match names.len() {
+            count if count > NAMES_MAX && is_exact => counted(count, noun),
+            _ => first.join(", "),
+        };
+        match (days.first(), days.len()) {
+            (Some(day), 1) if is_exact => format!("{subject} {verb} on {}", time::weekday(day)),
+            (Some(_), count) if is_exact => {
+                format!("{subject} {verb}, {} days", grouped(count))
+            }
+            _ => format!("{subject} {verb}"),
+        }
+    };
+    let mut texts: Vec<String> = phrases.iter().take(PHRASES_MAX).map(word).collect();
+    if is_exact && phrases.len() > PHRASES_MAX {
+        texts.push(counted(phrases.len() - PHRASES_MAX, "other change"));
+    }
+    texts
+}
+
+fn leg_phrases(rows: &[Difference], is_exact: bool) -> Vec<String> {
+    let mut phrases: BTreeMap<String, Phrase> = BTreeMap::new();
+    for leg in rows.iter().filter(|it| it.table == "legs" && it.before != it.after) {
+        let named = if leg.before.is_null() { &leg.after } else { &leg.before };
+        let phrase = phrases.entry(leg_verbs(leg).join(", ")).or_default();
+        phrase.names.insert(flight(named));
+        phrase.days.insert(text(named, "day_of_origin").to_owned());
+        phrase.rows += 1;
+    }
+    worded(phrases, "flight", is_exact)
+}
+
+pub(crate) fn leg_verbs(leg: &Difference) -> Vec<String> {
+    let Difference { before, after, .. } = leg;
+    if before.is_null() || after.is_null() {
+        return vec![if before.is_null() { "added" } else { "cancelled" }.to_owned()];
+    }
+    let mut verbs = Vec::new();
+    if flight(before) != flight(after) {
+        verbs.push(format!("renumbered to {}", flight(after)));
+    }
+    if leg.differs("departure_airport") || leg.differs("arrival_airport") {
+        verbs.push(format!(
+            "rerouted to {}–{}",
+            text(after, "departure_airport"),
+            text(after, "arrival_airport")
+        ));
+    }
+    let shift = |field| time::minutes(text(after, field)) - time::minutes(text(before, field));
+    match (shift("departure_time"), shift("arrival_time")) {
+        (0, 0) => {}
+        (std, sta) if std == sta => verbs.push(format!("retimed {}", time::shift(std))),
+        (std, 0) => verbs.push(format!("retimed STD {}", time::shift(std))),
+        (0, sta) => verbs.push(format!("retimed STA {}", time::shift(sta))),
+        (std, sta) => {
+            verbs.push(format!("retimed STD {}, STA {}", time::shift(std), time::shift(sta)));
+        }
+    }
+    verbs.extend(setting(leg, "aircraft_type", "type"));
+    verbs.extend(setting(leg, "service_type", "service type"));
+    verbs.extend(setting(leg, "operating_carrier", "operating carrier"));
+    if leg.differs("rotation_id") {
+        let verb = match (before["rotation_id"].is_null(), after["rotation_id"].is_null()) {
+            (true, _) => "assigned",
+            (_, true) => "unassigned",
+            _ => "reassigned",
+        };
+        verbs.push(verb.to_owned());
+    }
+    if verbs.is_empty() {
+        verbs.push("edited".to_owned());
+    }
+    verbs
+}
+
+/// Describes the new value of a field, if it differs.
+fn setting(row: &Difference, field: &str, name: &str) -> Option<String> {
+    row.differs(field).then(|| match text(&row.after, field) {
+        "" => format!("{name} removed"),
+        value if field == "minimum_ground_time" => {
+            format!("{name} set to {}", time::interval(value))
+        }
+        value => format!("{name} set to {value}"),
+    })
+}
+
+fn other_phrases(rows: &[Difference], table: &str, noun: &str, is_exact: bool) -> Vec<String> {
+    let mut phrases: BTreeMap<String, Phrase> = BTreeMap::new();
+    for row in rows.iter().filter(|it| it.table == table) {
+        let verbs = other_verbs(row);
+        if verbs.is_empty() {
+            continue;
+        }
+        let phrase = phrases.entry(verbs.join(", ")).or_default();
+        phrase.names.insert(other_name(row));
+        phrase.rows += 1;
+    }
+    worded(phrases, noun, is_exact)
+}
+
+/// Names a row that is not a leg.
+pub(crate) fn other_name(row: &Difference) -> String {
+    let named = if row.before.is_null() { &row.after } else { &row.before };
+    // The key of a child row begins with that of its owner.
+    let owner = row.key.split(',').next().unwrap_or_default();
+    match (row.table, text(named, "name")) {
+        ("rotations", "") => format!("rotation {owner}"),
+        ("rotations", name) => format!("rotation {name}"),
+        ("maintenance_periods", _) => format!("maintenance of {owner}"),
+        ("ground_time_rules", _) => format!("rule for {} at {owner}", text(named, "aircraft_type")),
+        _ => row.key.clone(),
+    }
+}
+
+/// Describes the change to a row that is not a leg.
+pub(crate) fn other_verbs(row: &Difference) -> Vec<String> {
+    match (row.before.is_null(), row.after.is_null()) {
+        (true, true) => return Vec::new(),
+        (true, false) => return vec!["added".to_owned()],
+        (false, true) => return vec!["deleted".to_owned()],
+        (false, false) => {}
+    }
+    let fields = [
+        ("name", "name"),
+        ("aircraft_type", "type"),
+        ("minimum_ground_time", "minimum ground time"),
+        ("time_zone", "time zone"),
+        ("airport", "airport"),
+        ("description", "description"),
+    ];
+    let mut verbs: Vec<String> =
+        fields.into_iter().filter_map(|(field, name)| setting(row, field, name)).collect();
+    if row.differs("starts_at") || row.differs("ends_at") {
+        verbs.push("retimed".to_owned());
+    }
+    let [before, after] = [&row.before, &row.after].map(assigned_rotations);
+    for (verb, count) in [
+        ("assigned to", after.difference(&before).count()),
+        ("unassigned from", before.difference(&after).count()),
+    ] {
+        if count > 0 {
+            verbs.push(format!("{verb} {}", counted(count, "rotation")));
+        }
+    }
+    verbs
+}
+
+/// Returns the ids of an airplane's rotations.
+pub(crate) fn assigned_rotations(airplane: &Value) -> BTreeSet<&str> {
+    let several = airplane["rotations"].as_array().into_iter().flatten();
+    several.chain([&airplane["rotation_id"]]).filter_map(Value::as_str).collect()
+}

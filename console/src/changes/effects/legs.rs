@@ -1,0 +1,225 @@
+//! Compares the legs that a transaction affects, including those that change aircraft with their rotation.
+
+use std::collections::BTreeMap;
+
+use rotabase_database::session::Session;
+use rotabase_database::session::inspection::{Side, WrittenRows};
+use rotabase_queries::error::SqlError;
+use serde::Serialize;
+
+use super::counts::LegCounts;
+use super::rotations::{Aircraft, Rotations, is_same_fleet};
+use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
+use super::summary::Reassignments;
+use crate::format::time::minutes;
+use crate::sessions::statements::{TextRow, values};
+
+/// The maximum number of changed legs, and of groups of type mismatches, that are listed.
+const LISTED_MAX: usize = 50;
+
+const LEGS: &str = "SELECT id, rotation_id, carrier || flight_number::text || suffix, day_of_origin,
+        departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type, service_type,
+        departure_utc_offset, arrival_utc_offset, operating_carrier, leg_sequence, itinerary_variation
+    FROM legs WHERE id = ANY ($1::uuid[])";
+
+const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uuid[])";
+
+/// A leg in one state. NULL is an empty string.
+#[derive(Clone, Debug, Serialize)]
+struct Leg {
+    rotation: String,
+    flight: String,
+    day: String,
+    from: String,
+    to: String,
+    departure: String,
+    arrival: String,
+    aircraft_type: String,
+    service_type: String,
+    /// The UTC offsets, which follow from the times.
+    offsets: [String; 2],
+    /// The remaining writable columns.
+    #[serde(skip)]
+    others: [String; 3],
+    aircraft: Vec<Aircraft>,
+}
+
+impl Leg {
+    /// Converts a row of [`LEGS`] to the leg's id and its values.
+    fn of(mut row: TextRow, side: usize, rotations: &Rotations) -> (String, Self) {
+        let others = values(row.split_off(12));
+        let offsets = values(row.split_off(10));
+        let [aircraft_type, service_type] = values(row.split_off(8));
+        let [id, rotation, flight, day, from, to, departure, arrival] = values(row);
+        let aircraft = rotations.aircraft(side, &rotation).to_vec();
+        let leg = Self {
+            rotation,
+            flight,
+            day,
+            from,
+            to,
+            departure,
+            arrival,
+            aircraft_type,
+            service_type,
+            offsets,
+            others,
+            aircraft,
+        };
+        (id, leg)
+    }
+
+    fn designator(&self) -> [&str; 3] {
+        [&self.flight, &self.day, &self.from]
+    }
+
+    fn attributes(&self) -> ([&str; 3], [&str; 3], &[String; 3]) {
+        (self.designator(), [&self.to, &self.aircraft_type, &self.service_type], &self.others)
+    }
+
+    /// Returns the leg's first aircraft of another type, by the rule of the view `type_mismatches`.
+    fn mismatch(&self) -> Option<&Aircraft> {
+        let differs =
+            |it: &&Aircraft| !it.aircraft_type.is_empty() && it.aircraft_type != self.aircraft_type;
+        let is_surface = matches!(self.service_type.as_str(), "U" | "V");
+        self.aircraft.iter().find(differs).filter(|_| !is_surface && !self.aircraft_type.is_empty())
+    }
+}
+
+/// A leg that differs between the two states.
+#[derive(Debug, Serialize)]
+pub(super) struct ChangedLeg {
+    id: String,
+    before: Option<Leg>,
+    after: Option<Leg>,
+}
+
+/// A number of legs that are planned for one type and newly flown by an aircraft of another.
+#[derive(Debug, Serialize)]
+pub(super) struct TypeMismatch {
+    planned_type: String,
+    registration: String,
+    aircraft_type: String,
+    legs: usize,
+}
+
+/// The differences between the two states of the affected legs.
+#[derive(Default)]
+pub(super) struct LegChanges {
+    pub(super) counts: LegCounts,
+    /// The first changed legs, by departure and id.
+    pub(super) listed: BTreeMap<(String, String), ChangedLeg>,
+    /// Whether the change can add or resolve a duplicate flight number.
+    pub(super) affects_designators: bool,
+    pub(super) aircraft: Reassignments,
+    /// The number of legs by planned type, registration and aircraft type.
+    mismatches: BTreeMap<[String; 3], usize>,
+}
+
+impl LegChanges {
+    pub(super) async fn read(
+        session: &mut Session,
+        written: &WrittenRows,
+        rotations: &Rotations,
+    ) -> Result<Self, SqlError> {
+        // A leg that is in such a rotation in only one state is among the written legs.
+        let reassigned = rotations.with_other_aircraft();
+        let carried = by_keys(session, Side::Before, OF_ROTATIONS, &reassigned).await?;
+        let mut ids: Vec<String> = carried.into_iter().flatten().flatten().collect();
+        ids.extend(written.legs.iter().map(ToString::to_string));
+        let mut changes = Self::default();
+        for ids in distinct(ids).chunks(KEYS_MAX) {
+            let mut states: BTreeMap<String, [Option<Leg>; 2]> = BTreeMap::new();
+            for (index, side) in SIDES.into_iter().enumerate() {
+                for row in by_keys(session, side, LEGS, ids).await? {
+                    let (id, leg) = Leg::of(row, index, rotations);
+                    states.entry(id).or_default()[index] = Some(leg);
+                }
+            }
+            for (id, [before, after]) in states {
+                changes.add(ChangedLeg { id, before, after });
+            }
+        }
+        Ok(changes)
+    }
+
+    /// Returns the first groups of new type mismatches.
+    pub(super) fn mismatches(&self) -> Vec<TypeMismatch> {
+        let group = |(key, &legs): (&[String; 3], &usize)| {
+            let [planned_type, registration, aircraft_type] = key.clone();
+            TypeMismatch { planned_type, registration, aircraft_type, legs }
+        };
+        self.mismatches.iter().take(LISTED_MAX).map(group).collect()
+    }
+
+    fn add(&mut self, leg: ChangedLeg) {
+        self.count_mismatch(&leg);
+        self.affects_designators |=
+            leg.before.as_ref().map(Leg::designator) != leg.after.as_ref().map(Leg::designator);
+        let departure = match (&leg.before, &leg.after) {
+            (None, None) => return,
+            (None, Some(after)) => {
+                self.counts.added += 1;
+                self.counts.open += usize::from(after.rotation.is_empty());
+                &after.departure
+            }
+            (Some(before), None) => {
+                self.counts.cancelled += 1;
+                &before.departure
+            }
+            (Some(before), Some(after)) => {
+                if !self.count_differences(before, after) {
+                    return;
+                }
+                &after.departure
+            }
+        };
+        self.counts.total += 1;
+        self.listed.insert((departure.clone(), leg.id.clone()), leg);
+        if self.listed.len() > LISTED_MAX {
+            self.listed.pop_last();
+        }
+    }
+
+    /// Counts the kinds of differences between two states of a leg, and returns whether there are any.
+    fn count_differences(&mut self, before: &Leg, after: &Leg) -> bool {
+        let is_retimed = before.departure != after.departure || before.arrival != after.arrival;
+        let is_reassigned = !is_same_fleet(&before.aircraft, &after.aircraft);
+        let is_moved = !is_reassigned && before.rotation != after.rotation;
+        let is_edited = before.attributes() != after.attributes()
+            || (!is_retimed && before.offsets != after.offsets);
+        if is_reassigned {
+            let [from, to] =
+                [before, after].map(|leg| leg.aircraft.first().map(|it| it.registration.as_str()));
+            self.aircraft.add(from, to, 1);
+        }
+        for (shift, is_arrival) in [
+            (minutes(&after.departure) - minutes(&before.departure), false),
+            (minutes(&after.arrival) - minutes(&before.arrival), true),
+        ] {
+            // A departure wins a tie, so that the result does not depend on the order of the legs.
+            if (shift.abs(), !is_arrival) > (self.counts.shift.abs(), !self.counts.shifts_arrival) {
+                (self.counts.shift, self.counts.shifts_arrival) = (shift, is_arrival);
+            }
+        }
+        self.counts.open += usize::from(after.rotation.is_empty() && !before.rotation.is_empty());
+        self.counts.retimed += usize::from(is_retimed);
+        self.counts.reassigned += usize::from(is_reassigned);
+        self.counts.moved += usize::from(is_moved);
+        self.counts.edited += usize::from(is_edited);
+        is_retimed || is_reassigned || is_moved || is_edited
+    }
+
+    fn count_mismatch(&mut self, ChangedLeg { before, after, .. }: &ChangedLeg) {
+        let key = |leg: &Leg| {
+            let Aircraft { registration, aircraft_type } = leg.mismatch()?.clone();
+            Some([leg.aircraft_type.clone(), registration, aircraft_type])
+        };
+        if let Some(new) = after.as_ref().and_then(key)
+            && before.as_ref().and_then(key).as_ref() != Some(&new)
+        {
+            self.counts.mismatched += 1;
+            *self.mismatches.entry(new).or_default() += 1;
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Measures the effects of an open transaction: the legs, rotations and violations that differ between its two states.
+//!
+//! The transaction's own events determine the rows to compare. The result therefore covers procedures and indirect
+//! effects, such as the legs that change aircraft with their rotation, and its cost follows the size of the change.
+
+pub(crate) mod counts;
+mod legs;
+mod rotations;
+mod select;
+pub(crate) mod series;
+pub(crate) mod summary;
+mod violations;
+
+use rotabase_database::session::Session;
+use rotabase_database::session::inspection::Side;
+use serde::Serialize;
+
+use self::counts::{Counts, RotationCounts};
+use self::legs::{ChangedLeg, LegChanges, TypeMismatch};
+use self::rotations::{ChangedRotation, Rotations};
+use self::series::ViolationSeries;
+use self::violations::{Violation, ViolationChanges};
+use crate::error::SqlResult;
+use crate::sessions::statements::inspected;
+
+/// The maximum number of new violations that are listed.
+const LISTED_MAX: usize = 200;
+
+/// The maximum number of written legs for [`Detail::Summary`].
+const SUMMARISED_LEGS_MAX: usize = 100_000;
+
+/// The maximum number of rotations that a board reloads individually.
+const RELOADED_ROTATIONS_MAX: usize = 250;
+
+/// The parts of [`Effects`] that a caller needs. Comparing legs takes most of the time.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// Only the violations.
+    Violations,
+    /// Also the summary, unless the change is too large or the role cannot read the rotations and airplanes.
+    Summary,
+    /// All parts. The role must be able to read the rotations and airplanes.
+    Complete,
+}
+
+/// The counts of a change, with the first changed objects of each kind.
+#[derive(Serialize)]
+pub(crate) struct Effects {
+    pub(crate) counts: Counts,
+    /// Everything but the violations, in one line. `None` if the legs were not compared.
+    pub(crate) summary: Option<String>,
+    legs: Vec<ChangedLeg>,
+    rotations: Vec<ChangedRotation>,
+    /// The new violations.
+    violations: Vec<Violation>,
+    /// The new type mismatches, which are warnings and not violations.
+    mismatches: Vec<TypeMismatch>,
+    /// The rotations that a board must reload besides the unassigned legs, or `None` for everything.
+    reload: Option<Vec<String>>,
+    #[serde(skip)]
+    all_violations: ViolationChanges,
+}
+
+impl Effects {
+    /// Returns the effects of the session's open transaction.
+    pub(crate) async fn read(session: &mut Session, detail: Detail) -> SqlResult<Self> {
+        const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('rotations', 'SELECT')
+            AND has_table_privilege('airplanes', 'SELECT') AND has_table_privilege('airplane_rotations', 'SELECT')";
+        let (written, is_complete) = (session.written_rows(), detail == Detail::Complete);
+        let (mut rotations, mut legs) = (None, None);
+        if is_complete || !inspected(session, Side::Before, MAY_READ, &[]).await?.is_empty() {
+            let rotations = rotations.insert(Rotations::read(session, &written).await?);
+            if is_complete
+                || (detail == Detail::Summary && written.legs.len() <= SUMMARISED_LEGS_MAX)
+            {
+                legs = Some(LegChanges::read(session, &written, rotations).await?);
+            }
+        }
+        let designators =
+            legs.as_ref().map_or(!written.legs.is_empty(), |it| it.affects_designators);
+        let violations =
+            ViolationChanges::read(session, &written, rotations.as_ref(), designators).await?;
+        let (has_summary, legs, rotations) =
+            (legs.is_some(), legs.unwrap_or_default(), rotations.unwrap_or_default());
+        let (rotation_counts, changed_rotations) = rotations.changes();
+        let is_local = written.airplanes.is_empty()
+            && written.airports.is_empty()
+            && written.periods.is_empty()
+            && rotation_counts == RotationCounts::default()
+            && rotations.ids.len() <= RELOADED_ROTATIONS_MAX;
+        let counts = Counts {
+            legs: legs.counts.clone(),
+            rotations: rotation_counts,
+            violations: violations.counts(),
+            airplanes: written.airplanes.len(),
+            airports: written.airports.len(),
+            periods: written.periods.len(),
+        };
+        Ok(Self {
+            summary: has_summary.then(|| summary::summary(&counts, &legs.aircraft)),
+            counts,
+            mismatches: legs.mismatches(),
+            legs: legs.listed.into_values().collect(),
+            rotations: changed_rotations,
+            violations: violations.added.iter().take(LISTED_MAX).cloned().collect(),
+            reload: is_local.then_some(rotations.ids),
+            all_violations: violations,
+        })
+    }
+
+    /// Groups the new and the resolved violations by series. The transaction must still be open.
+    pub(crate) async fn violation_series(
+        &self,
+        session: &mut Session,
+    ) -> SqlResult<ViolationSeries> {
+        let added = series::group(session, Side::After, &self.all_violations.added).await?;
+        let resolved = series::group(session, Side::Before, &self.all_violations.resolved).await?;
+        Ok(ViolationSeries { added, resolved })
+    }
+}

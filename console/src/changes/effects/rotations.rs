@@ -1,0 +1,134 @@
+//! Compares the rotations that a transaction affects, and their aircraft.
+
+use std::collections::BTreeMap;
+
+use rotabase_database::session::Session;
+use rotabase_database::session::inspection::WrittenRows;
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_queries::error::SqlError;
+use serde::Serialize;
+
+use super::counts::RotationCounts;
+use super::select::{SIDES, by_keys, distinct, on_both_sides};
+use crate::sessions::statements::values;
+
+/// The maximum number of changed rotations that are listed.
+const LISTED_MAX: usize = 200;
+
+/// Selects the rotations of the airplanes in `$1`.
+pub(super) const OF_AIRPLANES: &str =
+    "SELECT rotation_id FROM airplane_rotations WHERE registration = ANY ($1::text[])";
+
+const ROTATIONS: &str = "SELECT id, name, legs, first_departure, last_arrival
+    FROM rotations WHERE id = ANY ($1::uuid[])";
+
+const AIRCRAFT: &str = "SELECT flown.rotation_id, registration, aircraft_type
+    FROM airplane_rotations flown JOIN airplanes USING (registration)
+    WHERE flown.rotation_id = ANY ($1::uuid[]) ORDER BY registration";
+
+/// An aircraft that flies a rotation. The type is empty if it is unknown.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(super) struct Aircraft {
+    pub(super) registration: String,
+    pub(super) aircraft_type: String,
+}
+
+/// A rotation in one state.
+#[derive(Clone, Debug, Serialize)]
+struct Rotation {
+    name: String,
+    legs: String,
+    first_departure: String,
+    last_arrival: String,
+    aircraft: Vec<Aircraft>,
+}
+
+/// A rotation that is added, deleted, renamed or reassigned.
+#[derive(Debug, Serialize)]
+pub(super) struct ChangedRotation {
+    before: Option<Rotation>,
+    after: Option<Rotation>,
+}
+
+/// Both states of the written rotations and of the written airplanes' rotations.
+#[derive(Default)]
+pub(super) struct Rotations {
+    pub(super) ids: Vec<String>,
+    states: [BTreeMap<String, Rotation>; 2],
+}
+
+impl Rotations {
+    pub(super) async fn read(
+        session: &mut Session,
+        written: &WrittenRows,
+    ) -> Result<Self, SqlError> {
+        let airplanes: Vec<String> = written.airplanes.iter().cloned().collect();
+        let mut ids = on_both_sides(session, OF_AIRPLANES, &airplanes).await?;
+        ids.extend(written.rotations.iter().map(ToString::to_string));
+        let ids = distinct(ids);
+        let mut states = [BTreeMap::new(), BTreeMap::new()];
+        for (side, state) in SIDES.into_iter().zip(&mut states) {
+            for row in by_keys(session, side, ROTATIONS, &ids).await? {
+                let [id, name, legs, first_departure, last_arrival] = values(row);
+                let aircraft = Vec::new();
+                state.insert(id, Rotation { name, legs, first_departure, last_arrival, aircraft });
+            }
+            for row in by_keys(session, side, AIRCRAFT, &ids).await? {
+                let [id, registration, aircraft_type] = values(row);
+                if let Some(rotation) = state.get_mut(&id) {
+                    rotation.aircraft.push(Aircraft { registration, aircraft_type });
+                }
+            }
+        }
+        Ok(Self { ids, states })
+    }
+
+    /// Returns the aircraft of a rotation. `side` is an index into [`SIDES`].
+    pub(super) fn aircraft(&self, side: usize, id: &str) -> &[Aircraft] {
+        self.states[side].get(id).map_or(&[], |rotation| &rotation.aircraft)
+    }
+
+    /// Returns the rotations whose aircraft, or the types of those, differ between the two states.
+    pub(super) fn with_other_aircraft(&self) -> Vec<String> {
+        let differs = |id: &&String| self.aircraft(0, id) != self.aircraft(1, id);
+        self.ids.iter().filter(differs).cloned().collect()
+    }
+
+    /// Returns the registrations that fly any of the rotations in either state.
+    pub(super) fn registrations(&self) -> Vec<String> {
+        let aircraft = self.states.iter().flat_map(BTreeMap::values).flat_map(|it| &it.aircraft);
+        distinct(aircraft.map(|it| it.registration.clone()).collect())
+    }
+
+    /// Counts the changed rotations and lists the first ones by departure.
+    pub(super) fn changes(&self) -> (RotationCounts, Vec<ChangedRotation>) {
+        let mut counts = RotationCounts::default();
+        let mut changed = Vec::new();
+        for id in &self.ids {
+            let (before, after) = (self.states[0].get(id), self.states[1].get(id));
+            let aircraft = self.aircraft(1, id);
+            let is_reassigned = after.is_some() && !is_same_fleet(self.aircraft(0, id), aircraft);
+            let is_renamed = before.zip(after).is_some_and(|(old, new)| old.name != new.name);
+            counts.added += usize::from(before.is_none() && after.is_some());
+            counts.deleted += usize::from(before.is_some() && after.is_none());
+            counts.renamed += usize::from(is_renamed);
+            counts.assigned += usize::from(is_reassigned && !aircraft.is_empty());
+            counts.unassigned += usize::from(is_reassigned && aircraft.is_empty());
+            if let Some(shown) = after.or(before)
+                && (is_reassigned || is_renamed || before.is_some() != after.is_some())
+            {
+                changed.push(((&shown.first_departure, &shown.name), before, after));
+            }
+        }
+        changed.sort_shared_by_key(|(order, ..)| *order);
+        let listed = changed.into_iter().take(LISTED_MAX).map(|(_, before, after)| {
+            ChangedRotation { before: before.cloned(), after: after.cloned() }
+        });
+        (counts, listed.collect())
+    }
+}
+
+/// Returns whether two sorted lists have the same registrations.
+pub(super) fn is_same_fleet(one: &[Aircraft], other: &[Aircraft]) -> bool {
+    one.iter().map(|it| &it.registration).eq(other.iter().map(|it| &it.registration))
+}

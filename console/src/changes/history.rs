@@ -1,0 +1,164 @@
+//! Reads committed changes, and describes each in one line, as in `RB154 retimed +10 min, 9 days`.
+//!
+//! The description comes from a bounded sample of the change's rows, so its cost does not grow with the change.
+
+use rotabase_queries::error::SqlError;
+use rotabase_queries::tables::sample_change;
+
+use super::aircraft::Assignments;
+use super::difference::{Difference, OTHERS, phrases};
+use crate::error::{HttpError, Result};
+use crate::format::numbers::counted;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{TextRow, values};
+
+/// The query whose rows [`ChangeRow::new`] reads.
+pub(crate) const CHANGES: &str =
+    "SELECT id, changed_at, changed_by, application, note, array_to_string(undoes, ' '), undone_by,
+    legs, rotations, airplanes, airports FROM changes";
+
+/// The maximum number of legs of a change that is described exactly.
+pub(crate) const LEGS_MAX: u64 = 1000;
+
+/// The number of rows per table that are sampled from a larger change.
+const SAMPLE_ROWS: u64 = 100;
+
+/// The start of the note of an import, which the name of the file follows.
+pub(crate) const IMPORT_NOTE: &str = "Import of ";
+
+/// The numbers of rows that a change affected.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Extent {
+    pub(crate) legs: u64,
+    /// The numbers of rotations, airplanes and airports.
+    pub(crate) others: [u64; 3],
+}
+
+impl std::fmt::Display for Extent {
+    /// Writes the counts, as in `24 legs, 2 rotations`.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let all = [(self.legs, "leg")]
+            .into_iter()
+            .chain(self.others.into_iter().zip(OTHERS.map(|it| it.1)));
+        let some: Vec<String> =
+            all.filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun)).collect();
+        f.write_str(&if some.is_empty() {
+            "No changes to the schedule".to_owned()
+        } else {
+            some.join(", ")
+        })
+    }
+}
+
+/// A row of the `changes` table.
+#[derive(Debug)]
+pub(crate) struct ChangeRow {
+    pub(crate) id: String,
+    pub(crate) at: String,
+    pub(crate) by: String,
+    pub(crate) application: String,
+    pub(crate) note: String,
+    pub(crate) extent: Extent,
+    /// The ids of the changes that this one undoes.
+    pub(crate) undoes: Vec<String>,
+    pub(crate) undone_by: String,
+}
+
+impl ChangeRow {
+    pub(crate) fn new(row: TextRow) -> Self {
+        let [id, at, by, application, note, undoes, undone_by, legs, others @ ..]: [String; 11] =
+            values(row);
+        let number = |text: String| text.parse().unwrap_or(0);
+        let undoes = undoes.split_whitespace().map(str::to_owned).collect();
+        Self {
+            id,
+            at,
+            by,
+            application,
+            note,
+            extent: Extent { legs: number(legs), others: others.map(number) },
+            undoes,
+            undone_by,
+        }
+    }
+
+    pub(crate) async fn find(visit: &AuthenticatedRequest, id: &str) -> Result<Self> {
+        let is_id = id.len() == 36 && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
+        let sql = format!("{CHANGES} WHERE id = $1::uuid");
+        let rows = if is_id { visit.rows(&sql, &[id]).await? } else { Vec::new() };
+        rows.into_iter()
+            .next()
+            .map(Self::new)
+            .ok_or_else(|| HttpError::not_found("change not found"))
+    }
+
+    /// Describes the change in one line.
+    pub(crate) async fn description(&self, visit: &AuthenticatedRequest) -> String {
+        describe(visit, std::slice::from_ref(self)).await.into_iter().map(|it| it.0).collect()
+    }
+}
+
+/// Samples each of `changes`, given as its id and the maximum number of rows per table, and returns the result of
+/// `digest` for each. Rows of tables that the role cannot read are omitted.
+pub(crate) async fn sample<T: Send + 'static>(
+    visit: &AuthenticatedRequest,
+    changes: Vec<(String, u64)>,
+    digest: impl Fn(usize, Vec<Difference>) -> T + Send + 'static,
+) -> Result<Vec<T>> {
+    const TABLES: &str =
+        "SELECT name FROM unnest(ARRAY['legs', 'rotations', 'airplanes', 'airports', 'maintenance_periods', 'ground_time_rules']) name
+        WHERE has_table_privilege(name, 'SELECT')";
+    let tables = visit.rows(TABLES, &[]).await?;
+    let readable: Vec<String> = tables.into_iter().map(values).map(|[name]| name).collect();
+    let snapshot = visit.console.database.projections().snapshot();
+    let task = tokio::task::spawn_blocking(move || {
+        let mut digests = Vec::with_capacity(changes.len());
+        for (index, (id, rows_max)) in changes.into_iter().enumerate() {
+            let rows_max = usize::try_from(rows_max).unwrap_or_default();
+            let rows = sample_change(&snapshot, id.parse().unwrap_or_default(), rows_max)?;
+            let rows = rows.into_iter().filter(|row| readable.iter().any(|it| it == row.table));
+            digests.push(digest(index, rows.map(Difference::new).collect()));
+        }
+        Ok::<_, SqlError>(digests)
+    });
+    Ok(task
+        .await
+        .map_err(|error| SqlError::internal(format!("could not read a change: {error}")))??)
+}
+
+/// Describes each change, and counts the legs that it affects. If the log cannot be read, the description is the extent.
+pub(crate) async fn describe(
+    visit: &AuthenticatedRequest,
+    changes: &[ChangeRow],
+) -> Vec<(String, u64)> {
+    let is_small =
+        |it: Extent| it.others.into_iter().chain([it.legs]).all(|count| count <= LEGS_MAX);
+    let exact: Vec<bool> = changes.iter().map(|it| is_small(it.extent)).collect();
+    let sizes = changes
+        .iter()
+        .map(|it| (it.id.clone(), if is_small(it.extent) { LEGS_MAX } else { SAMPLE_ROWS }));
+    let digest = move |index: usize, rows: Vec<Difference>| {
+        (
+            phrases(&rows, exact[index]),
+            if exact[index] { Assignments::of(&rows) } else { Assignments::default() },
+        )
+    };
+    let mut digests = sample(visit, sizes.collect(), digest).await.unwrap_or_default().into_iter();
+    let mut described = Vec::new();
+    for ChangeRow { extent, at, note, .. } in changes {
+        let (phrases, assignments) = digests.next().unwrap_or_default();
+        let aircraft = assignments.reassignments(visit, at).await.unwrap_or_default();
+        let phrases: Vec<String> = aircraft.phrase().into_iter().chain(phrases).collect();
+        let text = match (phrases.is_empty(), is_small(*extent)) {
+            (true, _) => extent.to_string(),
+            (false, true) => phrases.join("; "),
+            (false, false) => format!("{extent}, including: {}", phrases.join("; ")),
+        };
+        let import = note.split(": ").next().filter(|it| it.starts_with(IMPORT_NOTE));
+        described.push((
+            import.map(|it| format!("{it}: {text}")).unwrap_or(text),
+            extent.legs.max(aircraft.legs),
+        ));
+    }
+    described
+}

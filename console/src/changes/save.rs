@@ -1,0 +1,144 @@
+//! Runs a change in one transaction, and commits it only if it has the outcome that the user has seen.
+//!
+//! A preview runs the real statements and rolls them back. Saving runs them again and compares the checksums of the two
+//! outcomes, so a saved change equals its preview even if other users have changed the schedule in between.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use rotabase_database::session::{Session, SessionApi as _};
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::planning::scenario::replay::Replay;
+
+use crate::error::{Result, SqlResult};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::state::token;
+use crate::sessions::statements::{Settings, texts};
+use crate::sessions::steps;
+use crate::sessions::steps::Step;
+use crate::sessions::work::SessionResult;
+
+/// The setting that identifies a transaction in `changes`, or among the steps of a scenario.
+pub(crate) const CORRELATION: &str = "rotabase.correlation_id";
+
+/// Begins a transaction whose snapshot keeps other users' changes out of its measurements.
+const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
+
+/// The transaction of a change.
+pub(crate) struct Transaction {
+    /// The statement that begins it. `None` selects [`BEGIN_SNAPSHOT`] if the change may be rolled back. Otherwise it
+    /// lets a single statement commit by itself, so that the server retries it.
+    pub(crate) begin: Option<&'static str>,
+    /// The session settings. [`CORRELATION`] defaults to a random token.
+    pub(crate) settings: Settings,
+    pub(crate) is_preview: bool,
+    /// The checksum of the outcome that the user has seen. Without one, any outcome is saved.
+    pub(crate) seen: Option<String>,
+}
+
+/// The result of the statements of a change.
+pub(crate) struct Applied<T> {
+    pub(crate) outcome: T,
+    /// The checksum of the outcome, if it was measured. It must not depend on generated ids.
+    pub(crate) checksum: Option<String>,
+    /// Whether a statement found other rows than the user has seen.
+    pub(crate) is_outdated: bool,
+}
+
+impl<T> Applied<T> {
+    pub(crate) fn new(outcome: T, checksum: Option<String>) -> Self {
+        Self { outcome, checksum, is_outdated: false }
+    }
+}
+
+/// The end of the transaction of a change.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Previewed,
+    /// Nothing was saved, because the outcome differs from the one that the user has seen.
+    Outdated,
+    /// The id of the change or step, an empty string if that is unknown, or `None` if nothing changed.
+    Saved(Option<String>),
+}
+
+/// Calls `apply` in the transaction, and then commits it or rolls it back.
+pub(crate) async fn preview_or_save<T: Send + 'static>(
+    visit: &AuthenticatedRequest,
+    Transaction { begin, mut settings, is_preview, seen }: Transaction,
+    apply: impl for<'s> FnOnce(&'s mut Session) -> BoxFuture<'s, SqlResult<Applied<T>>> + Send + 'static,
+) -> Result<SessionResult<(T, Ending)>> {
+    let begin = begin.or((is_preview || seen.is_some()).then_some(BEGIN_SNAPSHOT));
+    let correlation = settings.entry(CORRELATION.to_owned());
+    let correlation = correlation.or_insert_with(|| token(visit.console.random.as_ref())).clone();
+    let own = visit.clone();
+    let result = visit.work(settings, move |session| {
+        Box::pin(async move {
+            if let Some(begin) = begin {
+                session.run_text(begin, &[], 0).await?;
+            }
+            let Applied { outcome, checksum, is_outdated } = apply(session).await?;
+            let is_outdated = is_outdated || (seen.is_some() && seen != checksum);
+            if is_preview || is_outdated {
+                session.run_text("ROLLBACK", &[], 0).await?;
+                return Ok((
+                    outcome,
+                    if is_outdated { Ending::Outdated } else { Ending::Previewed },
+                ));
+            }
+            Ok((outcome, Ending::Saved(commit(&own, session, correlation).await?)))
+        })
+    });
+    result.await
+}
+
+/// Commits the session's transaction, and returns its id as [`Ending::Saved`] holds it.
+async fn commit(
+    visit: &AuthenticatedRequest,
+    session: &mut Session,
+    id: String,
+) -> SqlResult<Option<String>> {
+    let rows =
+        if visit.scenario.is_some() { session.changed_rows(steps::ROWS_MAX).await? } else { None };
+    let replaced = session.replaced_entries();
+    if session.transaction_status() != b'I' {
+        session.run_text("COMMIT", &[], 0).await?;
+    }
+    let Some(scenario) = visit.scenario.clone() else {
+        // An error would suggest that the change was not saved.
+        return Ok(change_of(session, &id).await.unwrap_or(Some(String::new())));
+    };
+    let Some(rows) = rows else { return Ok(Some(String::new())) };
+    if rows.is_empty() {
+        return Ok(None);
+    }
+    let role = visit.login.role.clone();
+    visit.console.steps.add(Step { id: id.clone(), role, scenario, rows, replaced });
+    Ok(Some(id))
+}
+
+/// Returns the id of the latest change with this correlation id. A change that only records its idempotency key does
+/// not count.
+async fn change_of(session: &mut Session, correlation: &str) -> SqlResult<Option<String>> {
+    const SQL: &str = "SELECT id FROM changes WHERE changed_at > now() - interval '1 hour' AND correlation_id = $1
+        AND (idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0)
+        ORDER BY changed_at DESC LIMIT 1";
+    let rows = texts(session, SQL, &[Some(correlation.to_owned())]).await?;
+    Ok(rows.into_iter().flatten().flatten().next())
+}
+
+impl AuthenticatedRequest {
+    /// Returns the role's step `id` in the request's scenario.
+    pub(crate) fn step(&self, id: &str) -> Option<Arc<Step>> {
+        self.console.steps.find(&self.login.role, self.scenario.as_deref()?, id)
+    }
+
+    /// Returns the edit that reverts the step `id`.
+    pub(crate) fn revert(&self, id: &str) -> SqlResult<Replay> {
+        let step = self.step(id).ok_or_else(|| {
+            SqlError::new(SqlState::NO_DATA_FOUND, "the step can no longer be reverted")
+                .with_detail("The server keeps only the latest steps, until a merge or a restart.")
+                .with_hint("Drop the change on the Changes page instead.")
+        })?;
+        Ok(Replay::Revert { rows: step.rows.clone(), replaced: step.replaced.clone() })
+    }
+}

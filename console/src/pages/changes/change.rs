@@ -1,0 +1,242 @@
+//! The pages of one change: its summary, its violations, and its legs before and after.
+
+use std::collections::BTreeMap;
+
+use axum::extract::Path;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use maud::{Markup, html};
+use serde_json::Value;
+
+use crate::changes::difference::{Difference, flight, text};
+use crate::changes::history;
+use crate::changes::history::{ChangeRow, Extent, LEGS_MAX};
+use crate::error::Result;
+use crate::format::address::Address;
+use crate::format::numbers::{counted, grouped};
+use crate::format::time;
+use crate::pages::common::labels::{KINDS, sign};
+use crate::pages::common::reader::Reader;
+use crate::pages::common::{layout, listing};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{array, values};
+
+/// Two limits on the legs of a change. Up to the first, its details load automatically. Up to the second, they load on
+/// a click.
+const LEGS_REPORTED_MAX: [u64; 2] = [2000, 100_000];
+
+/// The same two limits for airplanes and airports, each of which can affect a season's legs.
+const OTHERS_REPORTED_MAX: [u64; 2] = [20, 200];
+
+pub(super) async fn page(Reader(visit): Reader, Path(id): Path<String>) -> Response {
+    let body = body(&visit, &id).await;
+    layout::answer(&visit, "/changes", "Change", html! {}, body).await
+}
+
+async fn body(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
+    const RIGHTS: &str = "SELECT has_table_privilege('legs', 'UPDATE') AND NOT pg_is_in_recovery()";
+    let change = ChangeRow::find(visit, id).await?;
+    let [may_undo] = visit.row(RIGHTS, &[]).await?;
+    let undo = html! {
+        @if change.undone_by.is_empty() && may_undo == "t" {
+            a.button href=(Address::of_change(&change.id, "/undo")) { "Undo this change…" }
+        }
+    };
+    Ok(html! {
+        main.page {
+            (facts(visit, &change, &undo).await)
+            section.box { h2 { "New and resolved violations" } p { (violations_link(&change, "Show violations")) } }
+            @if change.extent.legs > 0 {
+                section { h2 { "Legs" } div { a href=(Address::of_change(&change.id, "/legs")) data-part="view" { "Show changed legs" } } }
+            }
+        }
+    })
+}
+
+/// Renders the description of a change as the page's title, with its author, time and reason.
+pub(super) async fn facts(
+    visit: &AuthenticatedRequest,
+    change: &ChangeRow,
+    buttons: &Markup,
+) -> Markup {
+    html! {
+        (layout::title(&change.description(visit).await, "", buttons))
+        p.facts {
+            b { (change.by) } ", " (time::done(&change.at))
+            @if !change.application.is_empty() { " via " (change.application) }
+            @if !change.note.is_empty() { ": " q { (change.note) } }
+            " " (undo_links(change))
+        }
+    }
+}
+
+/// Shows the legs of a change with their values before and after it.
+pub(super) async fn legs(
+    Reader(visit): Reader,
+    headers: HeaderMap,
+    Path(id): Path<String>,
+) -> Response {
+    let body = read_legs(&visit, &id).await.map(|legs| html! { main.page { (legs) } });
+    layout::part(&visit, &headers, "/changes", "Legs of a change", body).await
+}
+
+async fn read_legs(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
+    const ROTATIONS: &str = "SELECT id, name FROM rotations WHERE id = ANY ($1::uuid[])";
+    let change = ChangeRow::find(visit, id).await?;
+    let samples =
+        history::sample(visit, vec![(change.id.clone(), LEGS_MAX)], |_, rows| rows).await?;
+    let (mut legs, others): (Vec<Difference>, Vec<Difference>) = samples
+        .into_iter()
+        .flatten()
+        .filter(|it| it.before != it.after)
+        .partition(|it| it.table == "legs");
+    legs.sort_by_cached_key(|leg| text(leg.latest(), "departure_time").to_owned());
+    let rotations = legs.iter().flat_map(|leg| [&leg.before, &leg.after]);
+    let rotations = array(rotations.filter_map(|leg| leg["rotation_id"].as_str()));
+    let [names] = visit.read([(ROTATIONS, vec![rotations])]).await?;
+    // The sample supplies the names of the rotations that the change deleted.
+    let deleted = others.iter().map(|it| [it.key.clone(), text(it.latest(), "name").to_owned()]);
+    let names: BTreeMap<String, String> =
+        deleted.chain(names.into_iter().map(values)).map(|[id, name]| (id, name)).collect();
+    let table = html! {
+        table.rows.sortable {
+            thead { tr { th { "Leg" } th { "Day of origin" } th { "Route" } th { "Change (times in UTC)" } } }
+            tbody { @for leg in &legs { (row(visit, leg, &names)) } }
+        }
+    };
+    Ok(html! {
+        div data-part {
+            (listing::frame("Changed legs", &table))
+            @if change.extent.legs > LEGS_MAX {
+                p.pages { "A sample of " (grouped(legs.len())) " out of " (counted(change.extent.legs, "leg")) }
+            }
+        }
+    })
+}
+
+fn row(
+    visit: &AuthenticatedRequest,
+    changed: &Difference,
+    names: &BTreeMap<String, String>,
+) -> Markup {
+    let (Difference { key, before, after, .. }, leg) = (changed, changed.latest());
+    let day = text(leg, "day_of_origin");
+    html! {
+        tr {
+            td { a.whole href=(visit.link_to_leg(key)) { b { (flight(leg)) "/" (time::airline_day(day)) } } }
+            td.tight data-sort=(day) { (time::day(day)) }
+            td.tight { (text(leg, "departure_airport")) "–" (text(leg, "arrival_airport")) }
+            td {
+                @match (before.is_null(), after.is_null()) {
+                    (true, _) => { "added" @if leg["rotation_id"].is_string() { " to " (shown("rotation_id", &leg["rotation_id"], names)) } }
+                    (_, true) => "cancelled",
+                    _ => {
+                        @for (field, name) in FIELDS.into_iter().filter(|(field, _)| before[field] != after[field]) {
+                            @let [was, is] = difference(field, [&before[field], &after[field]], names);
+                            span.difference { (name) " " (was) " → " b { (is) } } " "
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The editable columns of a leg, with their display names.
+const FIELDS: [(&str, &str); 15] = [
+    ("rotation_id", "rotation"),
+    ("departure_time", "STD"),
+    ("arrival_time", "STA"),
+    ("day_of_origin", "day"),
+    ("departure_airport", "from"),
+    ("arrival_airport", "to"),
+    ("carrier", "carrier"),
+    ("flight_number", "number"),
+    ("suffix", "suffix"),
+    ("aircraft_type", "type"),
+    ("service_type", "service"),
+    ("operating_carrier", "operated by"),
+    ("leg_sequence", "sequence"),
+    ("departure_utc_offset", "UTC offset at departure"),
+    ("arrival_utc_offset", "UTC offset at arrival"),
+];
+
+/// Formats a field's old and new values. Omits the date if both are times on the same day.
+fn difference(field: &str, values: [&Value; 2], names: &BTreeMap<String, String>) -> [String; 2] {
+    let days = values.map(|it| it.as_str().and_then(|at| at.get(..10)));
+    if field.ends_with("_time") && days[0].is_some() && days[0] == days[1] {
+        return values.map(|it| time::clock(it.as_str().unwrap_or_default()).to_owned());
+    }
+    values.map(|it| shown(field, it, names))
+}
+
+fn shown(field: &str, value: &Value, names: &BTreeMap<String, String>) -> String {
+    match (field, value) {
+        ("rotation_id", Value::Null) => "unassigned".to_owned(),
+        ("rotation_id", Value::String(id)) => names
+            .get(id)
+            .filter(|name| !name.is_empty())
+            .cloned()
+            .unwrap_or_else(|| "unnamed rotation".to_owned()),
+        ("departure_time" | "arrival_time", Value::String(at)) => {
+            format!("{} {}", time::day(at), time::clock(at))
+        }
+        ("day_of_origin", Value::String(day)) => time::day(day),
+        (_, Value::Null) => "none".to_owned(),
+        (_, Value::String(text)) if text.is_empty() => "none".to_owned(),
+        (_, Value::String(text)) => text.clone(),
+        (_, other) => other.to_string(),
+    }
+}
+
+/// Renders a link to the change's violations, which a script loads automatically or on a click. Renders plain text
+/// if the change is too large to analyse.
+pub(super) fn violations_link(change: &ChangeRow, text: &str) -> Markup {
+    let Extent { legs, others: [_, airplanes, airports] } = change.extent;
+    let fits = |at: usize| {
+        legs <= LEGS_REPORTED_MAX[at] && airplanes + airports <= OTHERS_REPORTED_MAX[at]
+    };
+    html! {
+        @if fits(1) { a href=(Address::of_change(&change.id, "/violations")) data-part=(if fits(0) { "view" } else { "click" }) { (text) } }
+        @else { span.quiet title="The Violations page lists all current violations." { "too many to list" } }
+    }
+}
+
+/// Renders links to the change that undid this one, and to the changes that it undoes.
+pub(super) fn undo_links(change: &ChangeRow) -> Markup {
+    html! {
+        @if !change.undone_by.is_empty() { a.badge href=(Address::of_change(&change.undone_by, "")) { "undone" } " " }
+        @for other in &change.undoes { a.badge href=(Address::of_change(other, "")) { "undo of an earlier change" } " " }
+    }
+}
+
+/// Shows how many violations a change added and resolved.
+pub(super) async fn violations(
+    Reader(visit): Reader,
+    headers: HeaderMap,
+    Path(id): Path<String>,
+) -> Response {
+    let body = effects(&visit, &id).await.map(|effects| html! { main.page { p { (effects) } p { a href=(Address::of_change(&id, "")) { "View change" } } } });
+    layout::part(&visit, &headers, "/changes", "Violations of a change", body).await
+}
+
+async fn effects(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
+    const EFFECTS: &str = "SELECT kind, count(*) FILTER (WHERE effect = 'appeared'), count(*) FILTER (WHERE effect = 'ended')
+        FROM violations_of_change($1::uuid) GROUP BY kind ORDER BY kind";
+    let rows = visit.rows(EFFECTS, &[id]).await?;
+    let rows: Vec<[String; 3]> = rows.into_iter().map(values).collect();
+    Ok(html! {
+        span.effects data-part {
+            @if rows.is_empty() { span.quiet { "none" } }
+            @for [kind, appeared, ended] in &rows {
+                @let name = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.2);
+                @let number = |count: &str| grouped(count.parse().unwrap_or(0_u64));
+                span.effect {
+                    (sign(kind)) " " (name) " "
+                    @if appeared != "0" { span.badge.bad { (number(appeared)) " new" } " " }
+                    @if ended != "0" { span.badge.good { (number(ended)) " resolved" } }
+                }
+            }
+        }
+    })
+}

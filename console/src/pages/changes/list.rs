@@ -1,0 +1,172 @@
+//! The Changes page: one row per transaction, newest first.
+
+use axum::extract::Query;
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use super::change::{undo_links, violations_link};
+use crate::changes::history;
+use crate::changes::history::{CHANGES, ChangeRow};
+use crate::error::Result;
+use crate::format::address::Address;
+use crate::format::numbers::grouped;
+use crate::format::time;
+use crate::pages::common::reader::Reader;
+use crate::pages::common::{layout, listing};
+use crate::pages::scenarios::review;
+use crate::sessions::request::AuthenticatedRequest;
+
+/// The number of rows per page.
+const ROWS: usize = 50;
+
+/// The count at which the number of new changes by other roles is capped.
+const NEWS_MAX: usize = 999;
+
+/// The query parameters that filter the list.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Filter {
+    /// `others`, `me`, or empty for all roles.
+    who: String,
+    /// The role that made the change.
+    by: String,
+    /// A substring of the change's note.
+    find: String,
+    /// `since` and `before` are exclusive bounds on the change's timestamp.
+    since: String,
+    before: String,
+}
+
+impl Filter {
+    /// Returns whether no filter is set.
+    fn is_any(&self) -> bool {
+        [&self.who, &self.by, &self.find, &self.since, &self.before]
+            .into_iter()
+            .all(String::is_empty)
+    }
+
+    fn address(&self) -> Address {
+        let Self { who, by, find, since, before: _ } = self;
+        Address::in_plan("/changes").and([
+            ("who", who.as_str()),
+            ("by", by),
+            ("find", find),
+            ("since", since),
+        ])
+    }
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Query(filter): Query<Filter>,
+    Query(view): Query<review::View>,
+) -> Response {
+    if visit.scenario.is_some() {
+        return review::page(&visit, &view, None).await;
+    }
+    let more = layout::script(&visit, "pages/changes.js");
+    let body = body(&visit, &filter).await;
+    layout::answer(&visit, "/changes", "Changes", more, body).await
+}
+
+async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
+    const WANTED: &str = "WHERE changed_at < $1 AND changed_at > $2 AND ($3 = '' OR changed_by = $3)
+            AND CASE $4 WHEN 'others' THEN changed_by <> current_user WHEN 'me' THEN changed_by = current_user ELSE true END
+            AND ($5 = '' OR strpos(lower(note), lower($5)) > 0)
+        ORDER BY changed_at DESC LIMIT $6";
+    let or = |text: &str, other: &str| Some(if text.is_empty() { other } else { text }.to_owned());
+    let parameters = vec![
+        or(&filter.before, "infinity"),
+        or(&filter.since, "-infinity"),
+        Some(filter.by.clone()),
+        Some(filter.who.clone()),
+        Some(filter.find.clone()),
+        Some((ROWS + 1).to_string()),
+    ];
+    let rows = visit.query(format!("{CHANGES} {WANTED}"), parameters).await?;
+    let has_more = rows.len() > ROWS;
+    let changes: Vec<ChangeRow> = rows.into_iter().take(ROWS).map(ChangeRow::new).collect();
+    let descriptions = history::describe(visit, &changes).await;
+    let table = html! {
+        table.rows.sortable.changes {
+            thead { tr { th { "When" } th { "User" } th { "Change" } th.number { "Legs" } th { "Reason" } th { "Violations" } } }
+            tbody {
+                @for (change, description) in changes.iter().zip(&descriptions) { (row(change, description, filter, &visit.login.role)) }
+            }
+        }
+    };
+    Ok(html! {
+        main.page {
+            (layout::title("Changes", "Every saved change, newest first", &html! {}))
+            (bar(filter))
+            p.note #news hidden { span {} " " a href=(Address::in_plan("/changes").with("who", "others")) { "Show only these" } }
+            @if changes.is_empty() {
+                p.empty.box { @if filter.is_any() { "No changes yet." } @else { "No changes match the filter." } }
+            } @else {
+                (listing::frame("Changes", &table))
+            }
+            @if let Some(last) = changes.last().filter(|_| has_more) {
+                nav.pages aria-label="Rows" { a rel="next" href=(filter.address().with("before", &last.at)) { "Older ›" } }
+            }
+        }
+    })
+}
+
+fn bar(filter: &Filter) -> Markup {
+    html! {
+        div.bar {
+            nav.tabs aria-label="Filter by user" {
+                @for (who, name) in [("", "All"), ("others", "By others"), ("me", "Mine")] {
+                    a href=(filter.address().with("who", who)) aria-current=[(filter.who == who).then_some("true")] { (name) }
+                }
+            }
+            @for (name, title, value) in [("by", "User", &filter.by), ("find", "Reason", &filter.find)] {
+                @if !value.is_empty() { a.chip href=(filter.address().with(name, "")) { (title) " " b { (value) } " ×" } }
+            }
+            @if !filter.since.is_empty() {
+                a.chip href=(filter.address().with("since", "")) { "Since " time.done datetime=(filter.since) { (filter.since) } " ×" }
+            }
+            form.find method="get" action=(Address::in_plan("/changes")) {
+                @for (name, value) in [("who", &filter.who), ("by", &filter.by), ("since", &filter.since)] {
+                    @if !value.is_empty() { input type="hidden" name=(name) value=(value); }
+                }
+                input type="search" name="find" value=(filter.find) placeholder="Search reasons" aria-label="Search reasons";
+            }
+        }
+    }
+}
+
+fn row(
+    change: &ChangeRow,
+    (description, legs): &(String, u64),
+    filter: &Filter,
+    role: &str,
+) -> Markup {
+    let is_undone = !change.undone_by.is_empty();
+    html! {
+        tr.ended[is_undone] data-other[change.by != role] {
+            td data-sort=(time::sort_key(&change.at)) { (time::done(&change.at)) }
+            td { a href=(filter.address().with("by", &change.by)) { (change.by) } div.quiet { (change.application) } }
+            td { a.whole href=(Address::of_change(&change.id, "")) { (description) } " " (undo_links(change)) }
+            td.number { @if *legs > 0 { (grouped(*legs)) } }
+            td { (change.note) }
+            td.quiet { (violations_link(change, "Show")) }
+        }
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Since {
+    since: String,
+}
+
+/// Returns the number of changes that other roles have made since a timestamp.
+pub(super) async fn news(
+    Reader(visit): Reader,
+    Query(Since { since }): Query<Since>,
+) -> Result<String> {
+    const NEWS: &str = "SELECT count(*) FROM (SELECT 1 FROM changes WHERE changed_at > $1 AND changed_by <> current_user LIMIT $2) news";
+    let [count] = visit.row(NEWS, &[&since, &NEWS_MAX.to_string()]).await?;
+    Ok(count)
+}

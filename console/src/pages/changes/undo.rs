@@ -1,0 +1,94 @@
+//! The page that previews and confirms the undo of a change.
+
+use axum::Form;
+use axum::extract::Path;
+use axum::response::Response;
+use maud::{Markup, html};
+use rotabase_queries::error::SqlError;
+use serde::Deserialize;
+
+use super::change::facts;
+use crate::changes::action::{Action, Confirmation, Outcome};
+use crate::changes::history::ChangeRow;
+use crate::error::HttpError;
+use crate::format::address::Address;
+use crate::pages::common::layout;
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::bound;
+
+pub(super) async fn page(Reader(visit): Reader, Path(id): Path<String>) -> Response {
+    respond(&visit, &id, None).await
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct UndoForm {
+    #[serde(default)]
+    note: String,
+    /// The checksum of the preview. Without one, the change is undone unconditionally.
+    seen: Option<String>,
+}
+
+/// Undoes a change and redirects to the page of the new change.
+pub(super) async fn save(
+    Reader(visit): Reader,
+    Path(id): Path<String>,
+    Form(UndoForm { note, seen }): Form<UndoForm>,
+) -> Response {
+    if let Some(seen) = seen {
+        return respond(&visit, &id, Some(Confirmation { seen, note })).await;
+    }
+    match action(&id).save(&visit, &note).await {
+        Ok((_, undo)) => undone(&id, &undo),
+        Err(refusal) => not_undone(&visit, &id, &refusal).await,
+    }
+}
+
+fn action(id: &str) -> Action {
+    Action { is_summarised: true, ..Action::of("CALL undo($1::uuid)", bound(&[id])) }
+}
+
+fn undone(id: &str, undo: &str) -> Response {
+    Address::of_change(if undo.is_empty() { id } else { undo }, "").redirect()
+}
+
+async fn respond(
+    visit: &AuthenticatedRequest,
+    id: &str,
+    confirmation: Option<Confirmation>,
+) -> Response {
+    let change = match ChangeRow::find(visit, id).await {
+        Ok(change) => change,
+        Err(refusal) => return layout::or_error(visit, "/changes", "Undo", Err(refusal)).await,
+    };
+    let is_confirmed = confirmation.is_some();
+    let form = match action(&change.id).run(visit, confirmation).await {
+        Ok(Outcome::Saved(undo)) => return undone(&change.id, &undo),
+        Ok(Outcome::Previewed(preview)) => preview.form(&html! {
+            h2 { "Preview: " (preview.summary.clone().unwrap_or_else(|| format!("the undo reverts {}", change.extent))) }
+            p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
+            (preview.controls("Undo this change", false, "", &Address::of_change(&change.id, "")))
+        }),
+        Err(refusal) if is_confirmed => return not_undone(visit, id, &refusal).await,
+        Err(refusal) => html! { form.box.preview method="post" { h2 { "Preview" } (undo_error(id, refusal.error)) } },
+    };
+    let body = html! { main.page { (facts(visit, &change, &html! {}).await) (form) } };
+    layout::page(visit, "/changes", "Undo", html! {}, body).await
+}
+
+/// Renders the error of an undo. Its heading omits the change's id, because the page identifies the change.
+fn undo_error(id: &str, mut error: SqlError) -> Markup {
+    error.message = error.message.replace(&format!("change {}", id.to_lowercase()), "this change");
+    layout::error(&error)
+}
+
+async fn not_undone(visit: &AuthenticatedRequest, id: &str, refusal: &HttpError) -> Response {
+    let body = html! {
+        main.page {
+            (layout::title("The change was not undone", "", &html! {}))
+            (undo_error(id, refusal.error.clone()))
+            p.actions { a.button href=(Address::of_change(id, "")) { "View change" } }
+        }
+    };
+    layout::rejection(visit, "/changes", "Undo", refusal, Ok(body)).await
+}

@@ -1,0 +1,285 @@
+//! The Cluster page: problems first, then charts, nodes, replicas, sessions, shards, storage and settings.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::response::Response;
+use axum::{Extension, Form};
+use maud::{Markup, html};
+use rotabase_database::health::NodeReport;
+use serde::Deserialize;
+
+use super::nodes;
+use super::nodes::{command, size};
+use super::problems::{Node, Problem, Shard, is_replica, problems};
+use super::samples::Samples;
+use crate::error::Result;
+use crate::format::numbers::{counted, grouped};
+use crate::pages::common::reader::Reader;
+use crate::pages::common::{layout, listing};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{TextRow, settings, values};
+
+const NODES: &str =
+    "SELECT node, address, role, connected, this_node, shards_led, shards_voted, draining, node_type
+    FROM rotabase.nodes ORDER BY node";
+const SHARDS: &str = "SELECT s.shard, s.leader, r.voters, r.learners, r.to_vote, s.last_index, s.size_bytes, p.lag_events,
+        extract(epoch FROM p.lag)
+    FROM rotabase.shards s
+    LEFT JOIN (SELECT shard, string_agg(node::text, ', ' ORDER BY node) FILTER (WHERE role <> 'learner') AS voters,
+            string_agg(node::text, ', ' ORDER BY node) FILTER (WHERE role = 'learner') AS learners,
+            string_agg(node::text, ', ' ORDER BY node) FILTER (WHERE role = 'learner' AND placed) AS to_vote
+        FROM rotabase.replicas GROUP BY shard) r ON r.shard = s.shard
+    LEFT JOIN rotabase.projections p ON p.shard = s.shard
+    ORDER BY s.shard";
+const SESSIONS: &str = "SELECT pid, usename, application_name, host(client_addr), state,
+        extract(epoch FROM clock_timestamp() - coalesce(query_start, backend_start))::int8,
+        -- Pools and the console tidy up behind themselves. Nobody looks for that.
+        CASE WHEN state = 'idle' AND upper(trim(query, ' ;')) IN ('DISCARD ALL', 'RESET ALL', 'ROLLBACK') THEN '' ELSE query END,
+        current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER')
+    -- The state is null for sessions whose activity the role must not see.
+    FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND state IS NOT NULL
+    ORDER BY state = 'active' DESC, coalesce(query_start, backend_start) LIMIT 200";
+const SUPERUSER: &str = "SELECT 1 WHERE current_setting('is_superuser') = 'on'";
+const STORAGE: &str = "SELECT part, bytes, rows, files FROM rotabase.storage ORDER BY bytes DESC";
+const SETTINGS: &str = "SELECT name, setting, unit, default_setting, description, needs_restart
+    FROM rotabase.settings WHERE needs_restart IS NOT NULL AND name <> ALL ($1::text[]) ORDER BY name";
+
+/// The settings that the console overrides in its own sessions, which the page therefore omits.
+const OWN_SETTINGS: &str = "{application_name,session_authorization,statement_timeout,TimeZone,DateStyle,IntervalStyle,\
+    rotabase.consistency}";
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Extension(samples): Extension<Arc<Samples>>,
+) -> Response {
+    let more = layout::script(&visit, "pages/cluster.js");
+    let body = body(&visit, &samples).await;
+    layout::answer(&visit, "/cluster", "Cluster", more, body).await
+}
+
+async fn body(visit: &AuthenticatedRequest, samples: &Samples) -> Result<Markup> {
+    // Use eventual consistency, so that the page also works on a partitioned node.
+    let mut settings = settings();
+    settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
+    let [nodes, shards, sessions, storage, superuser] =
+        [NODES, SHARDS, SESSIONS, STORAGE, SUPERUSER].map(|sql| (sql, Vec::new()));
+    let all_settings = (SETTINGS, vec![Some(OWN_SETTINGS.to_owned())]);
+    let statements = [nodes, shards, sessions, storage, superuser, all_settings];
+    let [nodes, shards, sessions, storage, superuser, all_settings] =
+        visit.read_with(settings, statements).await?;
+    let database = &visit.console.database;
+    let (reports, upstream) = (database.node_reports().await, database.connectivity().upstream);
+    let nodes: Vec<Node> = nodes.into_iter().map(|row| node(row, &reports)).collect();
+    let shards: Vec<Shard> = shards.into_iter().map(shard).collect();
+    Ok(html! {
+        main.page.cluster #cluster data-part {
+            div.title { h1 { "Cluster" } p { "Refreshes every 5 seconds" } }
+            (render_problems(&problems(&nodes, &shards, upstream.as_ref()), &nodes))
+            (samples.charts())
+            section { h2 { "Nodes" } (nodes::table(&nodes, upstream.as_ref())) }
+            @if let Some(upstream) = &upstream { section { h2 { "Upstream" } (nodes::upstream(upstream)) } }
+            section { h2 { "Read replicas" } (nodes::replicas(&nodes, !superuser.is_empty())) }
+            section { h2 { "Sessions" } (self::sessions(visit, sessions)) }
+            div.halves {
+                section { h2 { "Shards" } (listing::frame("Shards", &self::shards(&shards, &nodes))) }
+                section { h2 { "Storage on this node" } (listing::frame("Storage", &self::storage(storage))) }
+            }
+            section { h2 { "Settings" } (self::settings_of(all_settings)) }
+        }
+    })
+}
+
+fn node(row: TextRow, reports: &BTreeMap<i64, NodeReport>) -> Node {
+    let [id, address, role, connected, this, led, voted, draining, node_type] = values(row);
+    let number = |text: String| text.parse().unwrap_or(0);
+    Node {
+        report: id.parse().ok().and_then(|id: i64| reports.get(&id)).cloned(),
+        is_write_node: node_type == "write",
+        id,
+        address,
+        role,
+        is_connected: connected == "t",
+        is_this: this == "t",
+        led: number(led),
+        voted: number(voted),
+        is_draining: draining == "t",
+    }
+}
+
+fn shard(row: TextRow) -> Shard {
+    let [id, leader, voters, learners, to_vote, last, bytes, behind, lag] = values(row);
+    let number = |text: String| text.parse().unwrap_or(0);
+    Shard {
+        id,
+        leader,
+        voters,
+        learners,
+        to_vote,
+        last: number(last),
+        bytes: number(bytes),
+        behind: number(behind),
+        lag: lag.parse().unwrap_or(0.0),
+    }
+}
+
+fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
+    let well = if is_replica(nodes) {
+        "this read replica follows its upstream database, which accepts the writes.".to_owned()
+    } else {
+        let nodes = counted(nodes.len(), "node");
+        format!("{nodes}, and every shard has a leader.")
+    };
+    html! {
+        @if !problems.iter().any(|it| it.is_bad) { p.success { b { "Healthy:" } " " (well) } }
+        @for trouble in problems {
+            div class=(if trouble.is_bad { "error" } else { "notice" }) role=[trouble.is_bad.then_some("alert")] {
+                p { (trouble.text) }
+                @for text in &trouble.commands { (command(text)) }
+            }
+        }
+    }
+}
+
+fn sessions(visit: &AuthenticatedRequest, rows: Vec<TextRow>) -> Markup {
+    let (idle, busy): (Vec<_>, Vec<_>) =
+        rows.into_iter().map(values).partition(|row: &[String; 8]| row[4] == "idle");
+    html! {
+        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (listing::frame("Running statements", &session_rows(visit, &busy))) }
+        @if !idle.is_empty() {
+            details { summary { (idle.len()) " idle" } (listing::frame("Idle sessions", &session_rows(visit, &idle))) }
+        }
+    }
+}
+
+fn session_rows(visit: &AuthenticatedRequest, rows: &[[String; 8]]) -> Markup {
+    html! {
+        table.rows.sessions {
+            thead { tr { th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } (listing::unseen_heading("Actions")) } }
+            tbody {
+                @for [pid, user, application, client, state, seconds, query, may_cancel] in rows {
+                    @let is_active = state == "active";
+                    tr.ended[!is_active] {
+                        td { b { (user) } }
+                        td { (application) }
+                        td { (client) }
+                        td.number { @if is_active { (duration(seconds)) } @else { (state) " " (duration(seconds)) } }
+                        td { code title=(query) { (query) } }
+                        td {
+                            @if is_active && may_cancel == "t" {
+                                form method="post" action=(visit.link("/cluster/cancel")) {
+                                    input type="hidden" name="pid" value=(pid);
+                                    button.danger type="submit" { "Stop" }
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Formats a number of seconds.
+fn duration(seconds: &str) -> String {
+    match seconds.parse().unwrap_or(0) {
+        0 => "0 s".to_owned(),
+        seconds => nodes::duration(Duration::from_secs(seconds)),
+    }
+}
+
+fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
+    let is_lost = |id: &str| nodes.iter().any(|node| node.id == id && !node.is_connected);
+    html! {
+        table.rows.sortable {
+            thead { tr { th { "Shard" } th { "Leader" } th { "Voters" } th { "Learners" } th.number { "Entries" } th.number { "Size" } th { "Applied" } } }
+            tbody {
+                @for shard in shards {
+                    tr {
+                        td { (shard.id) }
+                        td { @if is_replica(nodes) { "upstream" } @else if shard.leader.is_empty() { b.bad { "none" } } @else { "node " (shard.leader) @if is_lost(&shard.leader) { b.bad { ", unreachable" } } } }
+                        td { (shard.voters) }
+                        td { (shard.learners) @if !shard.to_vote.is_empty() { " (" (shard.to_vote) " will become a voter)" } }
+                        td.number data-sort=(shard.last) { (grouped(shard.last)) }
+                        td.number data-sort=(shard.bytes) { (size(shard.bytes)) }
+                        td { @if shard.behind == 0 { "all" } @else { "all but " (counted(shard.behind, "event")) } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the label for a part of `rotabase.storage`.
+fn part_label(part: &str) -> String {
+    let name = if part == "past" { "history" } else { part };
+    name.split_at_checked(1).map(|(first, rest)| first.to_uppercase() + rest).unwrap_or_default()
+}
+
+fn storage(rows: Vec<TextRow>) -> Markup {
+    let bytes = |text: &String| text.parse::<u64>().unwrap_or(0);
+    let rows: Vec<[String; 4]> = rows.into_iter().map(values).collect();
+    let total: u64 = rows.iter().map(|row| bytes(&row[1])).sum();
+    html! {
+        table.rows {
+            thead { tr { th { "Part" } th.number { "Size" } } }
+            tbody {
+                @for row in &rows { tr { td { (part_label(&row[0])) } td.number { (size(bytes(&row[1]))) } } }
+                tr { td { b { "Total" } } td.number { b { (size(total)) } } }
+            }
+        }
+    }
+}
+
+fn settings_of(rows: Vec<TextRow>) -> Markup {
+    let rows: Vec<[String; 6]> = rows.into_iter().map(values).collect();
+    let (other, usual): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row[1] != row[3]);
+    let table = |rows: &[[String; 6]]| {
+        html! {
+            table.rows.settings {
+                tbody {
+                    @for [name, setting, unit, usual, description, needs_restart] in rows {
+                        tr {
+                            td { code { (name) } }
+                            td { b { (setting) } " " (unit) @if setting != usual && !usual.is_empty() { span.quiet { " default: " (usual) } } }
+                            td.quiet { (description) @if needs_restart == "t" { " Changing it requires a restart." } }
+                        }
+                    }
+                }
+            }
+        }
+    };
+    html! {
+        @if !other.is_empty() { (listing::frame("Changed settings", &table(&other))) }
+        details #usual { summary { (usual.len()) " at default" } (listing::frame("Settings at default", &table(&usual))) }
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Cancel {
+    pid: i32,
+}
+
+/// Cancels the running statement of another session.
+pub(super) async fn cancel(Reader(visit): Reader, Form(Cancel { pid }): Form<Cancel>) -> Response {
+    const CANCEL: &str = "SELECT pg_cancel_backend($1)";
+    let cancelled = visit.rows(CANCEL, &[&pid.to_string()]).await;
+    let response = cancelled.map(|_| visit.link("/cluster").redirect());
+    layout::or_error(&visit, "/cluster", "Cancel", response).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_and_durations_are_short() {
+        for (bytes, text) in
+            [(12, "12 bytes"), (1500, "1.5 kB"), (229_686_516, "229 MB"), (4_200_000_000, "4.2 GB")]
+        {
+            assert_eq!(size(bytes), text);
+        }
+        assert_eq!(["7", "600", "90000"].map(duration), ["7 s", "0:10", "25:00"]);
+    }
+}

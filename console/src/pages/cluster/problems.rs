@@ -1,0 +1,231 @@
+//! Diagnoses cluster problems and suggests commands to fix them. The Cluster page shows them at the top.
+
+use rotabase_database::health::{NodeReport, UpstreamState};
+
+use crate::format::numbers::counted;
+use crate::pages::common::alarm::LAG_MAX;
+
+/// A row of `rotabase.nodes`.
+#[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is a column of the view")]
+pub(super) struct Node {
+    pub(super) id: String,
+    pub(super) address: String,
+    pub(super) role: String,
+    pub(super) is_connected: bool,
+    pub(super) is_this: bool,
+    pub(super) led: u64,
+    pub(super) voted: u64,
+    pub(super) is_draining: bool,
+    pub(super) is_write_node: bool,
+    /// `None` if the node is unreachable, or if its release sends no report.
+    pub(super) report: Option<NodeReport>,
+}
+
+/// A shard with its replicas and projection lag.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Shard {
+    pub(super) id: String,
+    /// The leader's node id, or empty if there is no leader.
+    pub(super) leader: String,
+    pub(super) voters: String,
+    pub(super) learners: String,
+    /// The learners that will become voters.
+    pub(super) to_vote: String,
+    pub(super) last: u64,
+    pub(super) bytes: u64,
+    /// The number of events that this node's projections have not applied yet. `lag` is their delay in seconds.
+    pub(super) behind: u64,
+    pub(super) lag: f64,
+}
+
+/// A problem and the commands that address it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Problem {
+    /// Whether this is a failure. Otherwise it is informational.
+    pub(super) is_bad: bool,
+    pub(super) text: String,
+    pub(super) commands: Vec<String>,
+}
+
+/// Returns whether this node is a read replica, which does not know the shard leaders.
+pub(super) fn is_replica(nodes: &[Node]) -> bool {
+    nodes.iter().any(|node| node.is_this && node.role == "replica")
+}
+
+/// Returns the cluster's problems, most severe first. `upstream` is set on a read replica.
+pub(super) fn problems(
+    nodes: &[Node],
+    shards: &[Shard],
+    upstream: Option<&UpstreamState>,
+) -> Vec<Problem> {
+    let full = nodes.iter().filter(|node| node.report.as_ref().is_some_and(|it| it.is_disk_full));
+    let full = full.map(|node| {
+        format!(
+            "The disk of node {} is full. The node stores no changes until space is freed.",
+            node.id
+        )
+    });
+    let failures = upstream.and_then(upstream_failure).into_iter().chain(full);
+    let failures = failures.map(|text| Problem { is_bad: true, text, commands: Vec::new() });
+    failures.chain(membership_problems(nodes, shards)).collect()
+}
+
+fn upstream_failure(upstream: &UpstreamState) -> Option<String> {
+    const STALE: &str = "This read replica serves its stored data, which is missing newer changes.";
+    match &upstream.rejection {
+        Some(reason) => Some(format!("Replication has stopped: {reason}. {STALE}")),
+        None if !upstream.is_connected => Some(format!(
+            "The upstream at {} is unreachable or rejects this replica. {STALE} It keeps retrying, and its log has the cause.",
+            upstream.address
+        )),
+        None => upstream
+            .lag
+            .is_none()
+            .then(|| "This read replica has not caught up with its upstream yet.".to_owned()),
+    }
+}
+
+fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
+    if let Some(trouble) = quorum_loss(nodes) {
+        return vec![trouble];
+    }
+    // Address the suggested commands to a reachable node.
+    let peer = nodes
+        .iter()
+        .find(|node| node.is_connected)
+        .map_or("HOST:PORT", |node| node.address.as_str());
+    let command = |text: String| format!("rotabase cluster {text} --peer {peer}");
+    let mut problems = Vec::new();
+    let leaderless: Vec<&str> =
+        shards.iter().filter(|it| it.leader.is_empty()).map(|it| it.id.as_str()).collect();
+    if !leaderless.is_empty() && !is_replica(nodes) {
+        let text = format!(
+            "{} without a leader: {}. The affected data is read-only until a quorum of voters is reachable.",
+            number(leaderless.len(), "shard"),
+            leaderless.join(", ")
+        );
+        problems.push(Problem { is_bad: true, text, commands: vec![command("status".to_owned())] });
+    }
+    for node in nodes.iter().filter(|node| !node.is_connected) {
+        let text = format!(
+            "Node {} at {} is unreachable. Restart it with the same options and it will catch up. If its disk is \
+             lost, remove the node and add a new one.",
+            node.id, node.address
+        );
+        let commands = vec![command(format!("remove {}", node.id)), command("add".to_owned())];
+        problems.push(Problem { is_bad: true, text, commands });
+    }
+    let lag = shards.iter().map(|shard| shard.lag).fold(0.0, f64::max);
+    if lag > LAG_MAX {
+        let text = format!("This node lags {lag:.0} s behind the log.");
+        problems.push(Problem { is_bad: true, text, commands: Vec::new() });
+    }
+    for node in nodes.iter().filter(|node| node.is_draining) {
+        let (text, more) = if node.voted == 0 && node.led == 0 {
+            (format!("Node {} is drained. You can stop and remove it.", node.id), "remove")
+        } else {
+            let left = counted(node.voted, "shard");
+            (format!("Node {} is draining and is still a voter in {left}.", node.id), "undrain")
+        };
+        problems.push(Problem {
+            is_bad: false,
+            text,
+            commands: vec![command(format!("{more} {}", node.id))],
+        });
+    }
+    let moving = shards.iter().filter(|shard| !shard.to_vote.is_empty()).count();
+    if moving > 0 {
+        let text = format!(
+            "{} moving to another node, which becomes a voter after it catches up.",
+            number(moving, "shard")
+        );
+        problems.push(Problem {
+            is_bad: false,
+            text,
+            commands: vec![command("status".to_owned())],
+        });
+    }
+    if nodes.len() == 2 {
+        let text =
+            "A two-node cluster cannot tolerate the loss of a node. Add a third node.".to_owned();
+        problems.push(Problem { is_bad: false, text, commands: vec![command("add".to_owned())] });
+    }
+    problems
+}
+
+/// Reports quorum loss if at least half of the voters are unreachable. Nodes cannot be removed then, so no other advice
+/// applies.
+fn quorum_loss(nodes: &[Node]) -> Option<Problem> {
+    let voters = nodes.iter().filter(|node| node.voted > 0);
+    let (there, lost): (Vec<&Node>, Vec<&Node>) = voters.partition(|node| node.is_connected);
+    if there.len() > lost.len() || lost.is_empty() {
+        return None;
+    }
+    let named: Vec<String> =
+        lost.iter().map(|node| format!("{} at {}", node.id, node.address)).collect();
+    let text = format!(
+        "{} of {} nodes are unreachable: {}. Without a quorum, this node serves reads but rejects writes. Restart \
+         those nodes with the same options. Only if their disks are permanently lost, stop this node and recover it \
+         as a single-node database.",
+        lost.len(),
+        there.len() + lost.len(),
+        named.join(", ")
+    );
+    Some(Problem { is_bad: true, text, commands: vec!["rotabase recover".to_owned()] })
+}
+
+fn number(count: usize, one: &str) -> String {
+    format!("{} {}", counted(count, one), if count == 1 { "is" } else { "are" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(id: &str, is_connected: bool) -> Node {
+        Node {
+            id: id.to_owned(),
+            address: format!("10.0.0.{id}:7433"),
+            is_connected,
+            voted: 2,
+            ..Node::default()
+        }
+    }
+
+    #[test]
+    fn unreachable_node_is_reported_with_commands() {
+        let nodes = [node("1", false), node("2", true), node("3", true)];
+        let shard = |leader: &str| Shard {
+            id: "0".to_owned(),
+            leader: leader.to_owned(),
+            ..Shard::default()
+        };
+        let found = problems(&nodes, &[shard("2")], None);
+        assert_eq!(found.len(), 1);
+        assert!(
+            found[0].is_bad && found[0].text.starts_with("Node 1 at 10.0.0.1:7433 is unreachable.")
+        );
+        assert_eq!(found[0].commands[0], "rotabase cluster remove 1 --peer 10.0.0.2:7433");
+        let found = problems(&nodes, &[shard("")], None);
+        assert!(found[0].text.starts_with("1 shard is without a leader: 0."), "{}", found[0].text);
+    }
+
+    #[test]
+    fn quorum_loss_suggests_recovery_instead_of_removal() {
+        let nodes = [node("1", true), node("2", false), node("3", false)];
+        let found = problems(&nodes, &[], None);
+        assert_eq!(found.len(), 1);
+        assert!(found[0].text.starts_with("2 of 3 nodes are unreachable: 2 at 10.0.0.2:7433, 3"));
+        assert_eq!(found[0].commands, ["rotabase recover"]);
+    }
+
+    #[test]
+    fn a_healthy_cluster_has_no_troubles() {
+        let nodes = ["1", "2", "3"].map(|id| node(id, true));
+        assert_eq!(problems(&nodes, &[], None), []);
+        assert_eq!(problems(&nodes[..1], &[], None), []);
+        let replica = Node { role: "replica".to_owned(), is_this: true, ..node("1", true) };
+        assert_eq!(problems(&[replica], &[Shard::default()], None), []);
+    }
+}

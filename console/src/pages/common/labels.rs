@@ -1,0 +1,50 @@
+//! Describes violations in a planner's terms, for the Violations page and for previews.
+
+use maud::{Markup, html};
+
+use crate::changes::effects::series::Pattern;
+use crate::format::time;
+
+/// The kinds of violations: the SQL name, the symbol on the board and the display name.
+pub(crate) const KINDS: [(&str, &str, &str); 5] = [
+    ("ground_time", "▲", "Ground time"),
+    ("continuity", "≠", "Station mismatch"),
+    ("designator", "=", "Duplicate flight"),
+    ("airplane", "‖", "Overlap"),
+    ("maintenance", "×", "Maintenance"),
+];
+
+impl Pattern {
+    /// Renders the rule that is broken, as in `Ground time at DEL 1:45, minimum 2:00`.
+    pub(crate) fn description(&self) -> Markup {
+        let ([flight, from, to], [other, other_from, _]) = (&self.leg, &self.other);
+        let [ground, minimum] =
+            self.ground.each_ref().map(|it| time::duration(it.parse().unwrap_or(0)));
+        html! {
+            @match self.kind.as_str() {
+                "ground_time" => { "Ground time at " b { (to) " " (ground) } ", minimum " (minimum) }
+                "continuity" => { "Station mismatch: arrives " b { (to) } ", next leg departs " b { (other_from) } }
+                "designator" => { "Duplicate flight number: " b { (flight) " ex " (from) } }
+                "maintenance" => { "Conflict with " b { "maintenance" } " of the aircraft" }
+                _ => { b { @if other.is_empty() { "Rotation has several aircraft" } @else { "Overlapping rotations" } } }
+            }
+        }
+    }
+
+    /// Renders the legs of one violation of the series, given their days of origin.
+    pub(crate) fn legs(&self, day: &str, other_day: &str) -> Markup {
+        let leg = |[flight, from, to]: &[String; 3], day: &str| {
+            html! { span.tight { b { (flight) "/" (time::airline_day(day)) } " " (from) "–" (to) } }
+        };
+        html! {
+            (leg(&self.leg, day))
+            @if !self.other[0].is_empty() { (if self.kind == "airplane" { " and " } else { " → " }) (leg(&self.other, other_day)) }
+        }
+    }
+}
+
+/// Renders the symbol of a kind of violation.
+pub(crate) fn sign(kind: &str) -> Markup {
+    let sign = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.1);
+    html! { span.sign.{ (kind) } aria-hidden="true" { (sign) } }
+}

@@ -1,0 +1,287 @@
+//! The layout that all pages share: the HTML document, the navigation bar and error messages.
+
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use maud::{DOCTYPE, Markup, html};
+use rotabase_database::session::{Notice, Severity};
+use rotabase_queries::error::{SqlError, SqlState};
+
+use super::reader::is_fragment_request;
+use super::selector::Selector;
+use super::{alarm, wording};
+use crate::error::{HttpError, Result};
+use crate::format::address::Address;
+use crate::format::numbers::grouped;
+use crate::sessions::request::AuthenticatedRequest;
+
+/// The navigation entries: path, label, and whether the entry requires SELECT on `legs`.
+const PAGES: [(&str, &str, bool); 8] = [
+    ("/", "Board", true),
+    ("/flights", "Flights", true),
+    ("/violations", "Violations", true),
+    ("/changes", "Changes", true),
+    ("/reports", "Reports", true),
+    ("/data", "Data", true),
+    ("/sql", "SQL", false),
+    ("/cluster", "Cluster", false),
+];
+
+/// Asset URLs for pages without a login. They have no real version, so browsers do not cache them.
+const STYLE: &str = "/assets/any/style.css";
+const ICON: &str = "/assets/any/pages/icon.svg";
+
+/// The state that the navigation bar displays.
+struct Head {
+    may_read: bool,
+    /// Whether this node is a read replica.
+    is_replica: bool,
+    violations: u64,
+    alarm: Markup,
+    scenarios: Selector,
+}
+
+async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
+    const RIGHTS: &str = "SELECT has_table_privilege('legs', 'SELECT'), pg_is_in_recovery()";
+    const VIOLATIONS: &str = "SELECT count(*) FROM schedule_violations";
+    let [may_read, is_replica] = visit.row(RIGHTS, &[]).await?;
+    let may_read = may_read == "t";
+    let mut violations = 0;
+    // Ignore a failed count, so that a partitioned node can still show its pages.
+    if may_read && let Ok([count]) = visit.row(VIOLATIONS, &[]).await {
+        violations = count.parse().unwrap_or(0);
+    }
+    Ok(Head {
+        may_read,
+        is_replica: is_replica == "t",
+        violations,
+        scenarios: Selector::read(visit).await,
+        alarm: alarm::render(visit),
+    })
+}
+
+/// Renders a page with the navigation bar. `more` is added to the HTML head.
+pub(crate) async fn page(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    more: Markup,
+    body: Markup,
+) -> Response {
+    let head = match head(visit).await {
+        Ok(head) => head,
+        Err(refusal) => return failed(visit, &refusal),
+    };
+    let files = &visit.console.files;
+    let more = html! {
+        script type="module" src=(files.address("pages/frame.js")) {}
+        @if path != "/" { @for module in files.page_modules() { link rel="modulepreload" href=(module); } }
+        (more)
+    };
+    let body = html! { (header(visit, &head, path)) (head.scenarios.banner(visit, path)) (body) };
+    let addresses = [files.address("style.css"), files.address("pages/icon.svg")];
+    let scenario = visit.scenario.as_ref().map(|name| format!("[{name}] ")).unwrap_or_default();
+    document(&format!("{scenario}{title} · Rotabase"), &addresses, &more, &body).into_response()
+}
+
+/// Renders a page with its body, or with the error that occurred while reading the body.
+pub(crate) async fn answer(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    more: Markup,
+    body: Result<Markup>,
+) -> Response {
+    match body {
+        Ok(body) => page(visit, path, title, more, body).await,
+        Err(refusal) => {
+            let body = html! { main.page.message { (refused(&refusal, &visit.login.role)) } };
+            let mut response = page(visit, path, title, html! {}, body).await;
+            *response.status_mut() = refusal.status;
+            response
+        }
+    }
+}
+
+/// Returns the response, or renders the page for the error that prevented it.
+pub(crate) async fn or_error(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    response: Result<Response>,
+) -> Response {
+    match response {
+        Ok(response) => response,
+        Err(refusal) => answer(visit, path, title, html! {}, Err(refusal)).await,
+    }
+}
+
+/// Like [`answer`], for a body that contains the error `refusal`, whose status the response gets.
+pub(crate) async fn rejection(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    refusal: &HttpError,
+    body: Result<Markup>,
+) -> Response {
+    let mut response = answer(visit, path, title, html! {}, body).await;
+    *response.status_mut() = refusal.status;
+    response
+}
+
+/// Renders the title of a page, with a subtitle and the page's main buttons.
+pub(crate) fn title(title: &str, subtitle: &str, buttons: &Markup) -> Markup {
+    html! {
+        div.title {
+            h1 { (title) }
+            @if !subtitle.is_empty() { p { (subtitle) } }
+            @if !buttons.0.is_empty() { div.end { (buttons) } }
+        }
+    }
+}
+
+/// Renders a fragment that other pages embed. A navigation gets a full page. A script, which fetches many fragments,
+/// gets only the fragment.
+pub(crate) async fn part(
+    visit: &AuthenticatedRequest,
+    headers: &HeaderMap,
+    path: &str,
+    title: &str,
+    body: Result<Markup>,
+) -> Response {
+    if !is_fragment_request(headers) {
+        return answer(visit, path, title, html! {}, body).await;
+    }
+    match body {
+        Ok(body) => bare(title, body).into_response(),
+        Err(refusal) => (refusal.status, bare(title, error(&refusal.error))).into_response(),
+    }
+}
+
+/// Renders the reason why a page cannot be shown, with advice for the user.
+fn refused(refusal: &HttpError, role: &str) -> Markup {
+    let (title, advice) = match refusal.status {
+        _ if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => (
+            format!("{role} does not have access to this page"),
+            "Ask an administrator to grant the privilege, or log in as another user.",
+        ),
+        StatusCode::NOT_FOUND => {
+            ("Page not found".to_owned(), "The link may be wrong or incomplete.")
+        }
+        StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => (
+            "The database is unavailable".to_owned(),
+            "No data was lost. Reload the page in a moment, or check the Cluster page for problems.",
+        ),
+        _ => return error(&refusal.error),
+    };
+    html! { h1 { (title) } p { (advice) } (error(&refusal.error)) }
+}
+
+fn header(visit: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
+    html! {
+        header.head.in-scenario[visit.scenario.is_some()] {
+            a.brand href=(visit.link("/")) { "Rotabase" }
+            nav aria-label="Pages" {
+                @for (other, name, _) in PAGES.iter().filter(|it| head.may_read || !it.2) {
+                    a href=(visit.link(other)) aria-current=[(*other == path).then_some("page")] {
+                        (name)
+                        @if *name == "Violations" && head.violations > 0 { " " b.count { (grouped(head.violations)) } }
+                        @if *name == "Changes" && visit.scenario.is_none() { " " b.count.news hidden title="Changes by other users since your last visit" {} }
+                    }
+                }
+            }
+            (head.scenarios.menu(visit, path))
+            span #health role="status" { (head.alarm) }
+            @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
+            span.role { (visit.login.role) }
+            form method="post" action=(Address::in_plan("/logout")) { button.plain type="submit" { "Log out" } }
+            a.help href=(visit.link("/keys")) data-dialog title="Keyboard shortcuts" aria-label="Keyboard shortcuts" { "?" }
+        }
+    }
+}
+
+fn document(title: &str, [style, icon]: &[String; 2], more: &Markup, body: &Markup) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                meta name="color-scheme" content="light dark";
+                title { (title) }
+                link rel="icon" type="image/svg+xml" href=(icon);
+                link rel="stylesheet" href=(style);
+                (more)
+            }
+            body { (body) }
+        }
+    }
+}
+
+/// Renders a page without the navigation bar, which needs no login.
+pub(crate) fn bare(title: &str, body: Markup) -> Markup {
+    document(title, &[STYLE.to_owned(), ICON.to_owned()], &html! {}, &body)
+}
+
+/// Renders an error in a planner's terms.
+pub(crate) fn error(error: &SqlError) -> Markup {
+    sql_error(&wording::for_planners(error))
+}
+
+/// Renders an error's message, detail and hint.
+pub(crate) fn sql_error(error: &SqlError) -> Markup {
+    html! {
+        div.error role="alert" {
+            p { b { (error.message) } }
+            @if let Some(detail) = &error.detail { p.detail { (detail) } }
+            @else if let Some(context) = &error.context { p.detail { (context) } }
+            @if let Some(hint) = &error.hint { p.hint { (hint) } }
+        }
+    }
+}
+
+/// Renders the error page for a request that `guard` rejected.
+pub(crate) fn rejected_by_guard(refusal: &HttpError) -> Response {
+    let body = html! { main.page { (error(&refusal.error)) } };
+    (refusal.status, bare("Rotabase", body)).into_response()
+}
+
+/// Renders an error as a standalone page, with links to the board and the login.
+fn failed(visit: &AuthenticatedRequest, refusal: &HttpError) -> Response {
+    let body = html! {
+        main.page {
+            (error(&refusal.error))
+            p.actions { a.button href=(visit.link("/")) { "Go to the board" } " " a.button href=(Address::in_plan("/login")) { "Log in" } }
+        }
+    };
+    (refusal.status, bare("Rotabase", body)).into_response()
+}
+
+/// Renders the message that pages show for an empty schedule.
+pub(crate) fn no_legs(visit: &AuthenticatedRequest) -> Markup {
+    html! { "No legs yet. " a href=(visit.link("/data")) { "Import a schedule" } " or " a href=(visit.link("/flights/new")) { "create a flight" } "." }
+}
+
+/// Renders a notice or warning.
+pub(crate) fn notice(notice: &Notice) -> Markup {
+    let severity = match notice.severity {
+        Severity::Warning => "Warning: ",
+        _ => "",
+    };
+    html! {
+        div.notice {
+            p { (severity) (notice.error.message) }
+            @if let Some(detail) = &notice.error.detail { p.detail { (detail) } }
+            @if let Some(hint) = &notice.error.hint { p.hint { (hint) } }
+        }
+    }
+}
+
+/// Returns the name of a rotation, or a placeholder.
+pub(crate) fn named(name: &str) -> &str {
+    if name.is_empty() { "unnamed" } else { name }
+}
+
+/// Renders the element that loads a page's script.
+pub(crate) fn script(visit: &AuthenticatedRequest, path: &str) -> Markup {
+    html! { script type="module" src=(visit.console.files.address(path)) {} }
+}

@@ -1,0 +1,113 @@
+//! Renders the preview of a change, and reads the form that confirms it.
+
+use axum::Form;
+use axum::extract::rejection::FormRejection;
+use axum::extract::{FromRequest, Request};
+use axum::http::Method;
+use maud::{Markup, html};
+
+use super::labels::sign;
+use super::listing;
+use crate::changes::action::{Confirmation, Preview};
+use crate::changes::effects::series::{DaysBySeries, ViolationSeries};
+use crate::format::address::Address;
+use crate::format::numbers::{counted, grouped};
+use crate::format::time;
+
+/// The maximum number of series shown per list. The list's heading counts all violations.
+const SERIES_MAX: usize = 50;
+
+/// Extracts the confirmation that a POST request submits. Other requests ask for a preview.
+pub(crate) struct Submitted(pub(crate) Option<Confirmation>);
+
+impl<S: Send + Sync> FromRequest<S> for Submitted {
+    type Rejection = FormRejection;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, FormRejection> {
+        if request.method() != Method::POST {
+            return Ok(Self(None));
+        }
+        Form::from_request(request, state).await.map(|Form(fields)| Self(Some(fields)))
+    }
+}
+
+impl Preview {
+    /// Renders the form of the preview around `content`.
+    pub(crate) fn form(&self, content: &Markup) -> Markup {
+        html! { form.box.preview method="post" { @if self.rejected.is_some() { (outdated()) } (content) } }
+    }
+
+    /// Renders the violations, and the controls that save the change: the reason, the button and a link back. `reason`
+    /// applies until the user has entered one.
+    pub(crate) fn controls(
+        &self,
+        label: &str,
+        is_destructive: bool,
+        reason: &str,
+        back: &Address,
+    ) -> Markup {
+        let note = self.rejected.as_ref().map_or(reason, |it| &it.note);
+        html! {
+            (violations(&self.violations))
+            div.fields {
+                input type="hidden" name="seen" value=(self.checksum);
+                label { span { "Reason" } input name="note" value=[Some(note).filter(|it| !it.is_empty())] size="36" maxlength="200" placeholder="optional"; }
+                button.main.danger[is_destructive] type="submit" name="do" value="save" { (label) }
+                a.button href=(back) { "Back" }
+            }
+        }
+    }
+}
+
+/// Renders the warning above a preview that replaces an outdated one.
+pub(crate) fn outdated() -> Markup {
+    html! {
+        p.notice role="alert" { "Nothing was saved, because the outcome differs from the previous preview. Review the new preview." }
+    }
+}
+
+/// Renders the warning for legs whose aircraft is not of the planned type, if there are any.
+pub(crate) fn type_mismatches(legs: u64) -> Markup {
+    html! {
+        @if legs > 0 { p.notice { b { "Type mismatch on " (counted(legs, "leg")) } ": the assigned aircraft is not of the planned type." } }
+    }
+}
+
+/// Renders the violations that a change would add and resolve, or a message if there are none.
+pub(crate) fn violations(series: &ViolationSeries) -> Markup {
+    html! {
+        (list("would be added", "bad", &series.added))
+        (list("would be resolved", "good", &series.resolved))
+        @if series.is_empty() { p { "No violations would be added or resolved." } }
+    }
+}
+
+fn list(outcome: &str, tone: &str, series: &DaysBySeries) -> Markup {
+    let title =
+        format!("{} {outcome}", counted(series.values().map(Vec::len).sum::<usize>(), "violation"));
+    let table = html! {
+        table.rows {
+            thead { tr { th { "Violation" } th { "First legs" } th { "Period" } th { "Days" } th.number { "Count" } } }
+            tbody {
+                @for (pattern, days) in series.iter().take(SERIES_MAX) {
+                    @if let (Some([first, next_day]), Some([last, _])) = (days.first(), days.last()) {
+                        tr {
+                            td { (sign(&pattern.kind)) " " (pattern.description()) }
+                            td { (pattern.legs(first, next_day)) }
+                            td.tight { (time::period(first, last)) }
+                            td.mono { (time::days_of_operation(days.iter().fold(0, |all, [day, _]| all | time::weekday_bit(day)))) }
+                            td.number { (grouped(days.len())) }
+                        }
+                    }
+                }
+            }
+        }
+    };
+    html! {
+        @if !series.is_empty() {
+            p { b class=(tone) { (title) } }
+            (listing::frame(&title, &table))
+            @if series.len() > SERIES_MAX { p.quiet { "and " (grouped(series.len() - SERIES_MAX)) " more series" } }
+        }
+    }
+}

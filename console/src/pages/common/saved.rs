@@ -1,0 +1,36 @@
+//! The message that confirms a saved change and offers to undo it.
+
+use maud::{Markup, html};
+
+use crate::changes::difference::{Difference, phrases};
+use crate::changes::history::ChangeRow;
+use crate::format::address::Address;
+use crate::sessions::request::AuthenticatedRequest;
+
+/// Renders the success message for the change `id`, which the user has just saved. Renders nothing for an unknown id.
+pub(crate) async fn message(visit: &AuthenticatedRequest, id: &str) -> Markup {
+    if visit.scenario.is_some() {
+        return saved_step(visit, id);
+    }
+    let change = ChangeRow::find(visit, id).await.ok().filter(|change| change.undone_by.is_empty());
+    html! {
+        @if let Some(change) = change {
+            p.success role="status" {
+                b { "Saved: " } (change.description(visit).await) ". " a href=(Address::of_change(&change.id, "/undo")) { "Undo…" }
+            }
+        }
+    }
+}
+
+/// Renders the success message for the step `id`, which the user has just saved. Renders nothing for an unknown id.
+fn saved_step(visit: &AuthenticatedRequest, id: &str) -> Markup {
+    let Some(step) = visit.step(id) else { return html! {} };
+    let rows: Vec<Difference> = step.rows.iter().map(Difference::of_entry).collect();
+    let phrases = Some(phrases(&rows, true).join("; ")).filter(|it| !it.is_empty());
+    html! {
+        form.success role="status" method="post" action=(visit.link("/scenario/decide")) {
+            b { "Saved in the scenario: " } (phrases.as_deref().unwrap_or("the imported schedule")) ". "
+            button type="submit" name="undo" value=(id) { "Undo" }
+        }
+    }
+}

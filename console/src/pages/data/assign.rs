@@ -1,0 +1,141 @@
+//! The page that assigns a rotation to an airplane from a list, with a preview.
+
+use axum::extract::Query;
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use super::rows::{find_row, no_table};
+use super::tables::Table;
+use crate::changes::action::{Action, Confirmation, Outcome, Preview};
+use crate::error::Result;
+use crate::format::numbers::counted;
+use crate::format::time;
+use crate::pages::common::layout;
+use crate::pages::common::layout::named;
+use crate::pages::common::preview::{Submitted, type_mismatches};
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{TextRow, bound, values};
+
+const LIST: &str = "/data/rotations";
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    /// The id of the rotation.
+    key: String,
+    /// The selected airplane, or empty before one is selected.
+    registration: String,
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Query(asked): Query<PageParams>,
+    Submitted(confirmation): Submitted,
+) -> Response {
+    let response = respond(&visit, &asked, confirmation).await;
+    layout::or_error(&visit, "/data", "Assign to aircraft", response).await
+}
+
+/// Returns the action that makes the selected airplane the rotation's only one. `is_assigned` is whether the rotation
+/// has an airplane now.
+fn assignment(asked: &PageParams, is_assigned: bool) -> Action {
+    const RELEASE: &str =
+        "DELETE FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration <> $2";
+    const ASSIGN: &str = "INSERT INTO airplane_rotations (rotation_id, registration) VALUES ($1::uuid, $2) ON CONFLICT DO NOTHING";
+    const PROBES: [&str; 3] = [
+        "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE rotation_id = $1::uuid AND registration = $2",
+        "SELECT count(*) FROM type_mismatches WHERE rotation_id = $1::uuid AND registration = $2",
+        "SELECT registration FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration <> $2 ORDER BY 1",
+    ];
+    let with_keys = |sql: &str| (sql.to_owned(), bound(&[&asked.key, &asked.registration]));
+    // A first assignment must not require the DELETE privilege.
+    let statements =
+        is_assigned.then_some(RELEASE).into_iter().chain([ASSIGN]).map(with_keys).collect();
+    Action { statements, probes: PROBES.map(with_keys).into(), ..Action::default() }
+}
+
+async fn respond(
+    visit: &AuthenticatedRequest,
+    asked: &PageParams,
+    confirmation: Option<Confirmation>,
+) -> Result<Response> {
+    // Airplanes of the right type that are free during the rotation come first.
+    const FLEET: &str = "SELECT registration, aircraft_type,
+            coalesce(aircraft_type = ALL (ARRAY(SELECT DISTINCT aircraft_type FROM legs
+                WHERE rotation_id = $1::uuid AND aircraft_type IS NOT NULL)), true) AS fits,
+            registration NOT IN (SELECT other.registration FROM airplane_rotations other, rotations r
+                WHERE r.id = $1::uuid AND other.rotation_id <> r.id
+                    AND other.first_departure < r.last_arrival AND other.last_arrival > r.first_departure) AS is_free
+        FROM airplanes ORDER BY fits DESC, is_free DESC, registration";
+    let table = Table::find("rotations").ok_or_else(|| no_table("rotations"))?;
+    let [_, _, name, current, legs, first, last] =
+        values(find_row(visit, table, &asked.key).await?);
+    let mut outcome = html! {};
+    if !asked.registration.is_empty() {
+        outcome = match assignment(asked, !current.is_empty()).run(visit, confirmation).await? {
+            Outcome::Saved(change) => return Ok(visit.link(LIST).with("saved", change).redirect()),
+            Outcome::Previewed(preview) => render(visit, &preview, &asked.registration),
+        };
+    }
+    let fleet = visit.rows(FLEET, &[&asked.key]).await?;
+    let title = format!("Assign rotation {}", named(&name));
+    let mut facts = vec![counted(legs.parse().unwrap_or(0_u64), "leg")];
+    facts
+        .extend(first.get(..10).zip(last.get(..10)).map(|(first, last)| time::period(first, last)));
+    facts.push(if current.is_empty() {
+        "unassigned".to_owned()
+    } else {
+        format!("assigned to {current}")
+    });
+    let body = html! { main.page { (layout::title(&title, &facts.join(" · "), &html! {})) (choice(visit, asked, fleet)) (outcome) } };
+    Ok(layout::page(visit, "/data", &title, html! {}, body).await)
+}
+
+/// Renders the list of airplanes.
+fn choice(visit: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<TextRow>) -> Markup {
+    html! {
+        @if fleet.is_empty() {
+            p.empty.box { "The fleet is empty. " a href=(visit.link("/data/airplanes")) { "Add an aircraft" } " first." }
+        } @else {
+            form.box.fields method="get" {
+                input type="hidden" name="key" value=(asked.key);
+                label {
+                    span { "Aircraft" }
+                    select name="registration" required {
+                        option value="" { "Choose an aircraft" }
+                        @for [registration, kind, fits, is_free] in fleet.into_iter().map(values) {
+                            option value=(registration) selected[registration == asked.registration] {
+                                (registration) @if !kind.is_empty() { " · " (kind) }
+                                @if fits != "t" { " · other type" }
+                                @if is_free == "t" { " · available" } @else { " · not available" }
+                            }
+                        }
+                    }
+                }
+                button.main[asked.registration.is_empty()] type="submit" { "Preview" }
+                @if asked.registration.is_empty() { a.button href=(visit.link(LIST)) { "Back" } }
+            }
+        }
+    }
+}
+
+fn render(visit: &AuthenticatedRequest, preview: &Preview, registration: &str) -> Markup {
+    let ([_, legs], [_, mismatches]) = (preview.counts(0), preview.counts(1));
+    let released = preview.probes.get(2).into_iter().flat_map(|[before, _]| before);
+    let released: Vec<&str> = released.flatten().flatten().map(String::as_str).collect();
+    preview.form(&html! {
+        h2 { "Preview" }
+        @if preview.rows == 0 && released.is_empty() {
+            p { "The rotation is already assigned to " (registration) "." }
+        } @else {
+            p {
+                b { (counted(legs, "leg")) } " would be flown by " b { (registration) }
+                @if !released.is_empty() { " instead of " (released.join(", ")) } "."
+            }
+            (type_mismatches(mismatches))
+            (preview.controls(&format!("Assign to {registration}"), false, "", &visit.link(LIST)))
+        }
+    })
+}

@@ -1,0 +1,151 @@
+//! The page that previews and confirms the deletion of a row of the Data page.
+
+use axum::extract::{Path, Query};
+use axum::response::Response;
+use maud::html;
+use serde::Deserialize;
+
+use super::rows::{find_row, no_table};
+use super::tables::Table;
+use crate::changes::action::{Action, Confirmation, Outcome, stale_row};
+use crate::error::Result;
+use crate::format::numbers::counted;
+use crate::pages::common::layout;
+use crate::pages::common::layout::named;
+use crate::pages::common::preview::Submitted;
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{ask_optional, bound, settings, values};
+
+/// A count that a deletion changes: its query, whose parameter is the row's key, the counted noun, and the predicate.
+type Consequence = (&'static str, &'static str, &'static str);
+
+/// The tables whose deletions are previewed, each with its noun and consequences.
+const DELETIONS: [(&str, &str, &[Consequence]); 4] = [
+    (
+        "airports",
+        "airport",
+        &[
+            (
+                "SELECT legs FROM unregistered_airports WHERE code = $1",
+                "leg",
+                "would use an unregistered airport, which has no minimum ground time or time zone",
+            ),
+            (
+                "SELECT count(*) FROM ground_time_rules WHERE airport = $1",
+                "ground time rule",
+                "would be deleted",
+            ),
+        ],
+    ),
+    ("ground_time_rules", "rule", &[]),
+    (
+        "airplanes",
+        "aircraft",
+        &[
+            (
+                "SELECT count(*) FROM airplane_rotations WHERE registration = $1",
+                "rotation",
+                "would lose this aircraft",
+            ),
+            (
+                "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE registration = $1",
+                "leg",
+                "would lose this aircraft",
+            ),
+            (
+                "SELECT count(*) FROM maintenance_periods WHERE registration = $1",
+                "maintenance period",
+                "would be deleted",
+            ),
+        ],
+    ),
+    (
+        "rotations",
+        "rotation",
+        &[
+            (
+                "SELECT count(*) FROM legs WHERE rotation_id = $1::uuid",
+                "leg",
+                "would become unassigned",
+            ),
+            (
+                "SELECT count(*) FROM airplane_rotations WHERE rotation_id = $1::uuid",
+                "aircraft",
+                "would lose this rotation",
+            ),
+        ],
+    ),
+];
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    /// The key of the row.
+    key: String,
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Path(table): Path<String>,
+    Query(asked): Query<PageParams>,
+    Submitted(confirmation): Submitted,
+) -> Response {
+    let response = respond(&visit, &table, &asked.key, confirmation).await;
+    layout::or_error(&visit, "/data", "Delete", response).await
+}
+
+/// Returns the consequences whose tables the role may read.
+async fn readable(
+    visit: &AuthenticatedRequest,
+    all: &'static [Consequence],
+    key: &str,
+) -> Result<Vec<Consequence>> {
+    let parameters = [Some(key.to_owned())];
+    let found = visit.work(settings(), move |session| {
+        Box::pin(async move {
+            let mut found = Vec::new();
+            for consequence in all {
+                let reply = ask_optional(session, consequence.0, &parameters).await?;
+                found.extend(reply.map(|_| *consequence));
+            }
+            Ok(found)
+        })
+    });
+    Ok(found.await?.value)
+}
+
+async fn respond(
+    visit: &AuthenticatedRequest,
+    name: &str,
+    key: &str,
+    confirmation: Option<Confirmation>,
+) -> Result<Response> {
+    let found = Table::find(name).zip(DELETIONS.iter().find(|it| it.0 == name));
+    let (table, (_, noun, consequences)) = found.ok_or_else(|| no_table(name))?;
+    let [key, revision, label] = values(find_row(visit, table, key).await?);
+    let consequences = readable(visit, consequences, &key).await?;
+    let probes = consequences.iter().map(|it| (it.0.to_owned(), bound(&[&key]))).collect();
+    let action = Action { probes, ..Action::of(table.delete, bound(&[&key, &revision])) };
+    let list = visit.link(&format!("/data/{}", table.name));
+    let preview = match action.run(visit, confirmation).await? {
+        Outcome::Saved(change) => return Ok(list.with("saved", change).redirect()),
+        Outcome::Previewed(preview) if preview.rows == 0 => return Err(stale_row().into()),
+        Outcome::Previewed(preview) => preview,
+    };
+    let label = if table.name == "ground_time_rules" { &key } else { named(&label) };
+    let title = format!("Delete {noun} {label}?");
+    let body = html! {
+        main.page {
+            (layout::title(&title, "Nothing has been deleted yet", &html! {}))
+            (preview.form(&html! {
+                @for (probe, (_, noun, predicate)) in consequences.iter().enumerate() {
+                    @let [before, after] = preview.counts(probe);
+                    @if before != after { p { b { (counted(before.abs_diff(after), noun)) } " " (predicate) "." } }
+                }
+                (preview.controls(&format!("Delete {noun}"), true, "", &list))
+            }))
+        }
+    };
+    Ok(layout::page(visit, "/data", &title, html! {}, body).await)
+}

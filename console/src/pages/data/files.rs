@@ -1,0 +1,170 @@
+//! The Import and export tab of the Data page.
+
+use axum::http::{HeaderMap, header};
+use axum::response::Response;
+use maud::{Markup, html};
+use rotabase_sheets::tables::TABLES;
+
+use super::downloads::last_messages;
+use super::rows::tabs;
+use crate::error::Result;
+use crate::exchange::tables::exported_tables;
+use crate::pages::common::layout;
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::may_write;
+
+const TITLE: &str = "Import and export";
+
+pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response {
+    let more = layout::script(&visit, "pages/load.js");
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
+    let host = host.rsplit_once(':').map_or(host, |(name, _)| name);
+    let body = body(&visit, host, last_messages(&visit, &headers)).await;
+    layout::answer(&visit, "/data", TITLE, more, body).await
+}
+
+async fn body(visit: &AuthenticatedRequest, host: &str, sent: (&str, &str)) -> Result<Markup> {
+    const STATE: &str =
+        concat!("SELECT ", may_write!("'legs'", "INSERT"), " AND ", may_write!("'legs'", "UPDATE"), ",
+        pg_is_in_recovery(), current_setting('port', true), has_table_privilege('scenarios', 'INSERT')");
+    let [may_load, is_replica, port, may_start] = visit.row(STATE, &[]).await?;
+    let is_empty = visit.has_no_legs().await?;
+    let connection = format!("host={host} port={port} user={} dbname=rotabase", visit.login.role);
+    Ok(html! {
+        main.page.files {
+            div.title { h1 { (TITLE) } }
+            div.bar { (tabs(visit, "")) }
+            div.halves {
+                section.box {
+                    h2 { @if is_empty { "No legs yet: import a schedule" } @else { "Import" } }
+                    @if is_replica == "t" {
+                        p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
+                    } @else if may_load == "t" {
+                        (import_form(visit, !is_empty, may_start == "t" && visit.scenario.is_none()))
+                        details hidden[visit.scenario.is_some()] {
+                            summary { "For very large files use psql" }
+                            pre.plan { "psql \"" (connection) "\" -c \"\\copy schedule FROM 'schedule.ssim'\"" }
+                        }
+                    } @else {
+                        p.quiet { (visit.login.role) " can read legs but cannot add or change them, so importing is disabled." }
+                        @if may_start == "t" { p.quiet { "To try a file, start a scenario in the header and import it there." } }
+                    }
+                }
+                section.box { h2 { "Export" } (export_form(visit, sent)) }
+            }
+        }
+    })
+}
+
+fn import_form(visit: &AuthenticatedRequest, has_legs: bool, offers_scenario: bool) -> Markup {
+    html! {
+        form #load action=(visit.link("/data/load")) {
+            label.drop hidden {
+                input type="file" name="file";
+                b { "Drop a file here, or choose one" }
+                span.quiet { "SSIM, SSM or ASM messages, Excel, OpenDocument or CSV. You see a preview before anything changes." }
+            }
+            noscript { p.notice { "Importing files requires JavaScript." } }
+            fieldset #choices hidden {
+                legend.unseen { "Import options" }
+                div.fields {
+                    label { span { "File type" } select name="type" {
+                        option value="auto" { "Detect" }
+                        option value="ssim" { "Schedule (SSIM)" }
+                        option value="messages" { "SSM or ASM messages" }
+                        option value="xlsx" { "Workbook" }
+                        @for table in &TABLES { option value=(table.name) { (table.title) " (CSV)" } }
+                    } }
+                    label data-for="table" { span { "Times without a mode" } select name="time_mode" {
+                        option value="" { "Not stated" }
+                        option value="utc" { "UTC" }
+                        option value="local" { "Local time" }
+                    } }
+                    label data-for="table" { span { "Order of dates" } select name="date_order" {
+                        option value="" { "Detect" }
+                        option value="dmy" { "Day first" }
+                        option value="mdy" { "Month first" }
+                        option value="ymd" { "Year first" }
+                    } }
+                    label data-for="table" { span { "Carrier, if missing" } input name="carrier" size="4" maxlength="3" autocomplete="off" spellcheck="false"; }
+                    label data-for="table" {
+                        span { "Date or period, if missing" }
+                        input name="date" size="26" placeholder="e.g. 2027-01-11/2027-01-17" autocomplete="off" spellcheck="false";
+                    }
+                    label data-for="ssim messages table" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
+                    label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
+                }
+                div.checks {
+                    label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
+                    label data-for="table" { input type="checkbox" name="update" checked; " Update existing rows" }
+                    label data-for="table" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
+                    label data-for="messages table" {
+                        input type="checkbox" name="skip";
+                        " Skip " span data-for="messages" { "messages" } span data-for="table" { "rows" } " with errors"
+                    }
+                }
+            }
+            p #progress.quiet role="status" hidden { span {} " " button #stop type="button" { "Stop" } }
+            p #remembered.note hidden {
+                "The file has the same headings as " b {} ". "
+                button #reuse type="button" { "Use the same choices" } " "
+                button #forget type="button" { "Forget them" }
+            }
+            div #registered aria-live="polite" {}
+            div #outcome aria-live="polite" {
+                @if has_legs { a.quiet href=(visit.link("/data/airports/missing")) data-part="view" { "Unregistered airports" } }
+            }
+            p.actions #decision hidden {
+                button.main #accept type="submit" { "Import" } " "
+                @if offers_scenario && has_legs { button #try type="button" title="Review the file's changes, and merge them later" { "Load into a new scenario" } " " }
+                button #leave type="button" { "Discard file" } " "
+                label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
+            }
+            datalist #time-zones {}
+        }
+    }
+}
+
+fn export_form(visit: &AuthenticatedRequest, (since, asm_until): (&str, &str)) -> Markup {
+    let is_scenario = visit.scenario.is_some();
+    let button = |title: &str, name: &str, (format, label): (&str, &str)| {
+        html! {
+            button.main[name == "schedule" && format == "xlsx"] type="submit" formaction=(visit.link(&format!("/data/export/{name}.{format}")))
+                aria-label={ (title) " as " (label) } { (label) }
+        }
+    };
+    let row = |title: &str, name: &str, other: (&str, &str)| {
+        html! { li { span { (title) } (button(title, name, ("xlsx", "Excel"))) (button(title, name, other)) } }
+    };
+    html! {
+        form #export action=(visit.link("/data/export/schedule.xlsx")) {
+            input type="hidden" name="check" value="true";
+            div.export-filters.fields {
+                label { span { "Carrier" } input name="carrier" maxlength="3" placeholder="All" autocomplete="off" spellcheck="false"; }
+                label { span { "Time mode" } select name="time_mode" {
+                    option value="utc" { "UTC" }
+                    option value="local" { "Local time" }
+                } }
+                label { span { "Period from" } input type="date" name="from"; }
+                label { span { "Period to" } input type="date" name="to"; }
+            }
+            ul.downloads {
+                (row("Full schedule", "schedule", ("ssim", "SSIM")))
+                @for table in exported_tables() { (row(table.title, table.name, ("csv", "CSV"))) }
+            }
+            p.quiet {
+                "The full workbook has a sheet for each table, and imports again in one step. SSIM has only the flights. "
+                "The period refers to the day of origin."
+            }
+            h3 { "Changes as SSM and ASM messages" }
+            @if is_scenario { p.quiet { "Messages describe changes to the plan. Merge the scenario first." } }
+            div.fields hidden[is_scenario] {
+                label { span { "Changes since (UTC)" } input name="since" value=(since.replace('T', " ")) size="26" placeholder="2026-10-01 12:00" autocomplete="off"; }
+                label { span { "ASMs for days up to" } input type="date" name="asm_until" value=(asm_until) min=[Some(asm_until).filter(|it| !it.is_empty())] autocomplete="off"; }
+                button type="submit" formaction=(visit.link("/data/export/schedule.ssm")) { "Messages…" }
+            }
+            @if !since.is_empty() && !is_scenario { p.quiet { "The time is the end of this browser's previous download." } }
+        }
+    }
+}

@@ -1,0 +1,422 @@
+//! Previews or saves a file import from the Data page, and renders the result.
+
+mod columns;
+mod flights;
+mod overruled;
+mod questions;
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::Query;
+use axum::response::{IntoResponse, Response};
+use maud::{Markup, html};
+use rotabase_database::session::inspection::Side;
+use rotabase_database::session::{Notice, Session, SessionApi as _, Severity};
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_sheets::tables::Table;
+use rotabase_sheets::{Counts, Format, Report, SheetReport, Topic};
+use serde::Deserialize;
+
+use self::flights::Flights;
+use crate::changes::effects::series::ViolationSeries;
+use crate::changes::effects::{Detail, Effects};
+use crate::changes::history::IMPORT_NOTE;
+use crate::changes::overruled::{Overruled, overruled_by_transaction};
+use crate::changes::save::{Applied, Ending, Transaction, preview_or_save};
+use crate::changes::scenarios;
+use crate::error::{HttpError, Result, SqlResult};
+use crate::exchange::import_options::ImportOptions;
+use crate::exchange::upload::Upload;
+use crate::format::address::Address;
+use crate::format::numbers::{checksum, counted, grouped};
+use crate::pages::common::reader::Reader;
+use crate::pages::common::{layout, preview};
+use crate::pages::data::missing_airports;
+use crate::pages::data::missing_airports::MissingAirport;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{Settings, settings};
+
+/// The query parameters that the upload form adds to the options of an import.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct FormParams {
+    /// The carriers in an SSIM file, separated by commas. Empty if they are unknown.
+    carriers: String,
+    /// The checksum of the confirmed preview. Without one, the file is imported unconditionally.
+    seen: Option<String>,
+    /// The name of a scenario to create, and to import the file into.
+    new_scenario: Option<String>,
+    /// The name of the file, for the note of the change.
+    file: Option<String>,
+}
+
+/// The changes that an import would make.
+struct Preview {
+    violations: ViolationSeries,
+    /// The flights before and after the import, unless there are too many.
+    flights: Option<(Flights, Flights)>,
+    missing_airports: Vec<MissingAirport>,
+    overruled: Overruled,
+    checksum: String,
+}
+
+/// The result of an import or its preview.
+struct Imported {
+    /// The number of copied rows or legs.
+    rows: u64,
+    notices: Vec<Notice>,
+    /// The measured changes, unless the file was imported unconditionally.
+    preview: Option<Preview>,
+}
+
+/// Imports a file or previews the import. A script calls this and shows the response in the upload form.
+pub(super) async fn answer(
+    Reader(visit): Reader,
+    Query(mut options): Query<ImportOptions>,
+    Query(form): Query<FormParams>,
+    body: Body,
+) -> Response {
+    if let Some(file) = &form.file {
+        let reason = options.note.map(|it| format!(": {it}")).unwrap_or_default();
+        options.note = Some(format!("{IMPORT_NOTE}{file}{reason}"));
+    }
+    let (upload, _request) = match Upload::open(&options, body).await {
+        Ok(opened) => opened,
+        Err(error) => return refused(&error.into(), None),
+    };
+    let report = Arc::clone(&upload.report);
+    let loaded = match form.new_scenario.clone() {
+        Some(name) => load_into_new(&visit, &name, &options, upload, form).await,
+        None => load(&visit, &options, upload, form).await,
+    };
+    match loaded {
+        Ok(result) => layout::bare("Import", result).into_response(),
+        Err(refusal) => refused(&refusal, Some(&report.lock())),
+    }
+}
+
+fn refused(refusal: &HttpError, report: Option<&Report>) -> Response {
+    let asks = Topic::Question.is_of(&refusal.error);
+    let without_zones = missing_airports::without_time_zone(&refusal.error);
+    let result = html! {
+        section data-part data-state="refused" data-type=[report.map(file_type)] {
+            @if asks { h3 { "Answer the questions to see a preview" } }
+            @if let Some(report) = report { (questions::render(report)) }
+            @if !asks {
+                (layout::error(&with_form_hint(refusal.error.clone(), report.map(|it| it.format))))
+                @if !without_zones.is_empty() { (missing_airports::time_zone_form(without_zones)) }
+            }
+            @if let Some(report) = report { (columns::render(report, !asks)) }
+        }
+    };
+    (refusal.status, layout::bare("Import", result)).into_response()
+}
+
+/// Returns the value of the form's field "File type": the name of the format or, for a CSV file, of its table.
+fn file_type(report: &Report) -> &'static str {
+    match report.format {
+        Format::Csv => {
+            report.sheets.iter().find_map(|it| it.table.ok()).map_or("auto", |it| it.name)
+        }
+        format => format.name(),
+    }
+}
+
+/// Returns whether the file can add, change or cancel legs.
+fn has_legs(report: &Report) -> bool {
+    report.format != Format::Csv
+        || report.sheets.iter().any(|sheet| sheet.table.is_ok_and(Table::has_legs))
+}
+
+/// Replaces a hint about SQL syntax with one that refers to the upload form.
+fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlError {
+    let mentions = |word: &str| error.hint.as_ref().is_some_and(|hint| hint.contains(word));
+    let hint = match error.state {
+        SqlState::UNIQUE_VIOLATION if error.hint.is_some() => {
+            "Select \"Update existing rows\", or remove those rows from the file."
+        }
+        SqlState::SERIALIZATION_FAILURE if mentions("revision") => {
+            "Export the data again, or select \"Overwrite changes made since the export\"."
+        }
+        _ if mentions("ON_ERROR") && format == Some(Format::Messages) => {
+            "Correct the message, or select \"Skip messages with errors\"."
+        }
+        _ if mentions("ON_ERROR") => "Correct the file, or select \"Skip rows with errors\".",
+        _ if mentions("LAYOUT") => "Select the file type above, or the columns below.",
+        _ if mentions("HORIZON") => "Enter the last day of operation under \"Horizon\".",
+        _ if mentions("SENT_ON") => "Enter the date of the messages under \"Sent on\".",
+        _ if mentions("Use COPY ssim") => "Select the file type \"Schedule (SSIM)\".",
+        _ if mentions("schedule_messages") => "Select the file type \"SSM or ASM messages\".",
+        _ if mentions("set airports.time_zone") => "Set the time zones below.",
+        _ => return error,
+    };
+    error.with_hint(hint)
+}
+
+/// Imports the file into a new scenario, and drops that again if the import fails.
+async fn load_into_new(
+    visit: &AuthenticatedRequest,
+    name: &str,
+    options: &ImportOptions,
+    upload: Upload,
+    form: FormParams,
+) -> Result<Markup> {
+    scenarios::start(visit, name, options.note.as_deref().unwrap_or_default()).await?;
+    // The review of the scenario takes the place of a confirmed preview.
+    let loaded =
+        load(&visit.within(Some(name)), options, upload, FormParams { seen: None, ..form }).await;
+    if loaded.is_err() {
+        // The error of the import matters more than that of a role which cannot drop scenarios.
+        let _ = scenarios::discard(visit, name).await;
+    }
+    loaded.map(|_| html! { section data-part data-state="loaded" data-board=(Address::new(Some(name), "/changes")) {} })
+}
+
+async fn load(
+    visit: &AuthenticatedRequest,
+    options: &ImportOptions,
+    upload: Upload,
+    form: FormParams,
+) -> Result<Markup> {
+    const FIRST_DAY: &str = "SELECT min(departure_time)::date FROM legs";
+    let (report, is_preview) = (Arc::clone(&upload.report), options.preview);
+    let settings: Settings = settings().into_iter().chain(options.settings()).collect();
+    // A role that imports only other tables may be unable to read legs.
+    let is_first = !is_preview && visit.has_no_legs().await.unwrap_or(false);
+    let seen = form.seen.filter(|_| !is_preview);
+    let carriers = (is_preview || seen.is_some()).then_some(form.carriers);
+    let transaction = Transaction { begin: None, settings, is_preview, seen };
+    let result =
+        preview_or_save(visit, transaction, |session| Box::pin(apply(session, upload, carriers)))
+            .await?;
+    let (mut imported, ending) = result.value;
+    imported.notices.extend(result.notices);
+    let mut board = None;
+    if is_first && matches!(ending, Ending::Saved(_)) {
+        // The import has committed, so a failure of this lookup must not be reported as a failure of the import.
+        let position = Some(result.position).filter(|it| !it.is_empty());
+        let [day] = AuthenticatedRequest { position, ..visit.clone() }
+            .row(FIRST_DAY, &[])
+            .await
+            .unwrap_or_default();
+        board = (!day.is_empty()).then(|| visit.link(&format!("/?from={day}T00:00")));
+    }
+    Ok(render(visit, &report.lock(), &imported, &ending, board))
+}
+
+/// Stores the file. Measures the outcome if `carriers` is given, which lists those whose series are compared.
+async fn apply(
+    session: &mut Session,
+    mut upload: Upload,
+    carriers: Option<String>,
+) -> SqlResult<Applied<Imported>> {
+    let rows = upload.store(session).await?;
+    let Some(carriers) = carriers else {
+        return Ok(Applied::new(Imported { rows, notices: Vec::new(), preview: None }, None));
+    };
+    let report = upload.report.lock().clone();
+    let violations =
+        Effects::read(session, Detail::Violations).await?.violation_series(session).await?;
+    let (mut before, mut after, mut missing_airports) = (None, None, Vec::new());
+    if has_legs(&report) {
+        missing_airports = missing_airports::read(session).await?;
+        before = flights::read(session, Side::Before, &carriers).await?;
+    }
+    if before.is_some() {
+        after = flights::read(session, Side::After, &carriers).await?;
+    }
+    let overruled = overruled_by_transaction(session).await?;
+    upload.check_connected()?;
+    let (flights, notices) = (before.zip(after), session.take_notices());
+    let counts: Vec<_> = report.sheets.iter().map(|sheet| sheet.counts).collect();
+    let summary = notices.iter().find_map(|it| figures(&it.error.message));
+    let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
+    let checksum = checksum(&(rows, counts, summary, series, &overruled, &violations));
+    let preview =
+        Preview { violations, flights, missing_airports, overruled, checksum: checksum.clone() };
+    Ok(Applied::new(Imported { rows, notices, preview: Some(preview) }, Some(checksum)))
+}
+
+/// Renders the result. `board` is the page that the script opens next.
+fn render(
+    visit: &AuthenticatedRequest,
+    report: &Report,
+    Imported { rows, notices, preview }: &Imported,
+    ending: &Ending,
+    board: Option<Address>,
+) -> Markup {
+    let summary = notices.iter().find_map(|it| figures(&it.error.message));
+    let preview = preview.as_ref().filter(|_| !matches!(ending, Ending::Saved(_)));
+    let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
+    html! {
+        section data-part data-state=(if preview.is_some() { "tried" } else { "loaded" }) data-type=(file_type(report)) data-board=[board] {
+            @match ending {
+                Ending::Previewed | Ending::Outdated => {
+                    @if *ending == Ending::Outdated { (preview::outdated()) }
+                    h3 { "Preview: the file has not been imported yet" }
+                    (questions::render(report))
+                },
+                Ending::Saved(None) => p.success { "The file was imported. It contained no changes." },
+                Ending::Saved(Some(id)) => p.success {
+                    "The file was imported. "
+                    @if id.is_empty() || visit.scenario.is_some() { a href=(visit.link("/changes")) { "View the changes" } }
+                    @else { a href=(Address::of_change(id, "")) { "View or undo the change" } }
+                },
+            }
+            @match (&summary, report.sheets.as_slice()) {
+                (Some(figures), _) => ul.figures { @for (number, label) in figures { (figure(number, label)) } },
+                (None, []) => ul.figures { (total(*rows, "leg")) },
+                (None, [sheet]) if report.format == Format::Csv => (row_figures(sheet)),
+                (None, sheets) => (sheet_table(sheets)),
+            }
+            (render_notices(notices, report, offers_airports))
+            @if let Some(Preview { violations, flights, missing_airports, overruled, checksum }) = preview {
+                input type="hidden" name="seen" value=(checksum);
+                (columns::render(report, false))
+                // Omit "no violations" if the summary already reports that.
+                @if summary.is_none() || !violations.is_empty() { (preview::violations(violations)) }
+                (overruled::render(overruled))
+                (missing_airports::form(missing_airports))
+                @match flights {
+                    Some((before, after)) => (flights::render(before, after)),
+                    None => @if has_legs(report) { p.quiet { "The schedule is too large to list the changed series." } },
+                }
+            }
+        }
+    }
+}
+
+fn render_notices(notices: &[Notice], report: &Report, offers_airports: bool) -> Markup {
+    // Collapse the format warnings of an SSIM file, which concern its author. Other warnings concern the planner.
+    let is_collapsed =
+        |it: &&Notice| report.format == Format::Ssim && it.severity == Severity::Warning;
+    let others = notices.iter().filter(|it| !Topic::Question.is_of(&it.error));
+    let (collapsed, shown): (Vec<&Notice>, Vec<&Notice>) = others.partition(is_collapsed);
+    // The figures and the columns repeat most of each sheet's summary.
+    let is_reading = |it: &&Notice| Topic::Reading.is_of(&it.error);
+    let (readings, shown): (Vec<&Notice>, Vec<&Notice>) = shown.into_iter().partition(is_reading);
+    let is_about_airports =
+        |it: &Notice| it.error.table.as_deref() == Some("unregistered_airports");
+    html! {
+        @for it in shown {
+            @if is_about_airports(it) { @if !offers_airports { p.notice { (it.error.message) } } }
+            @else if figures(&it.error.message).is_none() { (layout::notice(it)) }
+            @else if let Some(detail) = &it.error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
+        }
+        @if !readings.is_empty() { details { summary { "How the file was read" } @for it in readings { (layout::notice(it)) } } }
+        @if !collapsed.is_empty() {
+            details { summary { (counted(collapsed.len(), "warning")) } @for it in collapsed { (layout::notice(it)) } }
+        }
+    }
+}
+
+/// Returns the numbers of new, changed and unchanged rows. Rotation legs are no rows of a table, and have none.
+fn changes(sheet: &SheetReport) -> Option<[String; 3]> {
+    let Counts { rows, new, changed, .. } = sheet.counts;
+    let is_counted = sheet.table.is_ok_and(|it| it.name != "leg_rotations");
+    is_counted.then(|| [new, changed, rows.saturating_sub(new + changed)].map(grouped))
+}
+
+fn total(count: u64, noun: &str) -> Markup {
+    figure(&grouped(count), &format!("{noun}{}", if count == 1 { "" } else { "s" }))
+}
+
+fn row_figures(sheet: &SheetReport) -> Markup {
+    let noun = if sheet.table.is_ok_and(|it| it.name == "timetable") { "leg" } else { "row" };
+    html! {
+        ul.figures {
+            (total(sheet.counts.rows, noun))
+            @for (number, label) in changes(sheet).iter().flatten().zip(["new", "changed", "unchanged"]) { (figure(number, label)) }
+            @if sheet.counts.skipped > 0 { (total(sheet.counts.skipped, "skipped row")) }
+        }
+    }
+}
+
+fn sheet_table(sheets: &[SheetReport]) -> Markup {
+    let has_skipped = sheets.iter().any(|it| it.counts.skipped > 0);
+    html! {
+        div.frame tabindex="0" role="region" aria-label="Sheets" {
+            table.rows.sheets {
+                thead { tr {
+                    th { "Sheet" } th { "Table" } th.number { "Rows" } th.number { "New" } th.number { "Changed" } th.number { "Unchanged" }
+                    @if has_skipped { th.number { "Skipped" } }
+                } }
+                tbody {
+                    @for sheet in sheets {
+                        @if let Ok(table) = sheet.table {
+                            tr {
+                                td { b { (sheet.name.as_deref().unwrap_or_default()) } }
+                                td { (table.title) }
+                                td.number { (grouped(sheet.counts.rows)) }
+                                @for number in changes(sheet).unwrap_or_default() { td.number { (number) } }
+                                @if has_skipped { td.number { (grouped(sheet.counts.skipped)) } }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Renders a count with its label, in the console's terms.
+fn figure(number: &str, label: &str) -> Markup {
+    let label = match label {
+        "re-timed" => "retimed",
+        "violation appeared" => "new violation",
+        "violations appeared" => "new violations",
+        "ended" => "resolved",
+        _ => label,
+    };
+    html! { li.quiet[number == "0"] { b { (number) } " " (label) } }
+}
+
+/// Splits the summary notice of an SSIM import into numbers and their labels. An example notice is
+/// `17 legs: 3 new, 2 re-timed; 1 violation appeared, 0 ended`.
+fn figures(message: &str) -> Option<Vec<(String, String)>> {
+    let (legs, rest) = message.split_once(": ")?;
+    let mut figures: Vec<(String, String)> = Vec::new();
+    for part in [legs].into_iter().chain(rest.split("; ").flat_map(|it| it.split(", "))) {
+        match part.split_once(' ') {
+            Some((number, what)) if number.bytes().all(|it| it.is_ascii_digit() || it == b',') => {
+                figures.push((number.to_owned(), what.to_owned()));
+            }
+            // A part without a leading number continues the previous label.
+            _ => {
+                let (_, what) = figures.last_mut()?;
+                what.push_str(", ");
+                what.push_str(part);
+            }
+        }
+    }
+    let is_load = figures.first().is_some_and(|(_, what)| matches!(what.as_str(), "leg" | "legs"));
+    is_load.then_some(figures)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn import_summary_is_split_into_numbers_and_labels() {
+        let said = "1,204 legs: 3 new, 18 re-timed; 2 violations appeared; 4 left their rotations, where they overlap others";
+        let figures = figures(said).unwrap();
+        let outcome: Vec<String> =
+            figures.iter().map(|(number, what)| format!("{number}|{what}")).collect();
+        let wanted = [
+            "1,204|legs",
+            "3|new",
+            "18|re-timed",
+            "2|violations appeared",
+            "4|left their rotations, where they overlap others",
+        ];
+        assert_eq!(outcome, wanted);
+        assert!(
+            self::figures(
+                "2 airports are not registered, so only airplanes' minimum ground times apply there: DUS, LUX"
+            )
+            .is_none()
+        );
+    }
+}

@@ -1,0 +1,37 @@
+//! Lists the planners' edits that an import would overrule.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+
+use crate::changes::overruled::Overruled;
+use crate::format::numbers::counted;
+use crate::format::time;
+use crate::pages::common::listing;
+
+/// The maximum number of listed series.
+const SERIES_MAX: usize = 100;
+
+pub(super) fn render(Overruled(edits): &Overruled) -> Markup {
+    let table = html! {
+        table.rows.overruled {
+            thead { tr { th { "Flight" } th { "The file's change" } th { "Edited by" } th { "Period" } th.number { "Legs" } } }
+            tbody {
+                @for ([flight, change, author], days) in edits.iter().take(SERIES_MAX) {
+                    tr {
+                        td { b { (flight) } } td { (change) } td { (author) }
+                        td.tight { @if let Some((first, last)) = days.first().zip(days.last()) { (time::period(first, last)) } }
+                        td.number { (days.len()) }
+                    }
+                }
+            }
+        }
+    };
+    html! {
+        @if !edits.is_empty() {
+            h3 { "The file overrules planners' edits of " (counted(edits.values().map(BTreeSet::len).sum::<usize>(), "leg")) }
+            (listing::frame("Overruled edits", &table))
+            @if edits.len() > SERIES_MAX { p.quiet { "and " (counted(edits.len() - SERIES_MAX, "more row")) } }
+        }
+    }
+}

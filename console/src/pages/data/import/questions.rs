@@ -1,0 +1,47 @@
+//! Shows the facts that a file leaves open, with their possible answers as choices.
+
+use maud::{Markup, html};
+use rotabase_engine::schedule::AirportCode;
+use rotabase_sheets::{Answer, Choice, Question, Report};
+
+use crate::exchange::import_options::parameter_of;
+use crate::pages::data::missing_airports::time_zone_form;
+
+/// Renders the questions. The script adds those that the user has answered, so the container is never omitted.
+pub(super) fn render(report: &Report) -> Markup {
+    html! { div.questions { @for it in &report.questions { (question(it)) } } }
+}
+
+fn question(question: &Question) -> Markup {
+    let title = match &question.sheet {
+        Some(sheet) => format!("Sheet \"{sheet}\": {}", question.text),
+        None => capitalised(&question.text),
+    };
+    html! {
+        fieldset.question name=(title) data-sheet=[&question.sheet] {
+            legend { (title) }
+            @for (at, it) in question.choices.iter().enumerate() { (choice(it, &title, question.is_assumed && at == 0)) }
+        }
+    }
+}
+
+/// Renders an answer as a radio button. An answer that only the user knows leads to its field instead.
+fn choice(Choice { text, answer }: &Choice, group: &str, is_assumed: bool) -> Markup {
+    let text = html! { (capitalised(text)) @if is_assumed { " " span.badge { "assumed" } } };
+    html! {
+        @match (answer, parameter_of(answer)) {
+            (Answer::Zones(airports), _) => { p { (text) } (time_zone_form(airports.iter().map(AirportCode::as_str))) },
+            (Answer::LayoutLike(_), _) => p { (text) " " code { (answer) } },
+            (_, (parameter, Some(value))) => label {
+                input type="radio" name=(group) value=(value) data-parameter=(parameter) checked[is_assumed];
+                span { (text) }
+            },
+            (_, (parameter, None)) => p { (text) " " button type="button" data-parameter=(parameter) { "Enter the " (parameter) } },
+        }
+    }
+}
+
+fn capitalised(text: &str) -> String {
+    let mut rest = text.chars();
+    rest.next().into_iter().flat_map(char::to_uppercase).chain(rest).collect()
+}

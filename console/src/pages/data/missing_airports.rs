@@ -1,0 +1,150 @@
+//! Offers to register the airports that legs use but `airports` lacks. The page's script imports the form as a CSV file.
+
+use std::collections::BTreeMap;
+
+use axum::http::HeaderMap;
+use axum::response::Response;
+use maud::{Markup, html};
+use rotabase_database::session::Session;
+use rotabase_database::session::inspection::Side;
+use rotabase_queries::error::SqlError;
+
+use crate::format::numbers::{counted, grouped};
+use crate::format::time;
+use crate::pages::common::layout;
+use crate::pages::common::reader::Reader;
+use crate::sessions::statements::{array, ask_optional, inspected, may_write, settings, values};
+
+/// The maximum number of airports that the form shows. The busiest come first. The button registers the others too.
+const AIRPORTS_MAX: usize = 200;
+
+/// An airport that is not registered.
+pub(super) struct MissingAirport {
+    code: String,
+    legs: u64,
+    /// Its time zone in `known_airports`, or an empty string.
+    zone: String,
+    /// The UTC offsets of its departures, as `minutes@time` and separated by spaces. The picker ranks zones by them.
+    offsets: String,
+}
+
+/// Returns the unregistered airports, or none if the role cannot register them.
+pub(super) async fn read(session: &mut Session) -> Result<Vec<MissingAirport>, SqlError> {
+    const MAY_REGISTER: &str = concat!(
+        "SELECT 1 WHERE has_table_privilege('airports', 'SELECT')
+        AND ",
+        may_write!("'airports'", "INSERT"),
+        " AND NOT pg_is_in_recovery()"
+    );
+    const AIRPORTS: &str = "SELECT code, legs FROM unregistered_airports ORDER BY legs DESC, code";
+    const OFFSETS: &str = "SELECT departure_airport, departure_utc_offset, min(departure_time)
+        FROM legs WHERE departure_airport = ANY ($1) GROUP BY 1, 2";
+    if inspected(session, Side::After, MAY_REGISTER, &[]).await?.is_empty() {
+        return Ok(Vec::new());
+    }
+    let rows = inspected(session, Side::After, AIRPORTS, &[]).await?;
+    let airports: Vec<[String; 2]> = rows.into_iter().map(values).collect();
+    if airports.is_empty() {
+        return Ok(Vec::new());
+    }
+    let codes = || airports.iter().map(|[code, _]| code.as_str());
+    let mut zones = known_zones(session, array(codes())).await?.unwrap_or_default();
+    let codes = array(codes().take(AIRPORTS_MAX));
+    let offsets: Vec<[String; 3]> =
+        inspected(session, Side::After, OFFSETS, &[codes]).await?.into_iter().map(values).collect();
+    let airport = |[code, legs]: [String; 2]| {
+        let own = offsets.iter().filter(|[airport, ..]| *airport == code);
+        let own: Vec<String> =
+            own.map(|[_, minutes, at]| format!("{minutes}@{}", time::instant(at))).collect();
+        let zone = zones.remove(&code).unwrap_or_default();
+        MissingAirport { code, legs: legs.parse().unwrap_or(0), zone, offsets: own.join(" ") }
+    };
+    Ok(airports.into_iter().map(airport).collect())
+}
+
+/// Returns the time zones that `known_airports` has for an array of codes, or `None` if the role cannot read it.
+pub(super) async fn known_zones(
+    session: &mut Session,
+    codes: Option<String>,
+) -> Result<Option<BTreeMap<String, String>>, SqlError> {
+    const ZONES: &str = "SELECT code, time_zone FROM known_airports WHERE code = ANY ($1)";
+    let rows = ask_optional(session, ZONES, &[codes]).await?.map(|it| it.text_rows(session));
+    Ok(rows.map(|rows| rows.into_iter().map(values).map(|[code, zone]| (code, zone)).collect()))
+}
+
+/// Renders the form for the stored schedule.
+pub(super) async fn part(Reader(visit): Reader, headers: HeaderMap) -> Response {
+    let airports = visit.work(settings(), |session| Box::pin(read(session))).await;
+    let body = airports.map(|airports| html! { section data-part { (form(&airports.value)) } });
+    layout::part(&visit, &headers, "/data", "Unregistered airports", body).await
+}
+
+/// Renders the form that registers `airports`, unless there are none.
+pub(super) fn form(airports: &[MissingAirport]) -> Markup {
+    let count = counted(airports.len(), "airport");
+    let (shown, others) = airports.split_at(airports.len().min(AIRPORTS_MAX));
+    html! {
+        @if !airports.is_empty() {
+            div.missing-airports {
+                p.notice {
+                    b { (count) @if airports.len() == 1 { " is" } @else { " are" } " not registered." }
+                    " Minimum ground times apply only at registered airports."
+                    @if airports.iter().any(|it| it.zone.is_empty()) { " Local times also need the time zone." }
+                }
+                div.frame tabindex="0" role="region" aria-label="Unregistered airports" {
+                    table.rows {
+                        thead { tr { th { "Airport" } th.number { "Legs" } th { "Minimum ground time" } th { "Time zone" } } }
+                        tbody {
+                            @for MissingAirport { code, legs, zone, offsets } in shown {
+                                tr data-code=(code) {
+                                    td { b { (code) } }
+                                    td.number { (grouped(*legs)) }
+                                    td.tight { input.minutes autocomplete="off" aria-label={ "Minimum ground time at " (code) }; " min" }
+                                    td { (time_zone_picker(code, zone, offsets)) }
+                                }
+                            }
+                        }
+                    }
+                }
+                @if !others.is_empty() {
+                    p.quiet {
+                        "The list shows the " (AIRPORTS_MAX) " busiest airports. The others get the default minimum and their known time zone."
+                        @for it in others { span data-code=(it.code) { input.zone type="hidden" value=(it.zone); } }
+                    }
+                }
+                div.fields {
+                    label { span { "Default minimum ground time (min)" } input.default-minutes autocomplete="off" placeholder="0"; }
+                    button.register type="button" { "Register " (count) }
+                }
+            }
+        }
+    }
+}
+
+fn time_zone_picker(code: &str, zone: &str, offsets: &str) -> Markup {
+    html! {
+        input.zone value=(zone) list="time-zones" data-offsets=(offsets) placeholder="Search for a city" autocomplete="off" spellcheck="false"
+            aria-label={ "Time zone of " (code) };
+    }
+}
+
+/// Returns the airports that an error names as lacking the time zone that messages need. Messages raise no questions.
+pub(super) fn without_time_zone(error: &SqlError) -> Vec<&str> {
+    let (_, codes) = error.message.rsplit_once(" no time zone: ").unwrap_or_default();
+    let is_code = |word: &&str| word.len() == 3 && word.bytes().all(|it| it.is_ascii_uppercase());
+    codes.split(", ").filter(is_code).collect()
+}
+
+/// Renders the form that sets the time zones of airports, and registers those that are missing.
+pub(super) fn time_zone_form<'c>(codes: impl IntoIterator<Item = &'c str>) -> Markup {
+    html! {
+        div.missing-airports data-updates {
+            div.fields {
+                @for code in codes {
+                    label data-code=(code) { span { (code) } (time_zone_picker(code, "", "")) }
+                }
+                button.register type="button" { "Save time zones" }
+            }
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! The editable tables of the Data page: airports, their ground time rules, airplanes, rotations and assignments.
+
+use std::collections::BTreeMap;
+
+use axum::extract::{Path, Query};
+use axum::http::StatusCode;
+use axum::response::Response;
+use maud::{Markup, html};
+use rotabase_queries::error::{SqlError, SqlState};
+use serde::Deserialize;
+
+use super::tables::{Column, Kind, TABLES, Table};
+use crate::error::{HttpError, Result};
+use crate::format::address::{Address, encoded};
+use crate::format::numbers::counted;
+use crate::format::time;
+use crate::pages::common::layout::named;
+use crate::pages::common::listing::{ROWS, SortColumn};
+use crate::pages::common::reader::Reader;
+use crate::pages::common::{layout, listing, saved};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{TextRow, values};
+use crate::sessions::work::Rights;
+
+/// The maximum number of unregistered airports that are named. The button registers all of them.
+const UNREGISTERED_MAX: usize = 40;
+
+/// The maximum number of suggestions for a field.
+const SUGGESTIONS_MAX: usize = 2000;
+
+/// The page that previews a change to the tail assignment.
+const ASSIGNMENT_PREVIEW: &str = "/data/airplane_rotations/preview";
+
+/// The submitted form fields, by name.
+pub(super) type Fields = BTreeMap<String, String>;
+
+/// The query parameters of a table's page.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    /// A substring to search for.
+    find: String,
+    sort: String,
+    page: usize,
+    /// The key of the row being edited.
+    edit: String,
+    /// The key with which the row for an insert is filled in.
+    add: String,
+    /// The id of the change that the user has just saved.
+    saved: String,
+}
+
+impl PageParams {
+    pub(super) fn address(&self, visit: &AuthenticatedRequest, table: &Table) -> Address {
+        let page = if self.page > 0 { self.page.to_string() } else { String::new() };
+        visit.link(&format!("/data/{}", table.name)).and([
+            ("find", &self.find),
+            ("sort", &self.sort),
+            ("page", &page),
+        ])
+    }
+}
+
+/// The state that rendering a row needs.
+struct View<'v> {
+    visit: &'v AuthenticatedRequest,
+    table: &'static Table,
+    asked: &'v PageParams,
+    rights: Rights,
+    /// Whether the rows are rotations that the role may assign.
+    may_assign: bool,
+    /// The fields of a rejected form, which are shown again.
+    rejected: Option<&'v Fields>,
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Path(name): Path<String>,
+    Query(asked): Query<PageParams>,
+) -> Response {
+    let Some(table) = Table::find(&name) else {
+        return layout::answer(&visit, "/data", "Data", html! {}, Err(no_table(&name))).await;
+    };
+    let body = body(&visit, table, &asked, None).await;
+    layout::answer(&visit, "/data", table.title, html! {}, body).await
+}
+
+pub(super) fn no_table(name: &str) -> HttpError {
+    let message = format!("table \"{name}\" is not available on this page");
+    HttpError::new(StatusCode::NOT_FOUND, SqlState::UNDEFINED_TABLE, message)
+}
+
+/// Reads the row with `key` as [`Table::select`] returns it.
+pub(super) async fn find_row(
+    visit: &AuthenticatedRequest,
+    table: &Table,
+    key: &str,
+) -> Result<TextRow> {
+    let rows =
+        if key.is_empty() { Vec::new() } else { visit.rows(table.select, &["", key]).await? };
+    rows.into_iter().next().ok_or_else(|| {
+        let message = format!("row \"{key}\" does not exist in {}", table.title);
+        HttpError::not_found(message).with_hint("Another user may have deleted it.")
+    })
+}
+
+/// Renders the tabs of the Data page.
+pub(super) fn tabs(visit: &AuthenticatedRequest, current: &str) -> Markup {
+    html! {
+        nav.tabs aria-label="Tables" {
+            a href=(visit.link("/data")) aria-current=[current.is_empty().then_some("true")] { "Files" }
+            @for table in &TABLES {
+                a href=(visit.link(&format!("/data/{}", table.name))) aria-current=[(current == table.name).then_some("true")] { (table.title) }
+            }
+        }
+    }
+}
+
+async fn body(
+    visit: &AuthenticatedRequest,
+    table: &'static Table,
+    asked: &PageParams,
+    refused: Option<(&SqlError, &Fields)>,
+) -> Result<Markup> {
+    let columns: Vec<SortColumn> =
+        table.columns.iter().map(|it| (it.name, it.title, it.name)).collect();
+    let order = listing::order(&columns, &asked.sort, table.order);
+    let sql = format!("{} ORDER BY {order} {}", table.select, listing::limit(asked.page));
+    let rows = visit.rows(&sql, &[asked.find.trim(), ""]).await?;
+    let mut rights = visit.rights(table.name).await?;
+    rights.update &= !table.update.is_empty();
+    let may_assign = table.name == "rotations" && visit.rights("airplane_rotations").await?.insert;
+    let view = View {
+        visit,
+        table,
+        asked,
+        rights,
+        may_assign,
+        rejected: refused.map(|(_, fields)| fields),
+    };
+    let address = asked.address(visit, table);
+    let content = html! {
+        table.rows.data {
+            thead {
+                tr {
+                    @for (column, sort) in table.columns.iter().zip(&columns) {
+                        (listing::heading(&address, &asked.sort, *sort, column.kind == Kind::Number))
+                    }
+                    (listing::unseen_heading("Actions"))
+                }
+            }
+            tbody {
+                @if view.rights.insert { (view.new_row()) }
+                @for row in rows.iter().take(ROWS) { (view.row(row)) }
+            }
+        }
+    };
+    Ok(html! {
+        main.page {
+            (layout::title(table.title, "", &html! {}))
+            div.bar {
+                (tabs(visit, table.name))
+                form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
+            }
+            @if let Some((error, _)) = refused { (layout::error(error)) } @else { (saved::message(visit, &asked.saved).await) }
+            @if table.name == "airports" && view.rights.insert { (unregistered(visit, &address).await) }
+            (listing::frame(table.title, &content))
+            @if view.rights.insert || view.rights.update { (suggestions(visit, table).await) }
+            @if rows.is_empty() { p.empty { @if asked.find.is_empty() { "No rows yet." } @else { "No rows match " b { (asked.find) } "." } } }
+            (listing::pages(&address, asked.page, rows.len()))
+        }
+    })
+}
+
+/// Renders the airports that legs use but that are not registered, with a form that registers all of them.
+async fn unregistered(visit: &AuthenticatedRequest, address: &Address) -> Markup {
+    const CODES: &str = "SELECT code FROM unregistered_airports ORDER BY legs DESC, code";
+    // A role that cannot read legs gets no list.
+    let rows = visit.rows(CODES, &[]).await.unwrap_or_default();
+    let count = rows.len();
+    html! {
+        @if count > 0 {
+            form.notice.unchecked method="post" {
+                p {
+                    b { "Legs use " (counted(count, "unregistered airport")) ":" }
+                    @for [code] in rows.into_iter().take(UNREGISTERED_MAX).map(values) { " " a href=(address.with("add", &code)) { (code) } }
+                    @if count > UNREGISTERED_MAX { " …" }
+                }
+                div.fields {
+                    label { span { "Minimum ground time for all" } input name="minimum_for_all" size="6" placeholder="0:45"; }
+                    button type="submit" name="do" value="register" { "Register all" }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the query for the values that a field suggests.
+fn suggestion_query(table: &Table, column: &Column) -> Option<&'static str> {
+    match (table.name, column.name) {
+        ("airports", "time_zone") => Some("SELECT name FROM pg_timezone_names WHERE name LIKE '%/%' OR name = 'UTC'"),
+        ("ground_time_rules", "airport") => Some("SELECT code FROM airports"),
+        ("airplanes" | "ground_time_rules", "aircraft_type") => Some("SELECT DISTINCT aircraft_type FROM legs WHERE aircraft_type IS NOT NULL"),
+        ("airplane_rotations", "registration") => Some("SELECT registration FROM airplanes"),
+        ("airplane_rotations", "rotation") => Some(
+            "SELECT name FROM rotations r
+            WHERE name IS NOT NULL AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE a.rotation_id = r.id)",
+        ),
+        _ => None,
+    }
+}
+
+/// Renders the lists of suggestions for the table's fields. A list that the role cannot read is empty.
+async fn suggestions(visit: &AuthenticatedRequest, table: &Table) -> Markup {
+    html! {
+        @for column in table.columns {
+            @if let Some(sql) = suggestion_query(table, column) {
+                @let sql = format!("{sql} ORDER BY 1 LIMIT {SUGGESTIONS_MAX}");
+                @let rows = visit.query(sql, Vec::new()).await.unwrap_or_default();
+                datalist id={ "suggest-" (column.name) } { @for [value] in rows.into_iter().map(values) { option value=(value) {} } }
+            }
+        }
+    }
+}
+
+impl View<'_> {
+    /// Returns the value that the user entered for a column, if the form of `action` was rejected.
+    fn entered(&self, action: &str, column: &Column) -> Option<&str> {
+        let fields = self.rejected.filter(|it| it.get("do").is_some_and(|it| it == action))?;
+        fields.get(column.name).map(String::as_str)
+    }
+
+    /// Renders the form row for an insert.
+    fn new_row(&self) -> Markup {
+        html! {
+            tr.editing {
+                @for (at, column) in self.table.columns.iter().enumerate() {
+                    @let initial = if at == 0 && column.kind == Kind::Key { self.asked.add.as_str() } else { "" };
+                    td { @if column.kind.is_entered() { (self.field(column, self.entered("insert", column).unwrap_or(initial), "new")) } }
+                }
+                td.links {
+                    @if self.table.name == "airplane_rotations" {
+                        form #new action=(self.visit.link(ASSIGNMENT_PREVIEW)) { button.main type="submit" name="do" value="insert" { "Add…" } }
+                    } @else {
+                        form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } }
+                    }
+                }
+            }
+        }
+    }
+
+    fn field(&self, column: &Column, value: &str, form: &str) -> Markup {
+        let list = suggestion_query(self.table, column).map(|_| format!("suggest-{}", column.name));
+        let title =
+            (column.kind == Kind::Minutes).then_some("Hours and minutes (0:45), or minutes (45)");
+        html! {
+            input name=(column.name) value=(value) form=(form) placeholder=(column.example) aria-label=(column.title) title=[title]
+                list=[list] required[column.kind == Kind::Key] spellcheck="false" autocomplete="off" autofocus[form == "edit"];
+        }
+    }
+
+    fn row(&self, row: &TextRow) -> Markup {
+        let Self { visit, table, asked, rights, .. } = self;
+        let value = |at: usize| row.get(at).cloned().flatten().unwrap_or_default();
+        let (key, revision) = (value(0), value(1));
+        let is_edited = asked.edit == key && rights.update;
+        let edit = asked.address(visit, table).with("edit", &key);
+        let hidden = html! { input type="hidden" name="key" value=(key); input type="hidden" name="revision" value=(revision); };
+        html! {
+            tr.editing[is_edited] {
+                @for (at, column) in table.columns.iter().enumerate() {
+                    @let value = shown(column, &value(at + 2));
+                    td.number[column.kind == Kind::Number].tight[column.kind == Kind::Instant] {
+                        @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes) {
+                            (self.field(column, self.entered("update", column).unwrap_or(&value), "edit"))
+                        }
+                        @else if at == 0 && rights.update { a.whole href=(edit) { b { (named(&value)) } } }
+                        @else if column.kind == Kind::Derived && value.is_empty() { span.badge.warned { "unassigned" } }
+                        @else { (value) }
+                    }
+                }
+                td.links {
+                    @if is_edited {
+                        form #edit method="post" {
+                            (hidden)
+                            button.main type="submit" name="do" value="update" { "Save" } " "
+                            a.button href=(asked.address(visit, table)) { "Close" }
+                        }
+                    } @else {
+                        @if let Some((path, name)) = table.link { a href=(visit.link(&format!("{path}{}", encoded(&key)))) { (name) } }
+                        @if table.name == "airports" {
+                            a href=(visit.link("/data/ground_time_rules").and([("find", key.as_str()), ("add", &key)])) { "Rules by type" }
+                        }
+                        @if self.may_assign { a href=(visit.link("/data/rotations/assign").with("key", &key)) { "Assign…" } }
+                        @if rights.update { a href=(edit) { "Edit" } }
+                        @if rights.delete && table.update.is_empty() {
+                            a.bad href=(visit.link(ASSIGNMENT_PREVIEW).and([("do", "delete"), ("key", key.as_str())])) { "Unassign…" }
+                        } @else if rights.delete {
+                            a.bad href=(visit.link(&format!("/data/{}/delete", table.name)).with("key", &key)) { "Delete…" }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn shown(column: &Column, value: &str) -> String {
+    match column.kind {
+        Kind::Minutes => time::interval(value),
+        Kind::Instant if !value.is_empty() => {
+            format!("{} {}", time::day(value), time::clock(value))
+        }
+        _ => value.to_owned(),
+    }
+}
+
+/// Shows the table with the error of a rejected form.
+pub(super) async fn rejected(
+    visit: &AuthenticatedRequest,
+    table: &'static Table,
+    asked: &PageParams,
+    fields: &Fields,
+    refusal: &HttpError,
+) -> Response {
+    // After a conflict, the form shows the other user's values instead of the rejected ones.
+    let none = Fields::new();
+    let fields = if refusal.status == StatusCode::CONFLICT { &none } else { fields };
+    let body = body(visit, table, asked, Some((&refusal.error, fields))).await;
+    layout::rejection(visit, "/data", table.title, refusal, body).await
+}

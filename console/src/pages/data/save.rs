@@ -1,0 +1,108 @@
+//! Saves a form of the Data page. A change of a minimum ground time is previewed first if it affects violations.
+
+use axum::Form;
+use axum::extract::{Path, Query};
+use axum::response::Response;
+use maud::html;
+
+use super::rows::{Fields, PageParams, no_table, rejected};
+use super::tables::{Column, Kind, Table, given};
+use super::{missing_airports, time_zones};
+use crate::changes::action::{Action, Confirmation, Outcome, stale_row};
+use crate::error::{HttpError, Result};
+use crate::format::address::Address;
+use crate::pages::common::layout;
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::settings;
+
+const REGISTER: &str = "INSERT INTO airports (code, minimum_ground_time) SELECT code, coalesce($1::interval, '0') FROM unregistered_airports";
+const REGISTER_WITH_ZONES: &str = "INSERT INTO airports (code, minimum_ground_time, time_zone)
+    SELECT code, coalesce($1::interval, '0'), time_zone FROM unregistered_airports LEFT JOIN known_airports USING (code)";
+const MAY_PREVIEW: &str = "SELECT 1 WHERE has_table_privilege('legs', 'SELECT')";
+
+/// Inserts, updates or deletes a row, and then shows the table again.
+pub(super) async fn answer(
+    Reader(visit): Reader,
+    Path(name): Path<String>,
+    Query(asked): Query<PageParams>,
+    Form(fields): Form<Fields>,
+) -> Response {
+    let Some(table) = Table::find(&name) else {
+        return layout::or_error(&visit, "/data", "Data", Err(no_table(&name))).await;
+    };
+    let list = asked.address(&visit, table);
+    match save(&visit, table, &fields, &list).await {
+        Ok(response) => response,
+        Err(refusal) => rejected(&visit, table, &asked, &fields, &refusal).await,
+    }
+}
+
+/// Returns the statement of a submitted form.
+async fn statement(
+    visit: &AuthenticatedRequest,
+    table: &'static Table,
+    fields: &Fields,
+) -> Result<(&'static str, Vec<Option<String>>)> {
+    let text = |name: &str| fields.get(name).map_or("", String::as_str);
+    let value = |column: &Column| given(column.kind, text(column.name));
+    let seen = [Some(text("key").to_owned()), Some(text("revision").to_owned())];
+    Ok(match text("do") {
+        "insert" => (table.insert, table.fields().map(value).collect()),
+        "update" => (table.update, seen.into_iter().chain(table.changing().map(value)).collect()),
+        "delete" => (table.delete, seen.into()),
+        "register" if table.name == "airports" => {
+            let zones =
+                visit.work(settings(), |it| Box::pin(missing_airports::known_zones(it, None)));
+            let sql = if zones.await?.value.is_some() { REGISTER_WITH_ZONES } else { REGISTER };
+            (sql, vec![given(Kind::Minutes, text("minimum_for_all"))])
+        }
+        other => return Err(HttpError::malformed(format!("unknown row action \"{other}\""))),
+    })
+}
+
+/// Saves the form and redirects to `list`, or shows its preview.
+async fn save(
+    visit: &AuthenticatedRequest,
+    table: &'static Table,
+    entered: &Fields,
+    list: &Address,
+) -> Result<Response> {
+    let mut fields = entered.clone();
+    if let Some(zone) = fields.get_mut("time_zone").filter(|it| !it.trim().is_empty()) {
+        let airport = entered.get("code").or_else(|| entered.get("key")).map_or("", String::as_str);
+        *zone = time_zones::find(visit, &airport.to_uppercase(), zone).await?;
+    }
+    let (sql, parameters) = statement(visit, table, &fields).await?;
+    let saved = |change: String| list.with("saved", change).redirect();
+    let action = Action::of(sql, parameters);
+    let sets_minimum =
+        ["minimum_ground_time", "minimum_for_all"].iter().any(|it| fields.contains_key(*it));
+    if !sets_minimum || visit.rows(MAY_PREVIEW, &[]).await?.is_empty() {
+        let (rows, change) = action.save(visit, "").await?;
+        return if rows == 0 { Err(stale_row().into()) } else { Ok(saved(change)) };
+    }
+    let (seen, note) = (fields.remove("seen"), fields.remove("note").unwrap_or_default());
+    let confirmed = |seen| Confirmation { seen, note: note.clone() };
+    let mut outcome = action.clone().run(visit, seen.map(confirmed)).await?;
+    if let Outcome::Previewed(preview) = &outcome
+        && preview.rows > 0
+        && preview.violations.is_empty()
+    {
+        outcome = action.run(visit, Some(confirmed(preview.checksum.clone()))).await?;
+    }
+    let preview = match outcome {
+        Outcome::Saved(change) => return Ok(saved(change)),
+        Outcome::Previewed(preview) if preview.rows == 0 => return Err(stale_row().into()),
+        Outcome::Previewed(preview) => preview,
+    };
+    let content = html! {
+        (preview.controls("Save", false, &note, list))
+        // These follow the button, whose `do` they replace.
+        @for (name, value) in &fields { input type="hidden" name=(name) value=(value); }
+    };
+    let title =
+        layout::title("Change the minimum ground time?", "Nothing has been saved yet", &html! {});
+    let body = html! { main.page { (title) (preview.form(&content)) } };
+    Ok(layout::page(visit, "/data", table.title, html! {}, body).await)
+}

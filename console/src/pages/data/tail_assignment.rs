@@ -1,0 +1,104 @@
+//! The page that previews and confirms adding or removing a row of the tail assignment.
+
+use axum::extract::Query;
+use axum::response::Response;
+use maud::{Markup, html};
+
+use super::rows::{Fields, PageParams, no_table, rejected};
+use super::tables::{Kind, Table, given};
+use crate::changes::action::{Action, Confirmation, Outcome, Preview, stale_row};
+use crate::error::{HttpError, Result};
+use crate::format::numbers::counted;
+use crate::pages::common::layout;
+use crate::pages::common::layout::named;
+use crate::pages::common::preview::{Submitted, type_mismatches};
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{bound, values};
+
+const TABLE: &str = "airplane_rotations";
+const LIST: &str = "/data/airplane_rotations";
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Query(fields): Query<Fields>,
+    Submitted(confirmation): Submitted,
+) -> Response {
+    let (visit, fields) = (&visit, &fields);
+    let Some(table) = Table::find(TABLE) else {
+        return layout::answer(visit, "/data", "Data", html! {}, Err(no_table(TABLE))).await;
+    };
+    match run(visit, table, fields, confirmation).await {
+        Ok(response) => response,
+        Err(refusal) => rejected(visit, table, &PageParams::default(), fields, &refusal).await,
+    }
+}
+
+/// Returns the action for a form of the table. Its probes read the assignment, its legs and its type mismatches.
+fn assignment(table: &Table, fields: &Fields) -> Result<Action> {
+    const PROBES: [&str; 3] = [
+        "SELECT registration, rotation FROM airplane_rotations",
+        "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id",
+        "SELECT count(*) FROM type_mismatches",
+    ];
+    let text = |name: &str| fields.get(name).map_or("", String::as_str);
+    let (action, condition, parameters) = match text("do") {
+        "insert" => {
+            let entered = ["registration", "rotation"].map(|name| given(Kind::Key, text(name)));
+            let condition = "registration = upper($1) AND rotation_id IN (SELECT id FROM rotations WHERE name = $2)";
+            (Action::of(table.insert, entered.to_vec()), condition, entered.to_vec())
+        }
+        "delete" => {
+            let (registration, rotation) = text("key").split_once(' ').unwrap_or_default();
+            let condition = "registration = $1 AND rotation_id = $2::uuid";
+            (
+                Action::of(table.delete, bound(&[text("key"), "0"])),
+                condition,
+                bound(&[registration, rotation]),
+            )
+        }
+        other => return Err(HttpError::malformed(format!("unknown row action \"{other}\""))),
+    };
+    let probes = PROBES.map(|sql| (format!("{sql} WHERE {condition}"), parameters.clone()));
+    Ok(Action { probes: probes.into(), ..action })
+}
+
+async fn run(
+    visit: &AuthenticatedRequest,
+    table: &Table,
+    fields: &Fields,
+    confirmation: Option<Confirmation>,
+) -> Result<Response> {
+    let preview = match assignment(table, fields)?.run(visit, confirmation).await? {
+        Outcome::Saved(change) => return Ok(visit.link(LIST).with("saved", change).redirect()),
+        Outcome::Previewed(preview) => preview,
+    };
+    let (title, content) = render(visit, &preview)?;
+    let body = html! {
+        main.page {
+            (layout::title(&title, "Nothing is saved until you confirm the preview", &html! {}))
+            (preview.form(&content))
+        }
+    };
+    Ok(layout::page(visit, "/data", &title, html! {}, body).await)
+}
+
+/// Returns the title and the content of the preview.
+fn render(visit: &AuthenticatedRequest, preview: &Preview) -> Result<(String, Markup)> {
+    let [before, after] = preview.probes.first().cloned().unwrap_or_default();
+    let row = before.first().or(after.first()).ok_or_else(stale_row)?;
+    let [registration, rotation] = values(row.clone());
+    let is_removal = after.is_empty();
+    let (verb, preposition) = if is_removal { ("Unassign", "from") } else { ("Assign", "to") };
+    let [legs_before, legs_after] = preview.counts(1);
+    let content = html! {
+        p {
+            b { (counted(legs_before.abs_diff(legs_after), "leg")) }
+            @if is_removal { " would no longer be flown by " } @else { " would be flown by " }
+            b { (registration) } "."
+        }
+        (type_mismatches(preview.counts(2)[1]))
+        (preview.controls(verb, is_removal, "", &visit.link(LIST)))
+    };
+    Ok((format!("{verb} rotation {} {preposition} {registration}?", named(&rotation)), content))
+}

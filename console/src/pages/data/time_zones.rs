@@ -1,0 +1,78 @@
+//! Converts the text in the time zone pickers to the names of time zones, for users who choose no suggestion.
+
+use std::collections::BTreeMap;
+
+use axum::Form;
+use axum::response::{IntoResponse, Response};
+use maud::{Markup, html};
+use rotabase_queries::error::{SqlError, SqlState};
+
+use crate::error::Result;
+use crate::pages::common::layout;
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+
+/// Takes the entered text by airport code. Responds with one field per airport that holds its time zone, or with an error.
+pub(super) async fn resolve(
+    Reader(visit): Reader,
+    Form(entered): Form<BTreeMap<String, String>>,
+) -> Response {
+    let part = |state: &str, content: Markup| {
+        layout::bare("Time zones", html! { section data-part data-state=(state) { (content) } })
+    };
+    match fields(&visit, &entered).await {
+        Ok(fields) => part("resolved", fields).into_response(),
+        Err(refusal) => {
+            (refusal.status, part("refused", layout::error(&refusal.error))).into_response()
+        }
+    }
+}
+
+async fn fields(
+    visit: &AuthenticatedRequest,
+    entered: &BTreeMap<String, String>,
+) -> Result<Markup> {
+    let zones = names(visit).await?;
+    Ok(html! {
+        @for (airport, text) in entered {
+            input type="hidden" name=(airport) value=(find_zone(&zones, airport, text.trim())?);
+        }
+    })
+}
+
+async fn names(visit: &AuthenticatedRequest) -> Result<Vec<String>> {
+    let rows = visit.rows("SELECT name FROM pg_timezone_names ORDER BY 1", &[]).await?;
+    Ok(rows.into_iter().flatten().flatten().collect())
+}
+
+/// Returns the name of the time zone that a user has entered for an airport.
+pub(super) async fn find(
+    visit: &AuthenticatedRequest,
+    airport: &str,
+    text: &str,
+) -> Result<String> {
+    find_zone(&names(visit).await?, airport, text.trim()).map(str::to_owned)
+}
+
+/// Returns the zone whose name or city is `text`. A part of a city does not match, because Kos is not Kosrae.
+fn find_zone<'z>(zones: &'z [String], airport: &str, text: &str) -> Result<&'z str> {
+    let wanted = text.replace(' ', "_");
+    let zones = zones.iter().map(String::as_str);
+    if let Some(zone) = zones.clone().find(|zone| zone.eq_ignore_ascii_case(&wanted)) {
+        return Ok(zone);
+    }
+    let has_city = |zone: &&str| {
+        zone.rsplit_once('/').is_some_and(|(_, city)| city.eq_ignore_ascii_case(&wanted))
+    };
+    let matches: Vec<&str> = zones.filter(has_city).collect();
+    let (cause, hint) = match matches.as_slice() {
+        [zone] => return Ok(*zone),
+        [] => (
+            "no time zone matches",
+            "Choose a city with the same local time from the list.".to_owned(),
+        ),
+        _ => ("several time zones match", format!("Enter one of {}.", matches.join(", "))),
+    };
+    let message = format!("{cause} \"{text}\" for airport {airport}");
+    Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).with_hint(hint).into())
+}

@@ -1,0 +1,52 @@
+//! Opens a series in the board's editor.
+
+use axum::extract::{Path, Query};
+use axum::response::Response;
+use serde::Deserialize;
+
+use crate::error::{HttpError, Result};
+use crate::format::address::Address;
+use crate::pages::common::layout;
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::values;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    /// The id of any leg of the series.
+    leg: String,
+}
+
+/// Redirects to the form for an operation, with the period and the days of the series.
+pub(super) async fn open(
+    Reader(visit): Reader,
+    Path(operation): Path<String>,
+    Query(asked): Query<PageParams>,
+) -> Response {
+    let address = address(&visit, &operation, &asked.leg).await;
+    let response = address.map(|it| it.redirect());
+    layout::or_error(&visit, "/flights", "Flights", response).await
+}
+
+async fn address(visit: &AuthenticatedRequest, operation: &str, leg: &str) -> Result<Address> {
+    const FLIGHT: &str = "SELECT carrier, flight_number, suffix, id FROM legs WHERE id = $1::uuid";
+    const SERIES: &str = "SELECT leg_ids[1], period_from || '/' || period_to, days_of_operation, frequency_rate FROM flight_series
+        WHERE carrier = $1 AND flight_number = $2 AND suffix = $3 AND $4::uuid = ANY (leg_ids)";
+
+    let board = visit.link("/").and([("do", operation), ("times", "local")]);
+    match operation {
+        "new" => return Ok(board.with("series", "yes")),
+        "edit" | "copy" | "cancel" => {}
+        _ => return Err(HttpError::not_found(format!("there is no page at /flights/{operation}"))),
+    }
+    let missing = || {
+        HttpError::not_found(format!("leg \"{leg}\" does not exist"))
+            .with_hint("The series may have been cancelled.")
+    };
+    let id = leg.parse::<uuid::Uuid>().map_err(|_| missing())?;
+    let flights = visit.rows(FLIGHT, &[&id.to_string()]).await?;
+    let [series] = visit.read([(SERIES, flights.into_iter().next().ok_or_else(missing)?)]).await?;
+    let [first, period, days, rate] = values(series.into_iter().next().ok_or_else(missing)?);
+    Ok(board.with("leg", first).with("period", period).with("days", days).with("rate", rate))
+}

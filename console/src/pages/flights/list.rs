@@ -1,0 +1,184 @@
+//! The Flights page: one row per series, with filters.
+
+use axum::extract::Query;
+use axum::response::Response;
+use maud::{Markup, html};
+use rotabase_queries::error::{SqlError, SqlState};
+use serde::Deserialize;
+
+use super::row::{COLUMNS, SELECT, SELECTED, Series};
+use crate::error::Result;
+use crate::format::address::Address;
+use crate::format::time;
+use crate::pages::common::reader::Reader;
+use crate::pages::common::{layout, listing};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::TextRow;
+use crate::sessions::work::Rights;
+
+/// The order in which `flight_series` computes its rows. A page in this order reads only the flights up to its end.
+const ORDER: &str = "carrier, flight_number, suffix, series_number";
+
+/// The query parameters that filter the list.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Filter {
+    /// A carrier, a flight number, or both with an optional suffix.
+    flight: String,
+    airport: String,
+    #[serde(rename = "type")]
+    aircraft_type: String,
+    /// `from` and `to` bound a period that the series must overlap.
+    from: String,
+    to: String,
+    sort: String,
+    page: usize,
+}
+
+impl Filter {
+    fn criteria(&self) -> [(&'static str, &str); 5] {
+        let Self { flight, airport, aircraft_type, from, to, .. } = self;
+        [
+            ("flight", flight),
+            ("airport", airport),
+            ("type", aircraft_type),
+            ("from", from),
+            ("to", to),
+        ]
+        .map(|(name, value)| (name, value.trim()))
+    }
+
+    fn is_set(&self) -> bool {
+        self.criteria().iter().any(|(_, value)| !value.is_empty())
+    }
+
+    fn address(&self, visit: &AuthenticatedRequest) -> Address {
+        visit.link("/flights").and(self.criteria()).with("sort", &self.sort)
+    }
+
+    /// Returns the filter as an SQL condition with its parameters.
+    fn condition(&self) -> Result<(String, Vec<Option<String>>)> {
+        let [flight, airport, aircraft_type, from, to] =
+            self.criteria().map(|(_, value)| value.to_uppercase());
+        let mut terms = vec![
+            ("? IN (departure_airport, arrival_airport)", airport),
+            ("aircraft_type = ?", aircraft_type),
+        ];
+        for (term, label, day) in
+            [("period_to >= ?", "Period from", from), ("period_from <= ?", "Period to", to)]
+        {
+            if !day.is_empty() {
+                if day.len() != 10 || time::day_number(&day).is_none() {
+                    let error = SqlError::new(
+                        SqlState::INVALID_PARAMETER_VALUE,
+                        format!("{label} is not a valid date: \"{day}\""),
+                    );
+                    return Err(error.with_hint("Enter a date such as 2026-11-02.").into());
+                }
+                terms.push((term, day));
+            }
+        }
+        if flight.parse::<u16>().is_ok() {
+            terms.push(("flight_number = ?", flight));
+        } else if let Some([carrier, number, suffix]) = parse_flight(&flight) {
+            terms.extend([
+                ("carrier = ?", carrier),
+                ("flight_number = ?", number),
+                ("suffix = ?", suffix),
+            ]);
+        } else {
+            terms.push(("carrier = ?", flight));
+        }
+        terms.retain(|(_, value)| !value.is_empty());
+        let numbered = terms
+            .iter()
+            .zip(1..)
+            .map(|((term, _), number)| term.replace('?', &format!("${number}")));
+        let condition: Vec<String> = numbered.chain(["true".to_owned()]).collect();
+        Ok((condition.join(" AND "), terms.into_iter().map(|(_, value)| Some(value)).collect()))
+    }
+}
+
+/// Splits a flight such as `RB145A` or `X1 20` into carrier, number and suffix.
+fn parse_flight(text: &str) -> Option<[String; 3]> {
+    let text = text.trim().to_uppercase();
+    // The third character of a carrier is a letter, so a digit there starts the number.
+    let length = if text.as_bytes().get(2)?.is_ascii_alphabetic() { 3 } else { 2 };
+    let (carrier, rest) = text.split_once(' ').or_else(|| text.split_at_checked(length))?;
+    let rest = rest.trim();
+    let (digits, suffix) =
+        rest.split_at(rest.find(|it: char| !it.is_ascii_digit()).unwrap_or(rest.len()));
+    let number: u16 = digits.parse().ok()?;
+    (suffix.len() <= 1).then(|| [carrier.to_owned(), number.to_string(), suffix.to_owned()])
+}
+
+pub(super) async fn page(Reader(visit): Reader, Query(filter): Query<Filter>) -> Response {
+    let body = body(&visit, &filter).await;
+    layout::answer(&visit, "/flights", "Flights", html! {}, body).await
+}
+
+async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
+    let (condition, parameters) = filter.condition()?;
+    let sql = format!(
+        "SELECT {SELECT}, leg_ids[1] FROM flight_series WHERE {condition} ORDER BY {} {}",
+        listing::order(&COLUMNS, &filter.sort, ORDER),
+        listing::limit(filter.page),
+    );
+    let rows = visit.query(sql, parameters).await?;
+    let rights = visit.rights("legs").await?;
+    let new = html! { @if rights.insert { a.button.main href=(visit.link("/flights/new")) { "New flight" } } };
+    let table = html! {
+        table.rows.series {
+            thead {
+                tr {
+                    @for column in COLUMNS { (listing::heading(&filter.address(visit), &filter.sort, column, column.0 == "legs")) }
+                    (listing::unseen_heading("Actions"))
+                }
+            }
+            tbody { @for series in rows.iter().take(listing::ROWS) { (row(visit, series, rights)) } }
+        }
+    };
+    Ok(html! {
+        main.page {
+            (layout::title("Flights", "One row per series. Times are local, followed by UTC.", &new))
+            (filters(visit, filter))
+            @if !rows.is_empty() { (listing::frame("Flight series", &table)) }
+            @else if filter.is_set() || filter.page > 0 { p.empty.box { "No flights match the filter." } }
+            @else { p.empty.box { (layout::no_legs(visit)) } }
+            (listing::pages(&filter.address(visit), filter.page, rows.len()))
+        }
+    })
+}
+
+fn filters(visit: &AuthenticatedRequest, filter: &Filter) -> Markup {
+    html! {
+        form.box.fields method="get" action=(visit.link("/flights")) aria-label="Filter" {
+            label { span { "Flight or carrier" } input type="search" name="flight" value=(filter.flight) size="12"; }
+            label { span { "Airport" } input name="airport" value=(filter.airport) size="5"; }
+            label { span { "Type" } input name="type" value=(filter.aircraft_type) size="5"; }
+            label { span { "Period from" } input type="date" name="from" value=(filter.from); }
+            label { span { "Period to" } input type="date" name="to" value=(filter.to); }
+            @if !filter.sort.is_empty() { input type="hidden" name="sort" value=(filter.sort); }
+            button type="submit" { "Filter" }
+            @if filter.is_set() { a.button href=(visit.link("/flights")) { "Clear" } }
+        }
+    }
+}
+
+/// Renders a series. Its links identify it by its first leg.
+fn row(visit: &AuthenticatedRequest, row: &TextRow, rights: Rights) -> Markup {
+    let leg = row.get(SELECTED).cloned().flatten().unwrap_or_default();
+    let form = |operation: &str| visit.link(&format!("/flights/{operation}")).with("leg", &leg);
+    let (board, edit) = (visit.link_to_leg(&leg), form("edit"));
+    html! {
+        tr {
+            (Series::new(row.clone()).cells(if rights.update { &edit } else { &board }))
+            td.links {
+                a href=(board) { "Board" }
+                @if rights.update { a href=(edit) { "Edit" } }
+                @if rights.insert { a href=(form("copy")) { "Copy" } }
+                @if rights.delete { a.bad href=(form("cancel")) { "Cancel flights…" } }
+            }
+        }
+    }
+}

@@ -1,0 +1,294 @@
+//! Filters, counts and groups violations for the Violations page. The database aggregates all of them, so the page has
+//! no limit on their number.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::sort::SharedSort as _;
+use serde::Deserialize;
+
+use crate::changes::effects::series::Pattern;
+use crate::error::Result;
+use crate::format::address::Address;
+use crate::pages::common::listing;
+use crate::pages::common::listing::SortColumn;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{TextRow, values};
+
+/// A query for all violations, extended by their legs and by ground times in minutes. An overlap begins with the later
+/// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.
+const VIOLATIONS: &str = "SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
+        l.carrier || l.flight_number || l.suffix AS flight, l.departure_airport AS origin, l.arrival_airport AS destination,
+        o.carrier || o.flight_number || o.suffix AS next_flight, o.departure_airport AS next_origin,
+        o.arrival_airport AS next_destination
+    FROM (SELECT kind, leg_id, other_leg_id, rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
+            FROM schedule_violations WHERE kind IN ('continuity', 'designator', 'maintenance')
+        UNION ALL SELECT kind, coalesce(other_leg_id, leg_id), CASE WHEN other_leg_id IS NOT NULL THEN leg_id END,
+                rotation_id, registration, NULL::int8, NULL::int8
+            FROM schedule_violations WHERE kind = 'airplane'
+        UNION ALL SELECT 'ground_time', leg_id, next_leg_id, rotation_id, registration,
+                extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60
+            FROM ground_time_violations) v
+    JOIN legs l ON l.id = v.leg_id LEFT JOIN legs o ON o.id = v.other_leg_id";
+
+/// The columns of [`VIOLATIONS`] that [`Pattern::new`] reads.
+const PATTERN: &str = "kind, flight, origin, destination, next_flight, next_origin, next_destination, ground, minimum";
+
+/// The time filters: the URL value, the display name and the range of days until the leg departs.
+pub(super) const TIMES: [(&str, &str, std::ops::Range<i64>); 5] = [
+    ("3", "Next 3 days", 0..3),
+    ("7", "Next 7 days", 0..7),
+    ("30", "Next 30 days", 0..30),
+    ("later", "Later", 30..i64::MAX),
+    ("past", "Past", i64::MIN..0),
+];
+
+/// The sortable columns of the list.
+pub(super) const COLUMNS: [SortColumn; 5] = [
+    ("violation", "Violation", "kind, destination, ground"),
+    ("legs", "Legs", "flight, origin"),
+    ("period", "Period", "min(day), max(day)"),
+    ("count", "Count", "count(*)"),
+    ("aircraft", "Aircraft", "min(registration)"),
+];
+
+/// The query parameters that filter the violations.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Filter {
+    pub(super) kind: String,
+    pub(super) airport: String,
+    pub(super) airplane: String,
+    /// A rotation id.
+    pub(super) rotation: String,
+    pub(super) time: String,
+    /// A substring of a flight, an airport code, a registration or a rotation name.
+    pub(super) find: String,
+    /// The key of a series. If set, each of its violations gets its own row.
+    pub(super) series: String,
+    pub(super) sort: String,
+    /// The page number, starting at 0.
+    pub(super) page: usize,
+}
+
+impl Filter {
+    /// Returns the URL of the first page with this filter.
+    pub(super) fn address(&self, visit: &AuthenticatedRequest) -> Address {
+        let Self { kind, airport, airplane, rotation, time, find, series, sort, page: _ } = self;
+        visit.link("/violations").and([
+            ("kind", kind.as_str()),
+            ("airport", airport),
+            ("airplane", airplane),
+            ("rotation", rotation),
+            ("time", time),
+            ("find", find),
+            ("series", series),
+            ("sort", sort),
+        ])
+    }
+
+    fn days(&self) -> std::ops::Range<i64> {
+        let time = TIMES.iter().find(|(name, _, _)| *name == self.time);
+        time.map_or(i64::MIN..i64::MAX, |(_, _, days)| days.clone())
+    }
+
+    /// Returns whether a tally matches the filter, ignoring the criterion named by `but`.
+    fn takes(&self, tally: &Tally, but: &str) -> bool {
+        let is =
+            |name: &str, wanted: &str, has: &str| name == but || wanted.is_empty() || wanted == has;
+        is("kind", &self.kind, &tally.kind)
+            && is("airport", &self.airport, &tally.airport)
+            && is("airplane", &self.airplane, &tally.registration)
+            && is("rotation", &self.rotation, &tally.rotation)
+            && (but == "time" || self.days().contains(&tally.days))
+    }
+
+    /// Returns a FROM and WHERE clause for the violations that match `find` and `series`, with its two parameters.
+    fn source(&self) -> (String, Vec<Option<String>>) {
+        let sql = format!(
+            "FROM (SELECT v.*, r.name AS rotation_name,
+                    CASE WHEN kind IN ('ground_time', 'continuity') THEN destination ELSE origin END AS airport,
+                    floor(date_part('epoch', departure_time - now()) / 86400)::int8 AS days
+                FROM ({VIOLATIONS}) v LEFT JOIN rotations r ON r.id = v.rotation_id) v
+            WHERE ($1 = '' OR strpos(upper(concat_ws(' ', flight, next_flight, airport, registration, rotation_name)), upper($1)) > 0)
+                AND ($2 = '' OR concat_ws('-', {PATTERN}) = $2)"
+        );
+        (sql, vec![Some(self.find.trim().to_owned()), Some(self.series.clone())])
+    }
+}
+
+/// The number of violations that agree in all filter criteria.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Tally {
+    kind: String,
+    /// The airport at which the violations occur.
+    airport: String,
+    registration: String,
+    pub(super) rotation: String,
+    pub(super) rotation_name: String,
+    /// A number of days from now that lies in the same ranges of [`TIMES`] as the departures.
+    days: i64,
+    count: u64,
+}
+
+/// Counts the violations that match the filter's search text and series.
+pub(super) async fn tallies(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Tally>> {
+    let (source, parameters) = filter.source();
+    let sql = format!(
+        "SELECT kind, airport, registration, rotation_id, rotation_name,
+            CASE WHEN days < 0 THEN -1 WHEN days < 3 THEN 0 WHEN days < 7 THEN 3 WHEN days < 30 THEN 7 ELSE 30 END, count(*)
+        {source} GROUP BY 1, 2, 3, 4, 5, 6"
+    );
+    let tally = |row: TextRow| {
+        let [kind, airport, registration, rotation, rotation_name, days, count] = values(row);
+        let (days, count) = (days.parse().unwrap_or(0), count.parse().unwrap_or(0));
+        Tally { kind, airport, registration, rotation, rotation_name, days, count }
+    };
+    Ok(visit.query(sql, parameters).await?.into_iter().map(tally).collect())
+}
+
+/// A facet: the number of violations for each value of one criterion, with the other criteria applied.
+pub(super) struct Group {
+    pub(super) name: &'static str,
+    pub(super) title: &'static str,
+    /// Each value with its label and count, most frequent first.
+    pub(super) values: Vec<(String, String, u64)>,
+}
+
+/// Extracts a facet's value and label from a tally.
+type Value = fn(&Tally) -> (&str, &str);
+
+/// Counts violations by airport, airplane and rotation.
+pub(super) fn groups(tallies: &[Tally], filter: &Filter) -> Vec<Group> {
+    let all: [(&str, &str, Value); 3] = [
+        ("airport", "Airports", |it| (&it.airport, &it.airport)),
+        ("airplane", "Aircraft", |it| (&it.registration, &it.registration)),
+        ("rotation", "Rotations", |it| (&it.rotation, &it.rotation_name)),
+    ];
+    all.into_iter()
+        .map(|(name, title, value)| {
+            let mut counts: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+            for tally in tallies.iter().filter(|it| filter.takes(it, name)) {
+                *counts.entry(value(tally)).or_default() += tally.count;
+            }
+            let mut values: Vec<_> = counts
+                .into_iter()
+                .filter(|((value, _), _)| !value.is_empty())
+                .map(|((value, shown), count)| (value.to_owned(), shown.to_owned(), count))
+                .collect();
+            values.sort_shared_by_key(|(_, _, count)| std::cmp::Reverse(*count));
+            Group { name, title, values }
+        })
+        .collect()
+}
+
+/// Returns how many violations would match if the `kind` or `time` criterion were set to `value`.
+pub(super) fn count(tallies: &[Tally], filter: &Filter, name: &'static str, value: &str) -> u64 {
+    let mut wanted = filter.clone();
+    match name {
+        "kind" => value.clone_into(&mut wanted.kind),
+        _ => value.clone_into(&mut wanted.time),
+    }
+    tallies.iter().filter(|it| wanted.takes(it, "")).map(|it| it.count).sum()
+}
+
+/// A row of the list: the matching violations of one series.
+#[derive(Debug)]
+pub(super) struct Series {
+    pub(super) pattern: Pattern,
+    /// The value of [`Filter::series`] that selects this series.
+    pub(super) key: String,
+    pub(super) count: u64,
+    /// The first and the last day of origin.
+    pub(super) period: [String; 2],
+    /// The weekdays, with Monday as the lowest bit.
+    pub(super) weekdays: u8,
+    /// The first registration in alphabetical order, and the number of aircraft.
+    pub(super) aircraft: (String, u64),
+    /// The first rotation name in alphabetical order, and the number of rotations.
+    pub(super) rotations: (String, u64),
+    /// The next violation of the series, or the latest one if all are in the past.
+    pub(super) nearest: Violation,
+}
+
+/// The ids and days of origin of one violation.
+#[derive(Debug)]
+pub(super) struct Violation {
+    pub(super) leg: String,
+    pub(super) other: String,
+    pub(super) rotation: String,
+    pub(super) day: String,
+    pub(super) other_day: String,
+}
+
+/// Reads one page of series. By default upcoming ones come first, then past ones, each sorted by distance from now.
+pub(super) async fn series(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Series>> {
+    // The text starts with the distance from now, so its minimum belongs to the nearest violation.
+    const NEAREST: &str = "min(concat((days < 0)::int, lpad(abs(date_part('epoch', departure_time - now()))::int8::text, 14, '0'),
+        ' ', leg_id, ' ', other_leg_id, ' ', rotation_id, ' ', day, ' ', next_day))";
+    let (source, mut parameters) = filter.source();
+    let each = if filter.series.is_empty() { "" } else { ", leg_id, other_leg_id, registration" };
+    let sql = format!(
+        "SELECT {NEAREST}, concat_ws('-', {PATTERN}), count(*), min(day), max(day), bit_or(1 << (date_part('isodow', day)::int - 1)),
+            min(registration), count(DISTINCT registration), min(rotation_name), count(DISTINCT rotation_id), {PATTERN}
+        {source} AND $3 IN ('', kind) AND $4 IN ('', airport) AND $5 IN ('', registration) AND ($6 = '' OR rotation_id::text = $6)
+            AND days >= $7 AND days < $8
+        GROUP BY {PATTERN}{each} ORDER BY {} {}",
+        listing::order(&COLUMNS, &filter.sort, "1, 2, 7"),
+        listing::limit(filter.page),
+    );
+    let criteria = [&filter.kind, &filter.airport, &filter.airplane, &filter.rotation];
+    parameters.extend(criteria.map(|it| Some(it.clone())));
+    parameters.extend([filter.days().start, filter.days().end].map(|it| Some(it.to_string())));
+    Ok(visit.query(sql, parameters).await?.into_iter().map(Series::new).collect())
+}
+
+impl Series {
+    fn new(row: TextRow) -> Self {
+        let [nearest, key, count, first, last, weekdays, rest @ ..]: [String; 19] = values(row);
+        let [registration, aircraft, rotation_name, rotations, pattern @ ..] = rest;
+        let [_, leg, other, rotation, day, other_day] =
+            values(nearest.split(' ').map(|it| Some(it.to_owned())).collect());
+        Self {
+            pattern: Pattern::new(pattern),
+            key,
+            count: count.parse().unwrap_or(0),
+            period: [first, last],
+            weekdays: weekdays.parse().unwrap_or(0),
+            aircraft: (registration, aircraft.parse().unwrap_or(0)),
+            rotations: (rotation_name, rotations.parse().unwrap_or(0)),
+            nearest: Violation { leg, other, rotation, day, other_day },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tally(kind: &str, airport: &str, days: i64) -> Tally {
+        Tally {
+            kind: kind.to_owned(),
+            airport: airport.to_owned(),
+            days,
+            count: 2,
+            ..Tally::default()
+        }
+    }
+
+    #[test]
+    fn facet_counts_ignore_their_own_criterion() {
+        let all = [
+            tally("continuity", "FRA", 0),
+            tally("continuity", "DEL", 30),
+            tally("designator", "FRA", -1),
+        ];
+        let filter =
+            Filter { kind: "continuity".into(), airport: "DEL".into(), ..Filter::default() };
+        let groups = groups(&all, &filter);
+        let airports: Vec<_> =
+            groups[0].values.iter().map(|(value, _, count)| (value.as_str(), *count)).collect();
+        assert_eq!(airports, [("DEL", 2), ("FRA", 2)]);
+        assert_eq!(count(&all, &filter, "time", "7"), 0);
+        assert_eq!(count(&all, &filter, "time", "later"), 2);
+    }
+}

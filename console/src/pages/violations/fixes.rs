@@ -1,0 +1,72 @@
+//! The fixes of one violation, which the Violations page embeds in its rows.
+
+use axum::Form;
+use axum::extract::Query;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use crate::changes::action::Action;
+use crate::error::Result;
+use crate::pages::common::layout;
+use crate::pages::common::reader::Reader;
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{may_write, values};
+
+/// The kinds of violations that have fixes.
+pub(super) const FIXABLE: [&str; 3] = ["ground_time", "continuity", "maintenance"];
+
+/// The query parameters that identify a violation.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    kind: String,
+    leg: String,
+}
+
+/// The form that applies a fix.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Chosen {
+    fix: String,
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    headers: HeaderMap,
+    Query(asked): Query<PageParams>,
+) -> Response {
+    let body = list(&visit, &asked).await.map(|list| html! { main.page { (list) } });
+    layout::part(&visit, &headers, "/violations", "Fixes", body).await
+}
+
+async fn list(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+    // The fixes of a future leg leave departed legs alone.
+    const FIXES: &str =
+        concat!("SELECT description, fix, ", may_write!("'legs'", "UPDATE"), " AND NOT pg_is_in_recovery()
+        FROM legs, suggest_fixes($1, id, not_before => CASE WHEN departure_time > now() THEN now() END)
+        WHERE id = $2::uuid ORDER BY rank");
+    let rows = visit.rows(FIXES, &[&asked.kind, &asked.leg]).await?;
+    Ok(html! {
+        div.fixes data-part {
+            @if rows.is_empty() { p.quiet { "No single swap, delay or unassignment ends this violation." } }
+            @else { a href=(visit.link_to_leg(&asked.leg)) { "Compare on the board" } }
+            @for [description, fix, may_apply] in rows.into_iter().map(values) {
+                form method="post" action=(visit.link("/violations/fixes")) {
+                    @if may_apply == "t" { button type="submit" name="fix" value=(fix) { "Apply" } " " }
+                    (description)
+                }
+            }
+        }
+    })
+}
+
+/// Applies a fix and returns to the Violations page.
+pub(super) async fn apply(Reader(visit): Reader, Form(chosen): Form<Chosen>) -> Response {
+    let applied =
+        Action::of("CALL apply_fix($1::jsonb)", vec![Some(chosen.fix)]).save(&visit, "").await;
+    let response =
+        applied.map(|(_, change)| visit.link("/violations").with("saved", change).redirect());
+    layout::or_error(&visit, "/violations", "Apply fix", response).await
+}

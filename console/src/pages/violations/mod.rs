@@ -1,0 +1,20 @@
+//! The Violations page, and the fragments that its rows load.
+
+mod findings;
+mod fixes;
+mod page;
+mod unchecked;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::routing::get;
+
+use crate::sessions::state::ConsoleState;
+
+pub(super) fn router() -> Router<Arc<ConsoleState>> {
+    Router::new()
+        .route("/violations", get(page::page))
+        .route("/violations/cause", get(page::cause))
+        .route("/violations/fixes", get(fixes::page).post(fixes::apply))
+}

@@ -1,0 +1,294 @@
+//! The Violations page: one row per series, with filters by kind, time, airport, airplane and rotation. Each row links
+//! to its leg on the board.
+
+use axum::extract::Query;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use super::findings::{COLUMNS, Filter, Group, Series, TIMES, Tally, count};
+use super::fixes::FIXABLE;
+use super::{findings, unchecked};
+use crate::error::Result;
+use crate::format::address::Address;
+use crate::format::numbers::{counted, grouped};
+use crate::format::time;
+use crate::pages::common::labels::{KINDS, sign};
+use crate::pages::common::layout::named;
+use crate::pages::common::reader::Reader;
+use crate::pages::common::{layout, listing, saved};
+use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::statements::{array, values};
+
+/// The number of facet values shown while collapsed. `VALUES_MAX` applies when expanded.
+const VALUES: usize = 8;
+const VALUES_MAX: usize = 500;
+
+/// The query parameter with the id of the change that the user has just saved.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Saved {
+    saved: String,
+}
+
+pub(super) async fn page(
+    Reader(visit): Reader,
+    Query(filter): Query<Filter>,
+    Query(Saved { saved }): Query<Saved>,
+) -> Response {
+    let saved = saved::message(&visit, &saved).await;
+    let body = body(&visit, &filter, &saved).await;
+    layout::answer(&visit, "/violations", "Violations", html! {}, body).await
+}
+
+async fn body(visit: &AuthenticatedRequest, filter: &Filter, saved: &Markup) -> Result<Markup> {
+    let [total] = visit.row("SELECT count(*) FROM schedule_violations", &[]).await?;
+    if total == "0" {
+        return Ok(html! {
+            main.page {
+                (layout::title("Violations", "", &html! {}))
+                (saved)
+                @if visit.has_no_legs().await? { p.empty.box { (layout::no_legs(visit)) } }
+                @else { (unchecked::status(visit, false).await) }
+            }
+        });
+    }
+    let (tallies, series, status) = tokio::join!(
+        findings::tallies(visit, filter),
+        findings::series(visit, filter),
+        unchecked::status(visit, true),
+    );
+    let (tallies, series) = (tallies?, series?);
+    let (total, may_insert) = (total.parse().unwrap_or(0), visit.rights("legs").await?.insert);
+    let subtitle = match count(&tallies, filter, "kind", &filter.kind) {
+        matching if matching < total => {
+            format!("{} of {}", grouped(matching), counted(total, "violation"))
+        }
+        _ => counted(total, "violation"),
+    };
+    Ok(html! {
+        main.page.split {
+            (layout::title("Violations", &subtitle, &html! {}))
+            (saved)
+            (status)
+            (kinds(visit, &tallies, filter))
+            aside aria-label="Filters" {
+                (times(visit, &tallies, filter))
+                @for group in &findings::groups(&tallies, filter) { (self::group(visit, group, filter)) }
+            }
+            section.main {
+                @if series.is_empty() { p.empty.box { "No violations match the filter." } }
+                @else { (listing::frame("Violations by series", &rows(visit, &series, filter, may_insert))) }
+                (listing::pages(&filter.address(visit), filter.page, series.len()))
+            }
+        }
+    })
+}
+
+/// Renders the filter bar: a tab per kind, the active filters and the search field.
+fn kinds(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
+    let rotation = all.iter().find(|it| it.rotation == filter.rotation);
+    let rotation = rotation.map_or(filter.rotation.as_str(), |it| named(&it.rotation_name));
+    let active = [
+        ("airport", &filter.airport, "Airport", filter.airport.as_str()),
+        ("airplane", &filter.airplane, "Aircraft", &filter.airplane),
+        ("rotation", &filter.rotation, "Rotation", rotation),
+        ("find", &filter.find, "Search", &filter.find),
+        ("series", &filter.series, "Series", filter.series.split('-').nth(1).unwrap_or_default()),
+    ];
+    html! {
+        div.bar {
+            nav.tabs aria-label="Kinds" {
+                a href=(filter.address(visit).with("kind", "")) aria-current=[filter.kind.is_empty().then_some("true")] {
+                    "All " b { (grouped(count(all, filter, "kind", ""))) }
+                }
+                // Many schedules have no maintenance periods.
+                @let has_tab = |kind: &str| kind != "maintenance" || filter.kind == kind || count(all, filter, "kind", kind) > 0;
+                @for (kind, _, name) in KINDS.into_iter().filter(|it| has_tab(it.0)) {
+                    a href=(filter.address(visit).with("kind", kind)) aria-current=[(filter.kind == kind).then_some("true")] {
+                        (sign(kind)) " " (name) " " b { (grouped(count(all, filter, "kind", kind))) }
+                    }
+                }
+            }
+            @for (name, _, title, shown) in active.iter().filter(|it| !it.1.is_empty()) {
+                a.chip href=(filter.address(visit).with(name, "")) title="Remove this filter" { (title) " " b { (shown) } " ×" }
+            }
+            form.find method="get" action=(visit.link("/violations")) {
+                @if !filter.kind.is_empty() { input type="hidden" name="kind" value=(filter.kind); }
+                @if !filter.time.is_empty() { input type="hidden" name="time" value=(filter.time); }
+                input type="search" name="find" value=(filter.find) placeholder="Flight, airport, aircraft, rotation" aria-label="Find";
+            }
+        }
+    }
+}
+
+fn times(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
+    html! {
+        section.group {
+            h2 { "Period" }
+            ul {
+                @for (name, title, _) in TIMES {
+                    @let is_selected = filter.time == name;
+                    li {
+                        a href=(filter.address(visit).with("time", if is_selected { "" } else { name })) aria-current=[is_selected.then_some("true")] {
+                            (title) " " b { (grouped(count(all, filter, "time", name))) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Renders a name so that a line does not break inside a date, as in `RB100 FRA 2026-11-02`.
+fn with_whole_dates(name: &str) -> Markup {
+    html! {
+        @for (index, word) in name.split(' ').enumerate() {
+            @if index > 0 { " " }
+            @if word.len() == 10 && time::day_number(word).is_some() { span.tight { (word) } } @else { (word) }
+        }
+    }
+}
+
+fn group(visit: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup {
+    let selected = match group.name {
+        "airport" => &filter.airport,
+        "airplane" => &filter.airplane,
+        _ => &filter.rotation,
+    };
+    let value = |(value, shown, count): &(String, String, u64)| {
+        let is_selected = value == selected;
+        html! {
+            li {
+                a href=(filter.address(visit).with(group.name, if is_selected { "" } else { value })) aria-current=[is_selected.then_some("true")] {
+                    span { (with_whole_dates(named(shown))) } " " b { (grouped(*count)) }
+                }
+            }
+        }
+    };
+    let more = group.values.len().saturating_sub(VALUES);
+    html! {
+        @if !group.values.is_empty() {
+            section.group {
+                h2 { (group.title) }
+                ul { @for it in group.values.iter().take(VALUES) { (value(it)) } }
+                @if more > 0 {
+                    details {
+                        summary { (grouped(more)) " more" }
+                        ul { @for it in group.values.iter().take(VALUES_MAX).skip(VALUES) { (value(it)) } }
+                        @if group.values.len() > VALUES_MAX { p.quiet { "Use the search field for the others." } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn rows(
+    visit: &AuthenticatedRequest,
+    series: &[Series],
+    filter: &Filter,
+    may_insert: bool,
+) -> Markup {
+    html! {
+        table.rows.violations {
+            thead {
+                tr {
+                    @for column in COLUMNS { (listing::heading(&filter.address(visit), &filter.sort, column, column.0 == "count")) }
+                    th { "Cause" }
+                }
+            }
+            tbody { @for series in series.iter().take(listing::ROWS) { (row(visit, series, filter, may_insert)) } }
+        }
+    }
+}
+
+fn row(visit: &AuthenticatedRequest, series: &Series, filter: &Filter, may_insert: bool) -> Markup {
+    let Series { pattern, nearest, period: [first, last], .. } = series;
+    let cause = visit.link("/violations/cause").and([
+        ("kind", pattern.kind.as_str()),
+        ("rotation", &nearest.rotation),
+        ("leg", &nearest.leg),
+        ("other", &nearest.other),
+    ]);
+    let some = |(first, count): &(String, u64)| {
+        html! { @if *count > 0 { (with_whole_dates(named(first))) } @if *count > 1 { " +" (grouped(count - 1)) } }
+    };
+    html! {
+        tr {
+            td {
+                (sign(&pattern.kind)) " " a.whole href=(visit.link_to_leg(&nearest.leg)) { (pattern.description()) }
+                @if pattern.kind == "continuity" && may_insert {
+                    div { a href=(visit.link_to_leg(&nearest.leg).with("do", "ferry")) { "Insert ferry flight" } }
+                }
+                @if FIXABLE.contains(&pattern.kind.as_str()) {
+                    @let fixes = visit.link("/violations/fixes").and([("kind", pattern.kind.as_str()), ("leg", &nearest.leg)]);
+                    div { a href=(fixes) data-part="click" { "Show fixes" } }
+                }
+            }
+            td { (pattern.legs(&nearest.day, &nearest.other_day)) }
+            td.tight {
+                (time::period(first, last))
+                @if first != last { div.mono.quiet title="Days of operation" { (time::days_of_operation(series.weekdays)) } }
+            }
+            td.number {
+                @if series.count > 1 { a href=(filter.address(visit).with("series", &series.key)) title="List each day" { (grouped(series.count)) } }
+                @else { "1" }
+            }
+            td { span.tight { (some(&series.aircraft)) } div.quiet title="Rotation" { (some(&series.rotations)) } }
+            td.quiet { a href=(cause) data-part="view" { "Show cause" } }
+        }
+    }
+}
+
+/// The query parameters that identify a violation.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageParams {
+    kind: String,
+    rotation: String,
+    leg: String,
+    other: String,
+}
+
+/// Shows the change that caused a violation: its time, role and note. Each row fetches this separately, because
+/// scanning the history of all the rotation's legs is too slow for the initial page load.
+pub(super) async fn cause(
+    Reader(visit): Reader,
+    headers: HeaderMap,
+    Query(asked): Query<PageParams>,
+) -> Response {
+    let body = cause_of(&visit, &asked).await;
+    let body = body.map(|cause| html! { main.page { p { span data-part { (cause) } } p { a href=(visit.link_to_leg(&asked.leg)) { "Show on the board" } } } });
+    layout::part(&visit, &headers, "/violations", "Show cause", body).await
+}
+
+async fn cause_of(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+    const OF_ROTATION: &str =
+        "SELECT change_id, changed_at, changed_by, note FROM violation_causes($1::uuid)
+        WHERE kind = $2 AND (leg_id = $3 AND other_leg_id IS NOT DISTINCT FROM $4::uuid
+            OR kind = 'airplane' AND leg_id = $4::uuid AND other_leg_id = $3)";
+    // A duplicate designator dates from the latest change that gave either leg its designator.
+    const OF_DESIGNATOR: &str = "SELECT transaction_id, changed_at, changed_by, null FROM leg_history
+        WHERE leg_id = ANY ($1::uuid[]) AND after IS NOT NULL
+            AND (change IS NULL OR change ?| ARRAY['carrier', 'flight_number', 'suffix', 'departure_airport', 'day_of_origin'])
+        ORDER BY changed_at DESC LIMIT 1";
+    let some = |text: &str| Some(text.to_owned()).filter(|it| !it.is_empty());
+    let statement = if asked.rotation.is_empty() {
+        (OF_DESIGNATOR, vec![array([asked.leg.as_str(), &asked.other])])
+    } else {
+        (
+            OF_ROTATION,
+            vec![some(&asked.rotation), some(&asked.kind), some(&asked.leg), some(&asked.other)],
+        )
+    };
+    let [rows] = visit.read([statement]).await?;
+    let [change, at, by, note] = values(rows.into_iter().next().unwrap_or_default());
+    Ok(html! {
+        @if change.is_empty() { @if visit.scenario.is_some() { "this scenario" } @else { "unknown" } } @else {
+            a href=(Address::of_change(&change, "")) { (time::done(&at)) } " " (by)
+            @if !note.is_empty() { ", " q title=(note) { (note) } }
+        }
+    })
+}

@@ -1,0 +1,105 @@
+//! Lists the parts of the schedule that the validation rules cannot check, and the warnings that are not violations.
+
+use maud::{Markup, html};
+
+use crate::format::numbers::counted;
+use crate::sessions::request::AuthenticatedRequest;
+
+/// A reason why a schedule without violations may still be unflyable.
+struct Gap {
+    /// Counts the affected rows.
+    sql: &'static str,
+    /// The counted noun, and the words that follow it.
+    subject: (&'static str, &'static str),
+    consequence: &'static str,
+    /// The URL and label of the page that closes the gap.
+    remedy: (&'static str, &'static str),
+}
+
+const GAPS: [Gap; 6] = [
+    Gap {
+        sql: "SELECT count(*) FROM open_legs WHERE service_type NOT IN ('U', 'V')",
+        subject: ("unassigned leg", ""),
+        consequence: "stations and ground times are checked only in rotations",
+        remedy: ("/?do=build", "Build rotations"),
+    },
+    Gap {
+        sql: "SELECT count(*) FROM rotations r
+            LEFT JOIN (SELECT rotation_id, count(*) AS legs FROM legs WHERE service_type IN ('U', 'V') GROUP BY 1) surface
+                ON surface.rotation_id = r.id
+            WHERE r.legs > coalesce(surface.legs, 0) AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE a.rotation_id = r.id)",
+        subject: ("rotation", " without an aircraft"),
+        consequence: "overlaps and the aircraft's minimum ground time are not checked",
+        remedy: ("/data/rotations?sort=-aircraft", "Assign aircraft"),
+    },
+    Gap {
+        sql: "SELECT count(*) FROM unregistered_airports",
+        subject: ("unregistered airport", ""),
+        consequence: "no airport minimum applies to ground times there",
+        remedy: ("/data/airports", "Register airports"),
+    },
+    // A ground time is unchecked only if neither the airport nor the aircraft has a minimum.
+    Gap {
+        sql: "SELECT count(*) FROM airports a WHERE minimum_ground_time = interval '0'
+            AND coalesce((SELECT min(minimum_ground_time) FROM airplanes), interval '0') = interval '0'
+            AND (SELECT true FROM legs l WHERE l.departure_airport = a.code LIMIT 1)",
+        subject: ("airport", " without a minimum ground time"),
+        consequence: "any ground time passes there, unless the aircraft has a minimum",
+        remedy: ("/data/airports?sort=minimum_ground_time", "Set ground times"),
+    },
+    Gap {
+        sql: "SELECT count(*) FROM airplanes WHERE aircraft_type IS NULL",
+        subject: ("aircraft", " without a type"),
+        consequence: "type mismatches are not detected",
+        remedy: ("/data/airplanes?sort=-aircraft_type", "Set types"),
+    },
+    Gap {
+        sql: "SELECT count(*) FROM legs WHERE aircraft_type IS NULL AND operating_carrier IS NULL AND service_type NOT IN ('U', 'V')",
+        subject: ("leg", " without an aircraft type"),
+        consequence: "type mismatches are not detected",
+        remedy: ("/flights?sort=-type", "Show flights"),
+    },
+];
+
+const MISMATCHES: &str = "SELECT count(*) FROM type_mismatches";
+
+const MISMATCH_LIST: &str = "SELECT registration, airplane_type, aircraft_type, carrier, flight_number, \
+    min(day_of_origin) AS period_from, max(day_of_origin) AS period_to, count(*) AS legs\n\
+    FROM type_mismatches\nGROUP BY 1, 2, 3, 4, 5\nORDER BY 1, 6";
+
+/// Runs a query that counts rows. Returns the error's message if it fails, for example for lack of a privilege.
+async fn count(visit: &AuthenticatedRequest, sql: &'static str) -> Result<u64, String> {
+    let [count] = visit.row(sql, &[]).await.map_err(|it| it.error.message)?;
+    Ok(count.parse().unwrap_or(0))
+}
+
+/// Renders the status of a schedule that has legs. Only a fully checked schedule without violations is a success.
+pub(super) async fn status(visit: &AuthenticatedRequest, has_violations: bool) -> Markup {
+    let mut items = Vec::new();
+    for Gap { sql, subject: (noun, rest), consequence, remedy: (url, label) } in GAPS {
+        match count(visit, sql).await {
+            Ok(0) => {}
+            Ok(number) => items.push(html! {
+                b { (counted(number, noun)) (rest) } ": " (consequence) ". " a href=(visit.link(url)) { (label) }
+            }),
+            Err(message) => items.push(html! { "Could not count each " (noun) (rest) ": " (message) "." }),
+        }
+    }
+    let mismatches = count(visit, MISMATCHES).await.unwrap_or(0);
+    html! {
+        @if !items.is_empty() {
+            div.notice.unchecked {
+                p { b { @if has_violations { "Parts" } @else { "No violations found, but parts" } " of the schedule have not been checked." } }
+                ul { @for item in &items { li { (item) } } }
+            }
+        } @else if !has_violations {
+            p.success { b { "No violations." } " Every leg that needs an aircraft has one, and all rules have been checked." }
+        }
+        @if mismatches > 0 {
+            p.notice {
+                b { "Type mismatch on " (counted(mismatches, "leg")) } ": the assigned aircraft is not of the planned type. "
+                a href=(visit.link("/sql").and([("sql", MISMATCH_LIST)])) { "List the flights" }
+            }
+        }
+    }
+}

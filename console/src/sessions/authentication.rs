@@ -1,0 +1,173 @@
+//! Login and logout. A role authenticates with its password, as in psql. A client with the startup key, which is in the
+//! URL that the server prints, needs no password where the server is configured to trust it.
+
+use std::time::Instant;
+
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use rotabase_database::scram::ScramVerifier;
+use rotabase_database::session::Backend as _;
+use rotabase_queries::error::{SqlError, SqlState};
+use serde::Deserialize;
+
+use super::logins::{LOGIN_LIFETIME, Login};
+use super::network::Peer;
+use super::request::AuthenticatedRequest;
+use super::state::{ConsoleState, PasswordPolicy, token};
+use crate::error::{HttpError, Result};
+
+/// The fields of the login form.
+#[derive(Debug, Deserialize)]
+pub(crate) struct LoginForm {
+    pub(crate) user: String,
+    #[serde(default)]
+    password: String,
+    /// The startup key from the URL, if any.
+    #[serde(default)]
+    pub(crate) key: String,
+    /// The page to redirect to after login.
+    #[serde(default)]
+    pub(crate) next: String,
+}
+
+/// Authenticates a role and registers its login. Adds the login's cookie to `answer`.
+pub(crate) async fn begin(
+    console: &ConsoleState,
+    peer: &Peer,
+    claim: &LoginForm,
+    answer: Response,
+) -> Result<Response> {
+    let proved = check(console, peer, claim).await?;
+    let token = token(console.random.as_ref());
+    console.logins.add(token.clone(), Login::new(claim.user.clone(), proved, peer));
+    Ok(with_cookie(answer, &cookie(console, peer, &token, LOGIN_LIFETIME.as_secs())))
+}
+
+/// Ends the login and its sessions, and clears the cookie in `answer`.
+pub(crate) fn end(visit: &AuthenticatedRequest, answer: impl IntoResponse) -> Response {
+    visit.console.logins.remove(&visit.token);
+    let cookie = cookie(&visit.console, &visit.peer, "", 0);
+    with_cookie(answer.into_response(), &cookie)
+}
+
+/// Returns the authentication required of a client with the startup key. Unencrypted remote clients always need a
+/// password, because the key could have been intercepted.
+fn proof_with_key([local, remote]: [PasswordPolicy; 2], peer: &Peer) -> PasswordPolicy {
+    match (peer.is_local(), peer.is_encrypted) {
+        (true, _) => local,
+        (false, true) => remote,
+        (false, false) => PasswordPolicy::Password,
+    }
+}
+
+/// Authenticates a role. Returns its password verifier if a password was required.
+async fn check(
+    console: &ConsoleState,
+    peer: &Peer,
+    claim: &LoginForm,
+) -> Result<Option<ScramVerifier>> {
+    let login = console.database.login(&claim.user);
+    let verifier = login.as_ref().and_then(|login| login.verifier.clone());
+    let proof = match proof_with_key(console.options().proofs, peer) {
+        _ if claim.key != console.key => PasswordPolicy::Password,
+        PasswordPolicy::PasswordIfSet if verifier.is_none() => PasswordPolicy::Nothing,
+        proof => proof,
+    };
+    let is_expired = login.as_ref().is_some_and(|login| login.is_expired);
+    if proof != PasswordPolicy::Nothing
+        && (!verify_password(console, peer, claim, verifier).await? || is_expired)
+    {
+        let message = format!("password authentication failed for user \"{}\"", claim.user);
+        return Err(SqlError::new(SqlState::INVALID_PASSWORD, message).into());
+    }
+    let refused = |reason: &str| {
+        let message = format!("role \"{}\" {reason}", claim.user);
+        HttpError::from(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message))
+    };
+    match login {
+        None => Err(refused("does not exist")),
+        Some(login) if !login.can_login => Err(refused("is not permitted to log in")),
+        Some(login) => Ok(login.verifier.filter(|_| proof != PasswordPolicy::Nothing)),
+    }
+}
+
+/// Returns whether the password is correct. The check takes equally long for a role that does not exist.
+async fn verify_password(
+    console: &ConsoleState,
+    peer: &Peer,
+    claim: &LoginForm,
+    verifier: Option<ScramVerifier>,
+) -> Result<bool> {
+    let (throttle, address) = (&console.throttle, peer.address.ip());
+    let _turn = throttle.turn().await;
+    if let Some(wait) = throttle.wait(address, Instant::now()) {
+        let message = format!("too many wrong passwords: try again in {} s", wait.as_secs() + 1);
+        let state = SqlState::INVALID_PASSWORD;
+        return Err(HttpError::new(StatusCode::TOO_MANY_REQUESTS, state, message));
+    }
+    let is_known = verifier.is_some();
+    let verifier = verifier.unwrap_or_else(|| ScramVerifier::mock(&claim.user, &[0; 32]));
+    let password = claim.password.clone();
+    let fits = tokio::task::spawn_blocking(move || verifier.fits(&password)).await.unwrap_or(false);
+    if !(fits && is_known) {
+        throttle.note(address, Instant::now());
+    }
+    Ok(fits && is_known)
+}
+
+/// Returns `next` if it is a local path, and `/` otherwise. This prevents open redirects.
+pub(crate) fn local_redirect(next: &str) -> &str {
+    let is_own = next.starts_with('/') && !next[1..].starts_with(['/', '\\']);
+    if is_own && next.bytes().all(|byte| byte.is_ascii_graphic()) { next } else { "/" }
+}
+
+fn cookie(console: &ConsoleState, peer: &Peer, token: &str, seconds: u64) -> String {
+    let secure = if peer.is_encrypted { "; Secure" } else { "" };
+    let name = &console.cookie;
+    format!("{name}={token}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}")
+}
+
+fn with_cookie(mut answer: Response, cookie: &str) -> Response {
+    if let Ok(cookie) = HeaderValue::from_str(cookie) {
+        answer.headers_mut().append(header::SET_COOKIE, cookie);
+    }
+    answer
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remote_clients_without_tls_always_need_a_password() {
+        for (address, is_encrypted, proof) in [
+            ("127.0.0.1:1", false, PasswordPolicy::PasswordIfSet),
+            ("10.0.0.9:1", true, PasswordPolicy::Nothing),
+            ("10.0.0.9:1", false, PasswordPolicy::Password),
+        ] {
+            let peer = Peer {
+                address: address.parse().unwrap(),
+                is_encrypted,
+                stays: std::sync::Arc::default(),
+            };
+            assert_eq!(
+                proof_with_key([PasswordPolicy::PasswordIfSet, PasswordPolicy::Nothing], &peer),
+                proof
+            );
+        }
+    }
+
+    #[test]
+    fn login_redirects_only_to_local_paths() {
+        for (next, page) in [
+            ("/changes?by=ben", "/changes?by=ben"),
+            ("", "/"),
+            ("//evil.example", "/"),
+            ("/\\evil.example", "/"),
+            ("https://evil.example", "/"),
+            ("/a\r\nb", "/"),
+        ] {
+            assert_eq!(local_redirect(next), page);
+        }
+    }
+}

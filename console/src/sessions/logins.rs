@@ -1,0 +1,168 @@
+//! The registry of logged-in browsers. A random cookie identifies each login, which has a small pool of sessions of its
+//! role.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rotabase_database::Database;
+use rotabase_database::scram::ScramVerifier;
+use rotabase_database::session::{Backend as _, ClientInfo, Session};
+use tokio::sync::Semaphore;
+
+use super::network::Peer;
+use crate::error::HttpError;
+
+/// The maximum number of logins. A new login beyond it evicts the least recently used one.
+const LOGINS_MAX: usize = 64;
+
+/// The maximum number of concurrent requests per login, each with its own session.
+pub(crate) const SESSIONS_MAX: usize = 4;
+
+/// The maximum lifetime of a login.
+pub(crate) const LOGIN_LIFETIME: Duration = Duration::from_hours(12);
+const LOGIN_RESTS_MAX: Duration = Duration::from_hours(2);
+
+/// The time after which an idle session is closed.
+const SESSION_RESTS_MAX: Duration = Duration::from_mins(1);
+
+/// The initial settings of console sessions.
+const SETTINGS: [(&str, &str); 2] = [("application_name", "console"), ("statement_timeout", "30s")];
+
+/// All logins, keyed by their cookie tokens.
+#[derive(Default)]
+pub(crate) struct Logins {
+    by_token: Mutex<BTreeMap<String, Arc<Login>>>,
+}
+
+/// A browser that is logged in.
+pub(crate) struct Login {
+    pub(crate) role: String,
+    /// The verifier of the password used to log in, if one was required.
+    proved: Option<ScramVerifier>,
+    visitor: ClientInfo,
+    begun: Instant,
+    used: Mutex<Instant>,
+    /// One permit for each session that may be in use.
+    pub(crate) places: Arc<Semaphore>,
+    /// Idle sessions, each with the time at which it became idle.
+    idle: Mutex<Vec<(Instant, Session)>>,
+}
+
+impl Login {
+    /// Creates a login for an authenticated role.
+    pub(crate) fn new(role: String, proved: Option<ScramVerifier>, peer: &Peer) -> Self {
+        let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
+        let visitor = ClientInfo {
+            peer: Some(peer.address),
+            tls: peer.is_encrypted,
+            settings: SETTINGS.map(owned).to_vec(),
+            may_follow: false,
+        };
+        let now = Instant::now();
+        Self {
+            role,
+            proved,
+            visitor,
+            begun: now,
+            used: Mutex::new(now),
+            places: Arc::new(Semaphore::new(SESSIONS_MAX)),
+            idle: Mutex::default(),
+        }
+    }
+
+    fn has_ended(&self, now: Instant) -> bool {
+        now.duration_since(self.begun) >= LOGIN_LIFETIME
+            || now.duration_since(*self.used.lock()) >= LOGIN_RESTS_MAX
+    }
+
+    /// Returns whether the role may still log in and its password is unchanged and unexpired. A login opens new
+    /// sessions without authenticating again.
+    fn is_admitted(&self, database: &Database) -> bool {
+        database.login(&self.role).is_some_and(|role| {
+            role.can_login
+                && (self.proved.is_none() || self.proved == role.verifier && !role.is_expired)
+        })
+    }
+
+    /// Returns an idle session, or opens a new one.
+    pub(crate) fn take(
+        &self,
+        database: &Database,
+        address: SocketAddr,
+    ) -> Result<Session, HttpError> {
+        if let Some((_, session)) = self.idle.lock().pop() {
+            return Ok(session);
+        }
+        let visitor = ClientInfo { peer: Some(address), ..self.visitor.clone() };
+        Ok(database.session_of(&self.role, visitor)?)
+    }
+
+    /// Returns a session to the pool.
+    pub(crate) fn keep(&self, session: Session) {
+        self.idle.lock().push((Instant::now(), session));
+    }
+
+    /// Removes and returns the sessions that have been idle for too long.
+    fn take_expired_sessions(&self, now: Instant) -> Vec<Session> {
+        let mut idle = self.idle.lock();
+        let rests =
+            |(since, _): &mut (Instant, Session)| now.duration_since(*since) >= SESSION_RESTS_MAX;
+        idle.extract_if(.., rests).map(|(_, session)| session).collect()
+    }
+}
+
+impl Logins {
+    /// Registers a login, evicting the least recently used one if the registry is full.
+    pub(crate) fn add(&self, token: String, login: Login) {
+        let mut by_token = self.by_token.lock();
+        if by_token.len() >= LOGINS_MAX {
+            let oldest = by_token.iter().min_by_key(|(_, login)| *login.used.lock());
+            if let Some(oldest) = oldest.map(|(token, _)| token.clone()) {
+                by_token.remove(&oldest);
+            }
+        }
+        by_token.insert(token, Arc::new(login));
+    }
+
+    /// Returns the valid login for a cookie token and resets its idle timer.
+    pub(super) fn find(&self, token: &str, database: &Database) -> Option<Arc<Login>> {
+        let now = Instant::now();
+        let mut by_token = self.by_token.lock();
+        let login = by_token.get(token)?;
+        if login.has_ended(now) || !login.is_admitted(database) {
+            by_token.remove(token);
+            return None;
+        }
+        *login.used.lock() = now;
+        Some(Arc::clone(login))
+    }
+
+    /// Returns whether a login is still valid, without resetting its idle timer.
+    pub(crate) fn has(&self, token: &str, database: &Database) -> bool {
+        let by_token = self.by_token.lock();
+        by_token
+            .get(token)
+            .is_some_and(|login| !login.has_ended(Instant::now()) && login.is_admitted(database))
+    }
+
+    /// Ends a login and its sessions.
+    pub(crate) fn remove(&self, token: &str) {
+        self.by_token.lock().remove(token);
+    }
+
+    /// Ends expired logins and closes sessions that have been idle for too long.
+    pub(crate) async fn expire_logins(&self) {
+        let now = Instant::now();
+        let logins: Vec<Arc<Login>> = {
+            let mut by_token = self.by_token.lock();
+            by_token.retain(|_, login| !login.has_ended(now));
+            by_token.values().cloned().collect()
+        };
+        for session in logins.iter().flat_map(|login| login.take_expired_sessions(now)) {
+            session.end().await;
+        }
+    }
+}

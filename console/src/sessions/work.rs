@@ -1,0 +1,261 @@
+//! Runs a request's statements in a session of its login.
+//!
+//! A browser can abort a request at any time, but a session must not be dropped in the middle of a statement.
+//! Statements therefore run in their own task, and are cancelled when the request is dropped.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::{Body, Bytes};
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use futures::StreamExt as _;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use rotabase_database::session::{CancelHandle, CopyStep, Notice, Session, SessionApi as _};
+use rotabase_queries::error::SqlState;
+use serde::Serialize;
+use tokio::sync::mpsc;
+
+use super::request::{AuthenticatedRequest, POSITION};
+use super::statements::{
+    SCENARIO, Settings, TextRow, ask, bound, group_reads, may_write, settings, texts, values,
+};
+use crate::error::{HttpError, Result, SqlResult};
+
+/// The maximum number of COPY output chunks buffered for the browser.
+const PIECES_MAX: usize = 4;
+
+/// A statement with its parameters.
+type Statement = (&'static str, Vec<Option<String>>);
+
+/// The role's privileges on a table.
+#[derive(Clone, Copy)]
+pub(crate) struct Rights {
+    pub(crate) insert: bool,
+    pub(crate) update: bool,
+    pub(crate) delete: bool,
+}
+
+/// The result of a request's statements, with the session's position token and notices.
+pub(crate) struct SessionResult<T> {
+    pub(crate) value: T,
+    pub(crate) position: String,
+    pub(crate) notices: Vec<Notice>,
+}
+
+impl<T> SessionResult<T> {
+    pub(crate) fn map<U>(self, make: impl FnOnce(T) -> U) -> SessionResult<U> {
+        SessionResult { value: make(self.value), position: self.position, notices: self.notices }
+    }
+}
+
+impl SessionResult<Vec<u8>> {
+    /// Converts the result to a binary response.
+    pub(crate) fn into_bytes(self) -> Response {
+        let kind = (axum::http::header::CONTENT_TYPE, "application/octet-stream");
+        with_position(&self.position, ([kind], self.value).into_response())
+    }
+}
+
+impl<T: Serialize> IntoResponse for SessionResult<T> {
+    fn into_response(self) -> Response {
+        with_position(&self.position, Json(self.value).into_response())
+    }
+}
+
+fn with_position(position: &str, mut response: Response) -> Response {
+    if let Ok(position) = HeaderValue::from_str(position) {
+        response.headers_mut().insert(POSITION, position);
+    }
+    response
+}
+
+/// Cancels the session's running statement on drop, unless the handle was cleared. The statements' task clears it
+/// before it releases the session, so that an aborted request cannot cancel a statement of the next one.
+struct CancelOnDrop(Arc<Mutex<Option<CancelHandle>>>);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        // Hold the lock during the call, so that the task cannot release the session in between.
+        let handle = self.0.lock();
+        if let Some(cancel) = handle.as_ref() {
+            cancel();
+        }
+    }
+}
+
+impl AuthenticatedRequest {
+    /// Runs `work` in a session of the login, with `settings` applied for its duration.
+    pub(crate) async fn work<T: Send + 'static>(
+        &self,
+        settings: Settings,
+        work: impl for<'s> FnOnce(&'s mut Session) -> BoxFuture<'s, SqlResult<T>> + Send + 'static,
+    ) -> Result<SessionResult<T>> {
+        let place = self.login.places.clone().acquire_owned().await;
+        let place = place.map_err(|_| HttpError::logged_out())?;
+        let mut session = self.login.take(&self.console.database, self.peer.address)?;
+        // The address decides, even if the role's default is a scenario.
+        let scenario = (SCENARIO.to_owned(), self.scenario.clone().unwrap_or_default());
+        let mut settings: Vec<(String, String)> = [scenario].into_iter().chain(settings).collect();
+        settings.extend(self.position.clone().map(|at| ("rotabase.read_after".to_owned(), at)));
+        let handle = Arc::new(Mutex::new(Some(session.cancel_handle())));
+        let _cancel = CancelOnDrop(Arc::clone(&handle));
+        let login = Arc::clone(&self.login);
+        let task = tokio::spawn(async move {
+            session.client_waits(true);
+            session.omit_conflict_warnings();
+            let result = match set(&mut session, &settings).await {
+                Ok(()) => work(&mut session).await,
+                Err(error) => Err(error),
+            };
+            *handle.lock() = None;
+            let notices = session.take_notices();
+            session.client_waits(false);
+            let position = position(&mut session).await;
+            // The next request must not inherit an open transaction, a role or a setting.
+            if leave(&mut session).await {
+                login.keep(session);
+            } else {
+                session.end().await;
+            }
+            drop(place);
+            result.map(|value| SessionResult { value, position, notices })
+        });
+        let outcome = task.await.map_err(|error| {
+            let message = format!("could not execute the request: {error}");
+            HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
+        })?;
+        Ok(outcome?)
+    }
+
+    /// Runs the statements in order in one session and returns their rows. Times are in UTC.
+    pub(crate) async fn read<const N: usize>(
+        &self,
+        statements: [Statement; N],
+    ) -> Result<[Vec<TextRow>; N]> {
+        self.read_with(settings(), statements).await
+    }
+
+    /// Like [`Self::read`], with the given session settings.
+    pub(crate) async fn read_with<const N: usize>(
+        &self,
+        settings: Settings,
+        statements: [Statement; N],
+    ) -> Result<[Vec<TextRow>; N]> {
+        let result = self.work(settings, move |session| {
+            Box::pin(async move {
+                group_reads(session).await?;
+                let mut all = std::array::from_fn(|_| Vec::new());
+                for (rows, (sql, parameters)) in all.iter_mut().zip(&statements) {
+                    *rows = texts(session, sql, parameters).await?;
+                }
+                Ok(all)
+            })
+        });
+        Ok(result.await?.value)
+    }
+
+    /// Runs one statement and returns its rows. Times are in UTC.
+    pub(crate) async fn query(
+        &self,
+        sql: String,
+        parameters: Vec<Option<String>>,
+    ) -> Result<Vec<TextRow>> {
+        let result = self.work(settings(), move |session| {
+            Box::pin(async move { texts(session, &sql, &parameters).await })
+        });
+        Ok(result.await?.value)
+    }
+
+    /// Like [`Self::query`], for parameters that are not NULL.
+    pub(crate) async fn rows(&self, sql: &str, parameters: &[&str]) -> Result<Vec<TextRow>> {
+        self.query(sql.to_owned(), bound(parameters)).await
+    }
+
+    /// Like [`Self::rows`], and returns the values of the first row, or empty strings.
+    pub(crate) async fn row<const N: usize>(
+        &self,
+        sql: &str,
+        parameters: &[&str],
+    ) -> Result<[String; N]> {
+        Ok(values(self.rows(sql, parameters).await?.into_iter().next().unwrap_or_default()))
+    }
+
+    /// Returns whether the schedule has no legs.
+    pub(crate) async fn has_no_legs(&self) -> Result<bool> {
+        Ok(self.rows("SELECT 1 FROM legs LIMIT 1", &[]).await?.is_empty())
+    }
+
+    /// Returns whether the role may insert, update and delete rows of a table on this node.
+    pub(crate) async fn rights(&self, table: &str) -> Result<Rights> {
+        let privileges =
+            [may_write!("$1", "INSERT"), may_write!("$1", "UPDATE"), may_write!("$1", "DELETE")];
+        let sql = format!("SELECT {} WHERE NOT pg_is_in_recovery()", privileges.join(", "));
+        let [insert, update, delete] = self.row(&sql, &[table]).await?.map(|it| it == "t");
+        Ok(Rights { insert, update, delete })
+    }
+
+    /// Streams the output of a `COPY … TO STDOUT`. A failure before the first rows returns an error. A later failure
+    /// aborts the body, which the browser reports as a failed download.
+    pub(crate) async fn copy_out(&self, settings: Settings, sql: String) -> Result<Body> {
+        let (sender, mut pieces) = mpsc::channel::<SqlResult<Bytes>>(PIECES_MAX);
+        let visit = self.clone();
+        tokio::spawn(async move {
+            let out = sender.clone();
+            let work = visit.work(settings, move |session| {
+                Box::pin(async move { give(session, &sql, &out).await })
+            });
+            if let Err(refusal) = work.await {
+                let _ = sender.send(Err(refusal.error)).await;
+            }
+        });
+        let first = match pieces.recv().await {
+            Some(Err(error)) => return Err(error.into()),
+            first => first,
+        };
+        let rest = futures::stream::poll_fn(move |context| pieces.poll_recv(context));
+        Ok(Body::from_stream(futures::stream::iter(first).chain(rest)))
+    }
+}
+
+async fn give(
+    session: &mut Session,
+    sql: &str,
+    out: &mpsc::Sender<SqlResult<Bytes>>,
+) -> SqlResult<()> {
+    let mut copy = session.copy_out(sql).await?;
+    while let CopyStep::Rows(rows) = copy.source.next().await? {
+        if out.send(Ok(rows.bytes.into())).await.is_err() {
+            // The browser has disconnected.
+            break;
+        }
+    }
+    Ok(())
+}
+
+async fn set(session: &mut Session, settings: &[(String, String)]) -> SqlResult<()> {
+    for (name, value) in settings {
+        let values = [Some(name.clone()), Some(value.clone())];
+        session.run_text("SELECT set_config($1, $2, false)", &values, 1).await?;
+    }
+    Ok(())
+}
+
+async fn position(session: &mut Session) -> String {
+    let rows = match ask(session, "SHOW rotabase.position", &[]).await {
+        Ok(reply) => reply.text_rows(session),
+        // The transaction is aborted, so there is no position to report.
+        Err(_) => Vec::new(),
+    };
+    rows.into_iter().flatten().flatten().next().unwrap_or_default()
+}
+
+/// Rolls back any open transaction and resets the session. Returns whether the session can be reused.
+async fn leave(session: &mut Session) -> bool {
+    session.pin_scenario(false);
+    if session.transaction_status() != b'I' && session.run_text("ROLLBACK", &[], 0).await.is_err() {
+        return false;
+    }
+    session.run_text("DISCARD ALL", &[], 0).await.is_ok()
+}
