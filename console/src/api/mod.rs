@@ -7,6 +7,7 @@ pub(crate) mod live;
 mod load;
 mod login;
 mod parameter;
+mod series;
 mod sql;
 
 use std::sync::Arc;
@@ -32,6 +33,7 @@ pub(crate) fn router(log_in: MethodRouter<Arc<ConsoleState>>) -> Router<Arc<Cons
         .route("/api/lines", post(lines::answer))
         .route("/api/legs", post(legs::answer))
         .route("/api/days", post(legs::handle_days))
+        .route("/api/series", post(series::answer))
         .route("/api/live", get(live::answer))
         .route("/api/unload", get(load::unload))
         .layer(DefaultBodyLimit::max(REQUEST_BYTES_MAX))

@@ -1,9 +1,7 @@
-// A series is the legs of one flight and route that have the same local times. Every form applies to the selected legs,
-// or to their series on the days of a period.
+// Every form applies to the selected legs, or to their series on the days of a period. The server defines a series.
 
 import { make } from '../../board/page.js';
-import { DAY, MINUTE, dayName, daysName, isoDay, weekday } from '../../board/time.js';
-import { quoted } from '../statements.js';
+import { dayName, daysName, isoDay, weekday } from '../../board/time.js';
 import { counted, daysOfOperation } from '../words.js';
 import { dateInput, field, fieldRow, readDay, selectInput, tick, weekdayTicks } from './fields.js';
 import { READ_MAX, readLegs, withIds } from './stored.js';
@@ -60,38 +58,36 @@ export const daysOf = ({ firstDay, lastDay, weekdays, rate }) => Array.from({ le
 export const periodName = ({ firstDay, lastDay, weekdays, rate }) =>
     `${weekdays.length === 7 ? 'daily' : daysOfOperation(weekdays)} ${rate > 1 ? `every ${rate} weeks ` : ''}${daysName(firstDay, lastDay)}`;
 
-/** @type {(a: Leg, b: Leg) => boolean} */
-const isSameRoute = (a, b) => a.carrier === b.carrier && a.number === b.number && a.suffix === b.suffix && a.from === b.from && a.to === b.to;
-
 /**
- * Returns whether two legs have the same local times. A clock change at one airport alters the STA or the block time.
- * @type {(a: Leg, b: Leg) => boolean}
+ * For each selected leg, the legs that share its flight and route, and whether they are in its series. All keys are ids.
+ * @typedef {Record<string, Record<string, boolean>>} Membership
  */
-function isSameTiming(a, b) {
-    const days = (a.day - b.day) * DAY;
-    const std = a.departure - b.departure - days + (a.departureOffset - b.departureOffset) * MINUTE;
-    const sta = a.arrival - b.arrival - days + (a.arrivalOffset - b.arrivalOffset) * MINUTE;
-    return std === 0 && (sta === 0 || a.arrival - a.departure === b.arrival - b.departure);
-}
 
 /**
  * Reads all legs that share a flight and route with one of the legs.
  * @param {Board} board @param {readonly Leg[]} legs
  */
-const readFlights = (board, legs) => readLegs(board, legs.map(({ carrier, number, suffix, from, to, day }) =>
-    `carrier = ${quoted(carrier)} AND flight_number = ${number} AND suffix = ${quoted(suffix)} AND departure_airport = ${quoted(from)}
-    AND arrival_airport = ${quoted(to)} AND day_of_origin BETWEEN ${quoted(isoDay(day - PERIOD_MAX))} AND ${quoted(isoDay(day + PERIOD_MAX))}`).join(' OR '));
+async function readFlights(board, legs) {
+    /** @type {Membership} */
+    const membership = await board.remote.json('series', { legs: legs.map(it => it.id) });
+    const ids = [...new Set(Object.values(membership).flatMap(Object.keys))];
+    return { membership, flights: ids.length ? await readLegs(board, withIds(ids)) : [] };
+}
 
 /** The choice between the selected legs and their series, with the fields of the period. */
 export class Scope {
     /** Whether the user or a link has chosen the last day, and the days of operation. */
     #isSet = { to: false, days: false };
     /**
-     * The legs of the flights when the form opened. Their times define the series, so that it keeps a leg that another
-     * user retimes.
+     * The legs of the flights when the form opened.
      * @type {Map<string, Leg>}
      */
     #initial = new Map();
+    /**
+     * The series when the form opened. A leg stays in its series if another user retimes it.
+     * @type {Membership}
+     */
+    #membership = {};
 
     /**
      * @param {Board} board
@@ -177,12 +173,16 @@ export class Scope {
         if (!this.isSeries) return { selected, legs: selected.map(it => ({ ...it, occurrence: first.day, initial: initial(it) })), days: ` on ${dayName(first.day)}`, extension: [] };
         const period = await this.period();
         if (typeof period === 'string') return period;
-        const flights = await readFlights(this.board, selected);
+        const { membership, flights } = await readFlights(this.board, selected);
+        /** @type {(chosen: Leg, leg: Leg) => boolean} */
+        const isSameRoute = (chosen, leg) => membership[chosen.id]?.[leg.id] !== undefined;
+        /** @type {(chosen: Leg, leg: Leg) => boolean} */
+        const isInSeries = (chosen, leg) => this.#membership[chosen.id]?.[leg.id] ?? membership[chosen.id]?.[leg.id] ?? false;
         if (flights.length >= READ_MAX) return 'These flights have too many legs. Select fewer flights.';
         const days = new Set(daysOf(period));
         const inPeriod = flights.flatMap(leg => {
             const like = selected.filter(it => isSameRoute(it, leg) && days.has(leg.day - it.day + first.day));
-            const same = like.find(it => isSameTiming(initial(it), initial(leg)));
+            const same = like.find(it => isInSeries(it, leg));
             return like[0] ? [{ ...leg, occurrence: leg.day - (same ?? like[0]).day + first.day, initial: initial(leg), isSame: same !== undefined }] : [];
         });
         const others = inPeriod.filter(it => !it.isSame).length;
@@ -190,8 +190,8 @@ export class Scope {
         this.others.label.lastElementChild?.replaceChildren(`Include ${counted(others, 'leg')} with other times on these days`);
         const legs = inPeriod.filter(it => it.isSame || this.others.input.checked);
         // A gap within the series is a cancelled date, and not an extension.
-        const flown = flights.filter(it => isSameRoute(it, first));
-        const own = flown.filter(it => isSameTiming(initial(it), initial(first))).map(it => it.day);
+        const flown = flights.filter(it => isSameRoute(first, it));
+        const own = flown.filter(it => isInSeries(first, it)).map(it => it.day);
         const isOutside = (/** @type {number} */ day) => day < Math.min(...own) || day > Math.max(...own) || own.every(it => weekday(it) !== weekday(day));
         const extension = [...days].filter(day => flown.every(it => it.day !== day) && isOutside(day));
         return { selected, legs, days: `, ${periodName(period)}`, extension };
@@ -205,11 +205,11 @@ export class Scope {
         const [leg] = this.legs;
         if (!leg || this.choice.disabled) return;
         const shift = day - leg.day;
-        const flights = await readFlights(this.board, this.legs);
+        const { membership, flights } = await readFlights(this.board, this.legs);
+        this.#membership = membership;
         // The board's copy of a selected leg can be older than the rest of its series.
         for (const it of flights) this.#initial.set(it.id, it);
-        const first = this.#initial.get(leg.id) ?? leg;
-        const days = flights.filter(it => it.day >= leg.day && isSameRoute(it, first) && isSameTiming(it, first)).map(it => it.day);
+        const days = flights.filter(it => it.day >= leg.day && membership[leg.id]?.[it.id]).map(it => it.day);
         if (!this.#isSet.to) this.to.value = isoDay(Math.min(Math.max(leg.day, ...days), leg.day + PERIOD_MAX - 1) + shift);
         if (!this.#isSet.days && days.length) this.ticks.days = days.map(it => weekday(it + shift) + 1);
     }
