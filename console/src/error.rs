@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use rotabase_database::session::Cause;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde_json::json;
 
@@ -11,6 +12,8 @@ use serde_json::json;
 pub(crate) struct HttpError {
     pub(crate) status: StatusCode,
     pub(crate) error: SqlError,
+    /// The values that the error's text names.
+    pub(crate) cause: Option<Box<Cause>>,
 }
 
 pub(crate) type Result<T> = std::result::Result<T, HttpError>;
@@ -19,7 +22,7 @@ pub(crate) type SqlResult<T> = std::result::Result<T, SqlError>;
 
 impl HttpError {
     pub(crate) fn new(status: StatusCode, state: SqlState, message: impl Into<String>) -> Self {
-        Self { status, error: SqlError::new(state, message) }
+        Self { status, error: SqlError::new(state, message), cause: None }
     }
 
     /// Returns a 400 error for a malformed request.
@@ -47,6 +50,13 @@ impl HttpError {
         )
     }
 
+    /// Returns the JSON object that the browser receives.
+    pub(crate) fn as_json(&self) -> serde_json::Value {
+        let mut fields = as_json(&self.error);
+        fields["cause"] = json!(self.cause);
+        fields
+    }
+
     /// Adds a hint to the error.
     pub(crate) fn with_hint(mut self, hint: &str) -> Self {
         self.error = self.error.with_hint(hint);
@@ -71,11 +81,11 @@ impl From<SqlError> for HttpError {
             SqlState::INTERNAL_ERROR => StatusCode::INTERNAL_SERVER_ERROR,
             _ => StatusCode::BAD_REQUEST,
         };
-        Self { status, error }
+        Self { status, error, cause: None }
     }
 }
 
-/// Converts an SQL error to the JSON object that the browser receives.
+/// Converts the fields of an error or a notice to JSON.
 pub(crate) fn as_json(error: &SqlError) -> serde_json::Value {
     json!({
         "sqlstate": error.state.0,
@@ -88,6 +98,6 @@ pub(crate) fn as_json(error: &SqlError) -> serde_json::Value {
 
 impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
-        (self.status, Json(as_json(&self.error))).into_response()
+        (self.status, Json(self.as_json())).into_response()
     }
 }

@@ -25,9 +25,14 @@ export const forPlanners = text => text.replace(/, id [0-9a-f]{8}(?:-[0-9a-f]{4}
     .replace(/\b([Aa])irplane\b/g, '$1ircraft')
     .replace(/\b[a-z]+(?:_[a-z]+)+\b/g, name => COLUMNS[/** @type {keyof typeof COLUMNS} */ (name)] ?? name);
 
+/**
+ * The values that the text of an error names. Only the fields that scripts read are listed.
+ * @typedef {{ kind: string, change?: string }} Cause
+ */
+
 /** A failed request, with the SQLSTATE, detail and hint that the database reported. */
 export class ApiError extends Error {
-    /** @param {number} status @param {{ sqlstate?: string, message?: string, detail?: string, hint?: string }} said */
+    /** @param {number} status @param {{ sqlstate?: string, message?: string, detail?: string, hint?: string, cause?: Cause|null }} said */
     constructor(status, said) {
         super(forPlanners(said.message ?? 'The server is not responding.'));
         this.status = status;
@@ -35,6 +40,8 @@ export class ApiError extends Error {
         this.detail = said.detail ? forPlanners(said.detail) : null;
         /** The hint may contain SQL, so it is not rewritten. */
         this.hint = said.hint ?? null;
+        /** @type {Cause|null} */
+        this.reason = said.cause ?? null;
     }
 }
 

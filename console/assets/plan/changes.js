@@ -18,7 +18,7 @@ import { now, worded } from './words.js';
  * The response of `/api/change`. `outdated` is the index of a statement that matched other rows than expected, or the
  * number of statements if the effects differ from the preview. `effects` is null if an earlier request saved the change.
  * @typedef {{ results: { tag: string, rows?: (string|null)[][] }[], effects: import('./effects.js').Effects|null, change: string|null,
- *    outdated: number|null, position?: string|null, notices: { severity: string, message: string, detail: string|null }[] }} Answer
+ *    outdated: number|null, position?: string|null, notices: import('./outcomes.js').Notice[] }} Answer
  */
 /**
  * The current state of a moved leg, or undefined if it was deleted.

@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 
 use super::sql::notice;
 use crate::changes::save::{Applied, Transaction, preview_or_save};
-use crate::error::{HttpError, Result, as_json};
+use crate::error::{HttpError, Result};
 use crate::exchange::export::{ExportOptions, download};
 use crate::exchange::import_options::{ImportOptions, parameter_of};
-use crate::exchange::upload::Upload;
+use crate::exchange::upload::{Upload, with_location};
 use crate::sessions::request::AuthenticatedRequest;
 
 /// Imports a file, or previews the import. The tag counts the rows of all sheets.
@@ -46,8 +46,9 @@ pub(crate) async fn load(
             let fields = json!({ "tag": format!("COPY {}", result.value.0), "notices": notices, "skipped_sheets": skipped });
             result.map(|_| with_reading(fields, &report)).into_response()
         }
-        Err(HttpError { status, error }) => {
-            (status, Json(with_reading(as_json(&error), &report))).into_response()
+        Err(refusal) => {
+            let refusal = HttpError { error: with_location(refusal.error), ..refusal };
+            (refusal.status, Json(with_reading(refusal.as_json(), &report))).into_response()
         }
     })
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::Json;
-use rotabase_database::session::{Notice, Reply, Session, Severity};
+use rotabase_database::session::{Reply, Session, Severity, TypedNotice};
 use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -77,15 +77,18 @@ pub(crate) fn result(reply: &Reply, session: &Session) -> Value {
     })
 }
 
-/// Converts a notice to JSON.
-pub(crate) fn notice(notice: &Notice) -> Value {
-    let mut outcome = as_json(&notice.error);
-    outcome["severity"] = json!(match notice.severity {
+/// Converts a notice to JSON. The notice of a procedure or an import also has its `outcome` and `figures`.
+pub(crate) fn notice(TypedNotice { notice, outcome, .. }: &TypedNotice) -> Value {
+    let mut fields = as_json(&notice.error);
+    if let Some(outcome) = outcome {
+        (fields["outcome"], fields["figures"]) = (json!(outcome), json!(outcome.figures()));
+    }
+    fields["severity"] = json!(match notice.severity {
         Severity::Warning => "WARNING",
         Severity::Notice => "NOTICE",
         Severity::Info => "INFO",
         Severity::Log => "LOG",
         Severity::Debug => "DEBUG",
     });
-    outcome
+    fields
 }

@@ -377,7 +377,7 @@ pub(crate) async fn try_schedule(
         })
     });
     let SessionResult { value: (value, notices), position, .. } = tried.await?;
-    Ok(SessionResult { value, position, notices })
+    Ok(SessionResult { value, position, notices: notices.into_iter().map(Into::into).collect() })
 }
 
 /// Streams the rows of a query as a CSV file in which a spreadsheet leaves all text as it is.

@@ -47,7 +47,7 @@ impl Upload {
     pub(crate) async fn store(&mut self, session: &mut Session) -> Result<u64> {
         session.begin_copy(&self.statement).await?;
         let tag = match self.send(session).await {
-            Ok(()) => session.finish_copy().await.map_err(with_location),
+            Ok(()) => session.finish_copy().await,
             Err(error) => {
                 session.copy_abort();
                 Err(error)
@@ -92,7 +92,7 @@ fn check_size(format: Format, bytes: u64) -> Result<()> {
 }
 
 /// Moves the line and column of a COPY error into its detail, unless that already lists them.
-fn with_location(mut error: SqlError) -> SqlError {
+pub(crate) fn with_location(mut error: SqlError) -> SqlError {
     error.detail = match (error.context.take(), error.detail.take()) {
         (Some(location), Some(detail)) if !detail.contains(&location) => {
             Some(format!("{location}\n{detail}"))

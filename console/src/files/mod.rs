@@ -123,6 +123,7 @@ const FILES: &[(&str, &[u8])] = files! {
     "plan/messages.js"
     "plan/moments.js"
     "plan/others.js"
+    "plan/outcomes.js"
     "plan/paint.js"
     "plan/periods.js"
     "plan/rotations.js"

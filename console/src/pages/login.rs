@@ -109,7 +109,7 @@ pub(crate) async fn log_in(
 fn login_again(refusal: &HttpError, LoginForm { user, key, next, .. }: &LoginForm) -> Response {
     let back = Address::in_plan("/login").and([("key", key), ("next", next)]);
     let body = card(&html! {
-        (layout::error(&refusal.error))
+        (layout::error(refusal))
         (form(user, key, next))
         @if !key.is_empty() { p.or { a href=(back) { "Continue without a password" } } }
     });

@@ -8,7 +8,7 @@ use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
-use rotabase_database::session::{Notice, Reply, Session, SessionApi as _};
+use rotabase_database::session::{Reply, Session, SessionApi as _, TypedNotice};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
@@ -77,7 +77,7 @@ pub(super) struct PageParams {
 struct Given {
     /// The rows of each statement as text, and its reply.
     results: Vec<(Vec<TextRow>, Reply)>,
-    notices: Vec<Notice>,
+    notices: Vec<TypedNotice>,
     took: Duration,
     /// Whether the text left a transaction open, which was then rolled back.
     is_open: bool,

@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use rotabase_database::session::{CancelHandle, CopyStep, Notice, Session, SessionApi as _};
+use rotabase_database::session::{CancelHandle, CopyStep, Session, SessionApi as _, TypedNotice};
 use rotabase_queries::error::SqlState;
 use serde::Serialize;
 use tokio::sync::mpsc;
@@ -41,7 +41,7 @@ pub(crate) struct Rights {
 pub(crate) struct SessionResult<T> {
     pub(crate) value: T,
     pub(crate) position: String,
-    pub(crate) notices: Vec<Notice>,
+    pub(crate) notices: Vec<TypedNotice>,
 }
 
 impl<T> SessionResult<T> {
@@ -110,7 +110,11 @@ impl AuthenticatedRequest {
                 Err(error) => Err(error),
             };
             *handle.lock() = None;
-            let notices = session.take_notices();
+            let result = result.map_err(|error| HttpError {
+                cause: session.take_cause(&error).map(Box::new),
+                ..error.into()
+            });
+            let notices = session.take_typed_notices();
             session.client_waits(false);
             let position = position(&mut session).await;
             // The next request must not inherit an open transaction, a role or a setting.
@@ -122,11 +126,10 @@ impl AuthenticatedRequest {
             drop(place);
             result.map(|value| SessionResult { value, position, notices })
         });
-        let outcome = task.await.map_err(|error| {
+        task.await.map_err(|error| {
             let message = format!("could not execute the request: {error}");
             HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
-        })?;
-        Ok(outcome?)
+        })?
     }
 
     /// Runs the statements in order in one session and returns their rows. Times are in UTC.

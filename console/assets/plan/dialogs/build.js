@@ -3,6 +3,7 @@
 import { button, make } from '../../board/page.js';
 import { dayOf, daysName } from '../../board/time.js';
 import { outcomeOf, timeOf } from '../effects.js';
+import { linesOf, outcomesOf } from '../outcomes.js';
 import { LONGER_TIMEOUT, chain } from '../statements.js';
 import { counted, worded } from '../words.js';
 import { showDialog } from './dialog.js';
@@ -14,61 +15,45 @@ import { table, warningsOf } from './preview.js';
 /** @typedef {import('../changes.js').Answer} Answer */
 /** @typedef {import('../effects.js').Effects} Effects */
 
-/** The start of a line in a notice's DETAIL that names a short turn. */
-const SHORT_TURN = /^short turn: /;
-
 /** The maximum number of reasons in a table, and of the names listed for one reason. */
 const REASONS_MAX = 100;
 const NAMES_MAX = 3;
 
 /**
- * The subject of a line in a notice's DETAIL, and the number of rotations or links that the line counts.
- * @typedef {{ name: string, count: number }} Subject
+ * A rotation or a series of links with its obstacle, and the number of rotations or links that it stands for.
+ * @typedef {{ name: string, reason: string, count: number }} Subject
  */
+/** @typedef {import('../outcomes.js').LinkSeries} LinkSeries */
 
 /**
- * Parses a series of links, such as `X120 to X120 at FRA, 12 days from 2026-11-02 to 2026-11-30`. It has one link a day.
- * @param {string} text
+ * Describes a series of links, which has one link a day.
+ * @param {LinkSeries} series
  * @returns {Subject}
  */
-function readLinks(text) {
-    const [, flights, days, from = '', to = ''] = /^(.+), ([\d,]+) days? from (\S+) to (\S+)$/.exec(text) ?? [];
-    if (!days) return { name: worded(text), count: 1 };
-    const count = Number(days.replaceAll(',', ''));
-    const period = daysName(Date.parse(from) / 86400e3, Date.parse(to) / 86400e3);
-    return { name: `${flights}, ${period}${count > 1 ? ` (${counted(count, 'link')})` : ''}`, count };
+function linksOf({ flight, next_flight, airport, days, first_day, last_day, reason }) {
+    const period = daysName(Date.parse(first_day) / 86400e3, Date.parse(last_day) / 86400e3);
+    return { name: `${flight} to ${next_flight} at ${airport}, ${period}${days > 1 ? ` (${counted(days, 'link')})` : ''}`, reason, count: days };
 }
 
+/** @param {LinkSeries} it */
+const turnOf = it => `${it.flight} to ${it.next_flight} at ${it.airport}, ${counted(it.days, 'day')} from ${it.first_day} to ${it.last_day}: ${it.reason}`;
+
 /**
- * Groups the lines of a notice's DETAIL, each of the form `subject: reason`, by their reason.
- * @param {string|null|undefined} detail
- * @param {(subject: string) => Subject} read
- * @returns {{ reason: string, names: string[], count: number }[]} most frequent first
+ * Returns a heading and a table of the reasons, most frequent first.
+ * @param {string} title
+ * @param {string[]} headings of the counts and of the subjects
+ * @param {Subject[]} subjects
  */
-function byReason(detail, read) {
+function reasonsOf(title, headings, subjects) {
     /** @type {Map<string, { reason: string, names: string[], count: number }>} */
     const groups = new Map();
-    for (const line of detail?.split('\n') ?? []) {
-        const at = line.lastIndexOf(': ');
-        if (at < 0) continue;
-        const [reason, { name, count }] = [line.slice(at + 2), read(line.slice(0, at))];
+    for (const { name, reason, count } of subjects) {
         const group = groups.get(reason) ?? { reason, names: [], count: 0 };
         group.names.push(name);
         group.count += count;
         groups.set(reason, group);
     }
-    return [...groups.values()].sort((a, b) => b.count - a.count);
-}
-
-/**
- * Returns a heading and a table of the reasons in a notice's DETAIL.
- * @param {string} title
- * @param {string[]} headings of the counts and of the subjects
- * @param {string|null|undefined} detail
- * @param {(subject: string) => Subject} read
- */
-function reasonsOf(title, headings, detail, read) {
-    const reasons = byReason(detail, read);
+    const reasons = [...groups.values()].sort((a, b) => b.count - a.count);
     const rows = reasons.slice(0, REASONS_MAX).map(({ reason, names, count }) => {
         const listed = names.slice(0, NAMES_MAX);
         if (names.length > NAMES_MAX) listed.push(`and ${(names.length - NAMES_MAX).toLocaleString('en')} more`);
@@ -83,14 +68,11 @@ function reasonsOf(title, headings, detail, read) {
  * @param {Answer} answer
  */
 export function resultOf({ counts, rotations }, { notices }) {
-    const totals = notices.flatMap(it => it.message.split('; ')).map(part => {
-        const [, count = '', text = part] = /^([\d,]+) (.*)$/.exec(part) ?? [];
-        return [worded(text), count];
-    });
-    const [explained, assigned] = [/ chained /, / assigned /].map(words => notices.find(it => words.test(it.message))?.detail);
-    const lines = explained?.split('\n') ?? [];
-    const chained = lines.filter(it => !SHORT_TURN.test(it)).join('\n');
-    const turns = lines.filter(it => SHORT_TURN.test(it)).map(it => [make('span', { class: 'wraps' }, worded(it.replace(SHORT_TURN, '')))]);
+    const totals = notices.flatMap(({ message, figures }) =>
+        figures?.map(it => [worded(it.label), it.count.toLocaleString('en')]) ?? [[worded(message), '']]);
+    const chains = outcomesOf(notices, 'chain');
+    const unassigned = outcomesOf(notices, 'assign').flatMap(it => it.unassigned.items).map(it => ({ ...it, count: 1 }));
+    const turns = chains.flatMap(it => linesOf(it.short_turns.series, turnOf)).map(it => [make('span', { class: 'wraps' }, worded(it))]);
     const listed = rotations.flatMap(it => it.after ?? []);
     const rows = listed.map(({ name, legs, first_departure, last_arrival, aircraft }) => [
         name || 'Unnamed', Number(legs).toLocaleString('en'),
@@ -100,8 +82,8 @@ export function resultOf({ counts, rotations }, { notices }) {
     const total = Math.max(rows.length, counts.rotations.added, counts.rotations.assigned);
     return [
         table('Totals', ['Result', '#Count'], totals),
-        ...reasonsOf('Rotations left unassigned', ['#Count', 'Rotations'], assigned, name => ({ name, count: 1 })),
-        ...reasonsOf('Links not kept', ['#Links', 'Series'], chained, readLinks),
+        ...reasonsOf('Rotations left unassigned', ['#Count', 'Rotations'], unassigned),
+        ...reasonsOf('Links not kept', ['#Links', 'Series'], chains.flatMap(it => it.broken_links.series.items).map(linksOf)),
         ...turns.length ? [table('Short turns', ['Short turns that cost an extra aircraft'], turns)] : [],
         ...rows.length ? [make('h3', {}, 'Rotations'), table('Rotations', ['Rotation', '#Legs', 'Period', 'Aircraft'], rows, total)] : [],
     ];

@@ -4,6 +4,7 @@ import { make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
 import { formZone } from '../../board/theme.js';
 import { DAY, HOUR, MINUTE } from '../../board/time.js';
+import { linesOf, outcomesOf } from '../outcomes.js';
 import { periodChange } from '../periods.js';
 import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
 import { counted, worded } from '../words.js';
@@ -100,22 +101,27 @@ export async function fitting(board, moves) {
  * @param {import('../changes.js').Answer} answer
  */
 function resultOf(board, effects, { notices }) {
-    const calls = notices.filter(it => / moved, /.test(it.message));
-    const lines = [...new Set(calls.flatMap(it => it.detail?.split('\n') ?? []))];
-    /** @param {string} title @param {RegExp} prefix */
-    const list = (title, prefix) => {
-        const rows = lines.filter(it => prefix.test(it)).map(it => [make('span', { class: 'wraps' }, worded(it.replace(prefix, '')))]);
+    const calls = outcomesOf(notices, 'repair');
+    /** @param {string} title @param {(call: import('../outcomes.js').Outcomes['repair']) => string[]} lines */
+    const list = (title, lines) => {
+        const rows = [...new Set(calls.flatMap(lines))].map(it => [make('span', { class: 'wraps' }, worded(it))]);
         return rows.length ? [table(title, [title], rows)] : [];
     };
-    const totals = calls.map(({ message, detail }, at) => {
-        const [, left] = /^still open: (.*)$/m.exec(detail ?? '') ?? [];
+    const totals = calls.map(({ moved, opened, assigned, remaining, still_open }, at) => {
         const label = calls.length > 1 ? `Window ${at + 1} of ${calls.length}: ` : '';
-        return make('p', {}, `${label}${message.replace(' opened', ' unassigned')}${left ? `; no place for ${left}` : ''}`);
+        const legs = `${counted(moved, 'leg')} moved, ${opened.count.toLocaleString('en')} unassigned, ${assigned.toLocaleString('en')} assigned`;
+        const left = still_open ? `; no place for ${counted(still_open, 'leg')}` : '';
+        return make('p', {}, `${label}${legs}; ${counted(remaining.count, 'violation remains', 'violations remain')}${left}`);
     });
     return [
         ...totals,
-        ...list('Legs that become unassigned', /^opened: /), ...list('Remaining violations', /^remains: /),
-        ...list('Notes', /^(?!opened: |remains: |still open: )/), ...changesOf(board, effects),
+        ...list('Legs that become unassigned', it => linesOf(it.opened, leg => `leg ${leg}`)),
+        ...list('Remaining violations', it => linesOf(it.remaining, violation => violation)),
+        ...list('Notes', it => [
+            ...it.unknown_types.map(type => `no aircraft has type ${type}`),
+            ...it.skipped_airplanes.map(registration => `skipped: aircraft ${registration} has overlapping or shared rotations`),
+        ]),
+        ...changesOf(board, effects),
     ];
 }
 

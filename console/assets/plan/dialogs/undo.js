@@ -25,8 +25,8 @@ export function openUndo(board, changes, id, entry) {
     let later = /** @type {string[]} */ ([]);
     /** @param {import('../../board/fetch.js').ApiError} error */
     const remedies = error => {
-        // The hint lists the later changes that would also have to be undone.
-        const ids = (/CALL undo\(([^)]*)\)/.exec(error.hint ?? '')?.[1]?.match(/[0-9a-f-]{36}/g) ?? []).filter(it => it !== id && !later.includes(it));
+        const blocking = error.reason?.kind === 'later_change' ? error.reason.change : undefined;
+        const ids = blocking && blocking !== id && !later.includes(blocking) ? [blocking] : [];
         const include = button('Include the later changes', () => {
             later = [...later, ...ids];
             form.changed();

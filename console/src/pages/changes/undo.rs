@@ -4,7 +4,6 @@ use axum::Form;
 use axum::extract::Path;
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 
 use super::change::facts;
@@ -70,23 +69,24 @@ async fn respond(
             (preview.controls("Undo this change", false, "", &Address::of_change(&change.id, "")))
         }),
         Err(refusal) if is_confirmed => return not_undone(visit, id, &refusal).await,
-        Err(refusal) => html! { form.box.preview method="post" { h2 { "Preview" } (undo_error(id, refusal.error)) } },
+        Err(refusal) => html! { form.box.preview method="post" { h2 { "Preview" } (undo_error(id, refusal)) } },
     };
     let body = html! { main.page { (facts(visit, &change, &html! {}).await) (form) } };
     layout::page(visit, "/changes", "Undo", html! {}, body).await
 }
 
 /// Renders the error of an undo. Its heading omits the change's id, because the page identifies the change.
-fn undo_error(id: &str, mut error: SqlError) -> Markup {
-    error.message = error.message.replace(&format!("change {}", id.to_lowercase()), "this change");
-    layout::error(&error)
+fn undo_error(id: &str, mut refusal: HttpError) -> Markup {
+    refusal.error.message =
+        refusal.error.message.replace(&format!("change {}", id.to_lowercase()), "this change");
+    layout::error(&refusal)
 }
 
 async fn not_undone(visit: &AuthenticatedRequest, id: &str, refusal: &HttpError) -> Response {
     let body = html! {
         main.page {
             (layout::title("The change was not undone", "", &html! {}))
-            (undo_error(id, refusal.error.clone()))
+            (undo_error(id, refusal.clone()))
             p.actions { a.button href=(Address::of_change(id, "")) { "View change" } }
         }
     };

@@ -3,7 +3,7 @@
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
-use rotabase_database::session::{Notice, Severity};
+use rotabase_database::session::{Severity, TypedNotice};
 use rotabase_queries::error::{SqlError, SqlState};
 
 use super::reader::is_fragment_request;
@@ -153,7 +153,7 @@ pub(crate) async fn part(
     }
     match body {
         Ok(body) => bare(title, body).into_response(),
-        Err(refusal) => (refusal.status, bare(title, error(&refusal.error))).into_response(),
+        Err(refusal) => (refusal.status, bare(title, error(&refusal))).into_response(),
     }
 }
 
@@ -171,9 +171,9 @@ fn refused(refusal: &HttpError, role: &str) -> Markup {
             "The database is unavailable".to_owned(),
             "No data was lost. Reload the page in a moment, or check the Cluster page for problems.",
         ),
-        _ => return error(&refusal.error),
+        _ => return error(refusal),
     };
-    html! { h1 { (title) } p { (advice) } (error(&refusal.error)) }
+    html! { h1 { (title) } p { (advice) } (error(refusal)) }
 }
 
 fn header(visit: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
@@ -223,8 +223,8 @@ pub(crate) fn bare(title: &str, body: Markup) -> Markup {
 }
 
 /// Renders an error in a planner's terms.
-pub(crate) fn error(error: &SqlError) -> Markup {
-    sql_error(&wording::for_planners(error))
+pub(crate) fn error(refusal: &HttpError) -> Markup {
+    sql_error(&wording::for_planners(refusal))
 }
 
 /// Renders an error's message, detail and hint.
@@ -241,7 +241,7 @@ pub(crate) fn sql_error(error: &SqlError) -> Markup {
 
 /// Renders the error page for a request that `guard` rejected.
 pub(crate) fn rejected_by_guard(refusal: &HttpError) -> Response {
-    let body = html! { main.page { (error(&refusal.error)) } };
+    let body = html! { main.page { (error(refusal)) } };
     (refusal.status, bare("Rotabase", body)).into_response()
 }
 
@@ -249,7 +249,7 @@ pub(crate) fn rejected_by_guard(refusal: &HttpError) -> Response {
 fn failed(visit: &AuthenticatedRequest, refusal: &HttpError) -> Response {
     let body = html! {
         main.page {
-            (error(&refusal.error))
+            (error(refusal))
             p.actions { a.button href=(visit.link("/")) { "Go to the board" } " " a.button href=(Address::in_plan("/login")) { "Log in" } }
         }
     };
@@ -262,7 +262,7 @@ pub(crate) fn no_legs(visit: &AuthenticatedRequest) -> Markup {
 }
 
 /// Renders a notice or warning.
-pub(crate) fn notice(notice: &Notice) -> Markup {
+pub(crate) fn notice(TypedNotice { notice, .. }: &TypedNotice) -> Markup {
     let severity = match notice.severity {
         Severity::Warning => "Warning: ",
         _ => "",

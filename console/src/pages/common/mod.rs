@@ -8,4 +8,4 @@ pub(crate) mod preview;
 pub(crate) mod reader;
 pub(crate) mod saved;
 mod selector;
-mod wording;
+pub(crate) mod wording;

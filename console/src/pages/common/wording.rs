@@ -1,6 +1,9 @@
 //! Rewords the database's errors for planners, who see forms and not SQL.
 
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_database::session::Cause;
+use rotabase_queries::error::SqlError;
+
+use crate::error::HttpError;
 
 /// The terms of SQL in messages, and their replacements.
 const TERMS: [(&str, &str); 4] = [
@@ -10,24 +13,28 @@ const TERMS: [(&str, &str); 4] = [
     ("minimum_ground_time", "minimum ground time"),
 ];
 
-/// The noun for the row that the columns of a key identify.
-const KEYS: [(&str, &str); 7] = [
-    ("code", "Airport"),
-    ("airport", "Airport"),
-    ("registration", "Aircraft"),
-    ("rotation", "Rotation"),
-    ("rotation_id", "Rotation"),
-    ("airport, aircraft_type", "The rule for"),
-    ("registration, rotation_id", "The assignment"),
+/// The words that precede the key of a table's row.
+const NOUNS: [(&str, &str); 5] = [
+    ("airports", "Airport"),
+    ("airplanes", "Aircraft"),
+    ("rotations", "Rotation"),
+    ("ground_time_rules", "The rule for"),
+    ("airplane_rotations", "The assignment"),
 ];
 
 /// Returns an error as a planner should read it.
-pub(super) fn for_planners(error: &SqlError) -> SqlError {
-    let mut error = error.clone();
-    if let Some(message) = of_key(&error) {
-        (error.message, error.detail) = (message, None);
+pub(crate) fn for_planners(refusal: &HttpError) -> SqlError {
+    let mut error = refusal.error.clone();
+    if let Some(fault) = refusal.cause.as_deref().and_then(of_key) {
+        error.message =
+            [fault].into_iter().chain(error.context.take()).collect::<Vec<_>>().join(" ");
+        // A detail of one line only repeats the key. A longer one lists the bad rows of a file.
+        error.detail.take_if(|detail| detail.lines().count() == 1);
     }
-    for text in [Some(&mut error.message), error.detail.as_mut()].into_iter().flatten() {
+    for text in [Some(&mut error.message), error.detail.as_mut(), error.context.as_mut()]
+        .into_iter()
+        .flatten()
+    {
         *text = TERMS
             .into_iter()
             .fold(std::mem::take(text), |text, (term, word)| text.replace(term, word));
@@ -35,18 +42,12 @@ pub(super) fn for_planners(error: &SqlError) -> SqlError {
     error
 }
 
-/// Turns a detail such as `Key (code)=(ANR) already exists.` into `Airport ANR already exists.` It keeps the lines that
-/// locate the row in a file.
-fn of_key(error: &SqlError) -> Option<String> {
-    let (location, rest) = error.detail.as_deref()?.split_once("Key (")?;
-    let (columns, rest) = rest.split_once(")=(")?;
-    let (value, rest) = rest.split_once(") ")?;
-    let (_, noun) = KEYS.into_iter().find(|it| it.0 == columns)?;
-    let fault = match error.state {
-        SqlState::UNIQUE_VIOLATION => "already exists",
-        SqlState::FOREIGN_KEY_VIOLATION if rest.starts_with("is not present") => "does not exist",
+/// Describes a duplicate or missing key, as in `Airport ANR already exists.`
+fn of_key(cause: &Cause) -> Option<String> {
+    let (table, key, fault) = match cause {
+        Cause::DuplicateKey { table, key } => (table, key, "already exists"),
+        Cause::MissingRow { table, key } => (table, key, "does not exist"),
         _ => return None,
     };
-    let more = rest.split_once('\n').map_or("", |it| it.1);
-    Some(format!("{noun} {value} {fault}. {} {more}", location.trim()).trim().to_owned())
+    NOUNS.iter().find(|it| it.0 == *table).map(|(_, noun)| format!("{noun} {key} {fault}."))
 }

@@ -128,13 +128,6 @@ fn time_zone_picker(code: &str, zone: &str, offsets: &str) -> Markup {
     }
 }
 
-/// Returns the airports that an error names as lacking the time zone that messages need. Messages raise no questions.
-pub(super) fn without_time_zone(error: &SqlError) -> Vec<&str> {
-    let (_, codes) = error.message.rsplit_once(" no time zone: ").unwrap_or_default();
-    let is_code = |word: &&str| word.len() == 3 && word.bytes().all(|it| it.is_ascii_uppercase());
-    codes.split(", ").filter(is_code).collect()
-}
-
 /// Renders the form that sets the time zones of airports, and registers those that are missing.
 pub(super) fn time_zone_form<'c>(codes: impl IntoIterator<Item = &'c str>) -> Markup {
     html! {

@@ -6,7 +6,7 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::SqlState;
 use serde::Deserialize;
 
 use super::tables::{Column, Kind, TABLES, Table};
@@ -120,7 +120,7 @@ async fn body(
     visit: &AuthenticatedRequest,
     table: &'static Table,
     asked: &PageParams,
-    refused: Option<(&SqlError, &Fields)>,
+    refused: Option<(&HttpError, &Fields)>,
 ) -> Result<Markup> {
     let columns: Vec<SortColumn> =
         table.columns.iter().map(|it| (it.name, it.title, it.name)).collect();
@@ -326,6 +326,6 @@ pub(super) async fn rejected(
     // After a conflict, the form shows the other user's values instead of the rejected ones.
     let none = Fields::new();
     let fields = if refusal.status == StatusCode::CONFLICT { &none } else { fields };
-    let body = body(visit, table, asked, Some((&refusal.error, fields))).await;
+    let body = body(visit, table, asked, Some((refusal, fields))).await;
     layout::rejection(visit, "/data", table.title, refusal, body).await
 }

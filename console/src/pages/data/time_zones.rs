@@ -22,9 +22,7 @@ pub(super) async fn resolve(
     };
     match fields(&visit, &entered).await {
         Ok(fields) => part("resolved", fields).into_response(),
-        Err(refusal) => {
-            (refusal.status, part("refused", layout::error(&refusal.error))).into_response()
-        }
+        Err(refusal) => (refusal.status, part("refused", layout::error(&refusal))).into_response(),
     }
 }
 

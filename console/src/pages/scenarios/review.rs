@@ -77,7 +77,7 @@ async fn body(
     Ok(html! {
         main.page {
             (layout::title("Changes in this scenario", &counted(all, "changed row"), &buttons))
-            @match refusal { Some(refusal) => (layout::error(&refusal.error)), None => (saved::message(visit, &view.saved).await) }
+            @match refusal { Some(refusal) => (layout::error(refusal)), None => (saved::message(visit, &view.saved).await) }
             @if conflicts > 0 {
                 p.notice { b { (counted(conflicts, "conflict")) " with the plan." } " The scenario shows the plan's values for these rows. Decide each before you merge." }
             }

@@ -12,8 +12,9 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::session::inspection::Side;
-use rotabase_database::session::{Notice, Session, SessionApi as _, Severity};
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_database::session::outcome::{Figure, Outcome};
+use rotabase_database::session::{Cause, Session, Severity, TypedNotice};
+use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Counts, Format, Report, SheetReport, Topic};
 use serde::Deserialize;
@@ -27,11 +28,11 @@ use crate::changes::save::{Applied, Ending, Transaction, preview_or_save};
 use crate::changes::scenarios;
 use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
-use crate::exchange::upload::Upload;
+use crate::exchange::upload::{Upload, with_location};
 use crate::format::address::Address;
 use crate::format::numbers::{checksum, counted, grouped};
 use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, preview};
+use crate::pages::common::{layout, preview, wording};
 use crate::pages::data::missing_airports;
 use crate::pages::data::missing_airports::MissingAirport;
 use crate::sessions::request::AuthenticatedRequest;
@@ -65,7 +66,7 @@ struct Preview {
 struct Imported {
     /// The number of copied rows or legs.
     rows: u64,
-    notices: Vec<Notice>,
+    notices: Vec<TypedNotice>,
     /// The measured changes, unless the file was imported unconditionally.
     preview: Option<Preview>,
 }
@@ -98,14 +99,16 @@ pub(super) async fn answer(
 
 fn refused(refusal: &HttpError, report: Option<&Report>) -> Response {
     let asks = Topic::Question.is_of(&refusal.error);
-    let without_zones = missing_airports::without_time_zone(&refusal.error);
+    let error = with_form_hint(wording::for_planners(refusal), report.map(|it| it.format));
     let result = html! {
         section data-part data-state="refused" data-type=[report.map(file_type)] {
             @if asks { h3 { "Answer the questions to see a preview" } }
             @if let Some(report) = report { (questions::render(report)) }
             @if !asks {
-                (layout::error(&with_form_hint(refusal.error.clone(), report.map(|it| it.format))))
-                @if !without_zones.is_empty() { (missing_airports::time_zone_form(without_zones)) }
+                (layout::sql_error(&with_location(error)))
+                @if let Some(Cause::MissingTimeZones { airports }) = refusal.cause.as_deref() {
+                    @if !airports.is_empty() { (missing_airports::time_zone_form(airports.iter().map(String::as_str))) }
+                }
             }
             @if let Some(report) = report { (columns::render(report, !asks)) }
         }
@@ -131,24 +134,23 @@ fn has_legs(report: &Report) -> bool {
 
 /// Replaces a hint about SQL syntax with one that refers to the upload form.
 fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlError {
-    let mentions = |word: &str| error.hint.as_ref().is_some_and(|hint| hint.contains(word));
-    let hint = match error.state {
-        SqlState::UNIQUE_VIOLATION if error.hint.is_some() => {
+    let hint = match error.remedy() {
+        _ if error.state == SqlState::UNIQUE_VIOLATION && error.hint.is_some() => {
             "Select \"Update existing rows\", or remove those rows from the file."
         }
-        SqlState::SERIALIZATION_FAILURE if mentions("revision") => {
+        Some(Remedy::IgnoreRevisions) => {
             "Export the data again, or select \"Overwrite changes made since the export\"."
         }
-        _ if mentions("ON_ERROR") && format == Some(Format::Messages) => {
+        Some(Remedy::SkipErrors) if format == Some(Format::Messages) => {
             "Correct the message, or select \"Skip messages with errors\"."
         }
-        _ if mentions("ON_ERROR") => "Correct the file, or select \"Skip rows with errors\".",
-        _ if mentions("LAYOUT") => "Select the file type above, or the columns below.",
-        _ if mentions("HORIZON") => "Enter the last day of operation under \"Horizon\".",
-        _ if mentions("SENT_ON") => "Enter the date of the messages under \"Sent on\".",
-        _ if mentions("Use COPY ssim") => "Select the file type \"Schedule (SSIM)\".",
-        _ if mentions("schedule_messages") => "Select the file type \"SSM or ASM messages\".",
-        _ if mentions("set airports.time_zone") => "Set the time zones below.",
+        Some(Remedy::SkipErrors) => "Correct the file, or select \"Skip rows with errors\".",
+        Some(Remedy::SetLayout) => "Select the file type above, or the columns below.",
+        Some(Remedy::SetHorizon) => "Enter the last day of operation under \"Horizon\".",
+        Some(Remedy::SetSentOn) => "Enter the date of the messages under \"Sent on\".",
+        Some(Remedy::ReadAsSsim) => "Select the file type \"Schedule (SSIM)\".",
+        Some(Remedy::ReadAsMessages) => "Select the file type \"SSM or ASM messages\".",
+        Some(Remedy::SetTimeZones) => "Set the time zones below.",
         _ => return error,
     };
     error.with_hint(hint)
@@ -228,9 +230,9 @@ async fn apply(
     }
     let overruled = overruled_by_transaction(session).await?;
     upload.check_connected()?;
-    let (flights, notices) = (before.zip(after), session.take_notices());
+    let (flights, notices) = (before.zip(after), session.take_typed_notices());
     let counts: Vec<_> = report.sheets.iter().map(|sheet| sheet.counts).collect();
-    let summary = notices.iter().find_map(|it| figures(&it.error.message));
+    let summary = notices.iter().find_map(|it| it.outcome.as_deref().map(Outcome::figures));
     let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
     let checksum = checksum(&(rows, counts, summary, series, &overruled, &violations));
     let preview =
@@ -246,7 +248,7 @@ fn render(
     ending: &Ending,
     board: Option<Address>,
 ) -> Markup {
-    let summary = notices.iter().find_map(|it| figures(&it.error.message));
+    let summary = notices.iter().find_map(|it| it.outcome.as_deref());
     let preview = preview.as_ref().filter(|_| !matches!(ending, Ending::Saved(_)));
     let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
     html! {
@@ -265,7 +267,7 @@ fn render(
                 },
             }
             @match (&summary, report.sheets.as_slice()) {
-                (Some(figures), _) => ul.figures { @for (number, label) in figures { (figure(number, label)) } },
+                (Some(outcome), _) => ul.figures { @for it in outcome.figures() { (figure(&grouped(it.count), label(&it))) } },
                 (None, []) => ul.figures { (total(*rows, "leg")) },
                 (None, [sheet]) if report.format == Format::Csv => (row_figures(sheet)),
                 (None, sheets) => (sheet_table(sheets)),
@@ -287,22 +289,20 @@ fn render(
     }
 }
 
-fn render_notices(notices: &[Notice], report: &Report, offers_airports: bool) -> Markup {
+fn render_notices(notices: &[TypedNotice], report: &Report, offers_airports: bool) -> Markup {
+    let others = notices.iter().filter(|it| !Topic::Question.is_of(&it.notice.error));
     // Collapse the format warnings of an SSIM file, which concern its author. Other warnings concern the planner.
-    let is_collapsed =
-        |it: &&Notice| report.format == Format::Ssim && it.severity == Severity::Warning;
-    let others = notices.iter().filter(|it| !Topic::Question.is_of(&it.error));
-    let (collapsed, shown): (Vec<&Notice>, Vec<&Notice>) = others.partition(is_collapsed);
+    let (collapsed, shown): (Vec<_>, Vec<_>) = others
+        .partition(|it| report.format == Format::Ssim && it.notice.severity == Severity::Warning);
     // The figures and the columns repeat most of each sheet's summary.
-    let is_reading = |it: &&Notice| Topic::Reading.is_of(&it.error);
-    let (readings, shown): (Vec<&Notice>, Vec<&Notice>) = shown.into_iter().partition(is_reading);
-    let is_about_airports =
-        |it: &Notice| it.error.table.as_deref() == Some("unregistered_airports");
+    let (readings, shown): (Vec<_>, Vec<_>) =
+        shown.into_iter().partition(|it| Topic::Reading.is_of(&it.notice.error));
     html! {
         @for it in shown {
-            @if is_about_airports(it) { @if !offers_airports { p.notice { (it.error.message) } } }
-            @else if figures(&it.error.message).is_none() { (layout::notice(it)) }
-            @else if let Some(detail) = &it.error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
+            @let error = &it.notice.error;
+            @if error.table.as_deref() == Some("unregistered_airports") { @if !offers_airports { p.notice { (error.message) } } }
+            @else if it.outcome.is_none() { (layout::notice(it)) }
+            @else if let Some(detail) = &error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
         }
         @if !readings.is_empty() { details { summary { "How the file was read" } @for it in readings { (layout::notice(it)) } } }
         @if !collapsed.is_empty() {
@@ -360,63 +360,17 @@ fn sheet_table(sheets: &[SheetReport]) -> Markup {
     }
 }
 
-/// Renders a count with its label, in the console's terms.
 fn figure(number: &str, label: &str) -> Markup {
-    let label = match label {
-        "re-timed" => "retimed",
-        "violation appeared" => "new violation",
-        "violations appeared" => "new violations",
-        "ended" => "resolved",
-        _ => label,
-    };
     html! { li.quiet[number == "0"] { b { (number) } " " (label) } }
 }
 
-/// Splits the summary notice of an SSIM import into numbers and their labels. An example notice is
-/// `17 legs: 3 new, 2 re-timed; 1 violation appeared, 0 ended`.
-fn figures(message: &str) -> Option<Vec<(String, String)>> {
-    let (legs, rest) = message.split_once(": ")?;
-    let mut figures: Vec<(String, String)> = Vec::new();
-    for part in [legs].into_iter().chain(rest.split("; ").flat_map(|it| it.split(", "))) {
-        match part.split_once(' ') {
-            Some((number, what)) if number.bytes().all(|it| it.is_ascii_digit() || it == b',') => {
-                figures.push((number.to_owned(), what.to_owned()));
-            }
-            // A part without a leading number continues the previous label.
-            _ => {
-                let (_, what) = figures.last_mut()?;
-                what.push_str(", ");
-                what.push_str(part);
-            }
-        }
-    }
-    let is_load = figures.first().is_some_and(|(_, what)| matches!(what.as_str(), "leg" | "legs"));
-    is_load.then_some(figures)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn import_summary_is_split_into_numbers_and_labels() {
-        let said = "1,204 legs: 3 new, 18 re-timed; 2 violations appeared; 4 left their rotations, where they overlap others";
-        let figures = figures(said).unwrap();
-        let outcome: Vec<String> =
-            figures.iter().map(|(number, what)| format!("{number}|{what}")).collect();
-        let wanted = [
-            "1,204|legs",
-            "3|new",
-            "18|re-timed",
-            "2|violations appeared",
-            "4|left their rotations, where they overlap others",
-        ];
-        assert_eq!(outcome, wanted);
-        assert!(
-            self::figures(
-                "2 airports are not registered, so only airplanes' minimum ground times apply there: DUS, LUX"
-            )
-            .is_none()
-        );
+/// Returns the words that follow a number of the import's outcome, in the console's terms.
+fn label(figure: &Figure) -> &str {
+    match (figure.field, figure.count) {
+        ("retimed", _) => "retimed",
+        ("appeared", 1) => "new violation",
+        ("appeared", _) => "new violations",
+        ("ended", _) => "resolved",
+        _ => &figure.label,
     }
 }

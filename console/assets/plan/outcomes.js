@@ -1,0 +1,41 @@
+// The typed outcomes of procedures, which the server adds to their notices.
+
+/**
+ * The first items of a list, and its full length.
+ * @template T
+ * @typedef {{ items: T[], count: number }} Listed
+ */
+/**
+ * The days on which one flight could not be linked to another for one reason.
+ * @typedef {Record<'flight'|'next_flight'|'airport'|'first_day'|'last_day'|'reason', string> & { days: number }} LinkSeries
+ */
+/**
+ * The fields that forms read, by the kind of outcome.
+ * @typedef {{
+ *    chain: Record<'broken_links'|'short_turns', { count: number, series: Listed<LinkSeries> }>,
+ *    assign: { unassigned: Listed<{ name: string, reason: string }> },
+ *    repair: Record<'moved'|'assigned'|'still_open', number> & Record<'opened'|'remaining', Listed<string>>
+ *        & Record<'skipped_airplanes'|'unknown_types', string[]> }} Outcomes
+ */
+/**
+ * `figures` has the numbers and words of the message of an outcome.
+ * @typedef {{ severity: string, message: string, detail: string|null, outcome?: { kind: string },
+ *    figures?: { field: string, count: number, label: string }[] }} Notice
+ */
+
+/**
+ * Returns the outcomes of one kind, in the order of the calls.
+ * @template {keyof Outcomes} Kind
+ * @param {readonly Notice[]} notices
+ * @param {Kind} kind
+ * @returns {Outcomes[Kind][]}
+ */
+export const outcomesOf = (notices, kind) => notices.flatMap(it => (it.outcome?.kind === kind ? [/** @type {any} */ (it.outcome)] : []));
+
+/**
+ * Returns a line for each item of a list, followed by one with the number of omitted items.
+ * @template T
+ * @param {Listed<T>} list
+ * @param {(item: T) => string} line
+ */
+export const linesOf = ({ items, count }, line) => [...items.map(line), ...count > items.length ? [`and ${count - items.length} more`] : []];
