@@ -37,17 +37,12 @@ use rotabase_engine::env::Random;
 use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{NotForContentType, Predicate as _, SizeAbove};
 
-pub use sessions::network::{Network, NetworkError, Peer};
-pub use sessions::state::{ConsoleOptions, PasswordPolicy};
+pub use sessions::{ConsoleOptions, Network, NetworkError, PasswordPolicy, Peer};
 
 use api::live::Live;
 use files::Files;
 use pages::Samples;
-use sessions::logins::Logins;
-use sessions::scope;
-use sessions::state::{ConsoleState, token};
-use sessions::steps::Steps;
-use sessions::throttle::Throttle;
+use sessions::{ConsoleState, Logins, Steps, Throttle, scope, token};
 
 /// Responses smaller than this are not compressed.
 const COMPRESSED_BYTES_MIN: u16 = 1024;

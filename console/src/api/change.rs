@@ -10,14 +10,12 @@ use serde_json::Value;
 
 use super::parameter::Parameter;
 use super::sql::{notice, result};
-use crate::changes::effects::counts::Counts;
-use crate::changes::effects::{Detail, Effects};
-use crate::changes::save::{Applied, CORRELATION, Ending, Transaction, preview_or_save};
+use crate::changes::{
+    Applied, CORRELATION, Counts, Detail, Effects, Ending, Transaction, preview_or_save,
+};
 use crate::error::{Result, SqlResult};
-use crate::format::numbers::checksum;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{array, inspected, settings, texts};
-use crate::sessions::work::SessionResult;
+use crate::format::checksum;
+use crate::sessions::{AuthenticatedRequest, SessionResult, array, inspected, settings, texts};
 
 /// The maximum number of attempts at a change that fails with serialization failures.
 const ATTEMPTS_MAX: usize = 3;

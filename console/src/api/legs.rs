@@ -28,8 +28,7 @@ use uuid::Uuid;
 use super::lines::TO_2000;
 use crate::error::Result;
 use crate::exchange::filter::{FilterTerm, unassigned_condition};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Plan, ask, group_reads, texts};
+use crate::sessions::{AuthenticatedRequest, Plan, ask, group_reads, texts};
 
 const FORMAT: u32 = 1;
 

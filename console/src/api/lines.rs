@@ -12,9 +12,7 @@ use serde_json::{Value, json};
 
 use crate::error::Result;
 use crate::exchange::filter::{FilterTerm, condition, unassigned_condition};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Plan, ask, ask_optional, group_reads};
-use crate::sessions::work::SessionResult;
+use crate::sessions::{AuthenticatedRequest, Plan, SessionResult, ask, ask_optional, group_reads};
 
 /// The maximum number of rotations on a board. It allows weekly rotations for 3,000 airplanes over a season.
 const ROTATIONS_MAX: usize = 100_000;

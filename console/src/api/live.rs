@@ -20,7 +20,7 @@ use serde_json::json;
 use tokio::sync::broadcast::{self, error::RecvError};
 
 use crate::error::{HttpError, Result};
-use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::AuthenticatedRequest;
 
 /// The maximum number of notifications queued for a board. A board that falls further behind must reload.
 const WAITING_MAX: usize = 1000;

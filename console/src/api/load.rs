@@ -12,12 +12,12 @@ use rotabase_sheets::{Answer, Choice, Question, Report};
 use serde_json::{Value, json};
 
 use super::sql::notice;
-use crate::changes::save::{Applied, Transaction, preview_or_save};
+use crate::changes::{Applied, Transaction, preview_or_save};
 use crate::error::{HttpError, Result};
 use crate::exchange::export::{ExportOptions, download};
 use crate::exchange::import_options::{ImportOptions, parameter_of};
 use crate::exchange::upload::{Upload, with_location};
-use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::AuthenticatedRequest;
 
 /// Imports a file, or previews the import. The tag counts the rows of all sheets.
 pub(crate) async fn load(

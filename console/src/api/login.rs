@@ -5,10 +5,9 @@ use axum::response::Response;
 use serde_json::{Value, json};
 
 use crate::error::Result;
-use crate::sessions::authentication;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Settings, may_write, texts};
-use crate::sessions::work::SessionResult;
+use crate::sessions::{
+    AuthenticatedRequest, SessionResult, Settings, authentication, may_write, texts,
+};
 
 /// Logs an API client out.
 pub(crate) async fn log_out(visit: AuthenticatedRequest) -> Response {

@@ -18,7 +18,7 @@ use axum::response::Response;
 use axum::routing::{MethodRouter, get, post};
 
 use crate::files;
-use crate::sessions::state::ConsoleState;
+use crate::sessions::ConsoleState;
 
 /// The maximum size of an API request body, except for file uploads.
 const REQUEST_BYTES_MAX: usize = 64 << 20;

@@ -8,9 +8,9 @@ use rotabase_database::session::Session;
 use serde::Deserialize;
 
 use crate::error::{HttpError, Result, SqlResult};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Plan, bound, group_reads, texts, values};
-use crate::sessions::work::SessionResult;
+use crate::sessions::{
+    AuthenticatedRequest, Plan, SessionResult, bound, group_reads, texts, values,
+};
 
 /// The maximum number of legs in a request.
 const LEGS_MAX: usize = 8;

@@ -10,9 +10,7 @@ use serde_json::{Value, json};
 
 use super::parameter::Parameter;
 use crate::error::{Result, as_json};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::Plan;
-use crate::sessions::work::SessionResult;
+use crate::sessions::{AuthenticatedRequest, Plan, SessionResult};
 
 /// The maximum number of rows returned per statement.
 const ROWS_MAX: usize = 10_000;

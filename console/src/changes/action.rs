@@ -9,9 +9,10 @@ use super::effects::series::ViolationSeries;
 use super::effects::{Detail, Effects};
 use super::save::{Applied, Ending, Transaction, preview_or_save};
 use crate::error::{Result, SqlResult};
-use crate::format::numbers::checksum;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Settings, Sql, TextRow, affected_rows, ask, settings, texts};
+use crate::format::checksum;
+use crate::sessions::{
+    AuthenticatedRequest, Settings, Sql, TextRow, affected_rows, ask, settings, texts,
+};
 
 /// The statements of a change.
 #[derive(Clone, Default)]

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::difference::{Difference, assigned_rotations, text};
 use super::effects::summary::Reassignments;
 use crate::error::Result;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{array, values};
+use crate::sessions::{AuthenticatedRequest, array, values};
 
 const OWNERS: &str =
     "SELECT rotation_id, registration FROM airplane_rotations FOR SYSTEM_TIME AS OF $1

@@ -7,8 +7,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::tables::ChangedRow;
 use serde_json::Value;
 
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
+use crate::format::{counted, grouped, time};
 
 /// The maximum number of names per phrase, and of phrases per table.
 const NAMES_MAX: usize = 3;

@@ -8,9 +8,8 @@ use rotabase_queries::tables::sample_change;
 use super::aircraft::Assignments;
 use super::difference::{Difference, OTHERS, phrases};
 use crate::error::{HttpError, Result};
-use crate::format::numbers::counted;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{TextRow, values};
+use crate::format::counted;
+use crate::sessions::{AuthenticatedRequest, TextRow, values};
 
 /// The query whose rows [`ChangeRow::new`] reads.
 pub(crate) const CHANGES: &str =

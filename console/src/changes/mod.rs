@@ -1,10 +1,21 @@
 //! Previews, saves and describes changes. Every page and API that changes data calls [`save::preview_or_save`].
 
-pub(crate) mod action;
+mod action;
 mod aircraft;
-pub(crate) mod difference;
-pub(crate) mod effects;
+mod difference;
+mod effects;
 pub(crate) mod history;
 pub(crate) mod overruled;
-pub(crate) mod save;
+mod save;
 pub(crate) mod scenarios;
+
+pub(crate) use action::{Action, Confirmation, Outcome, Preview, stale_row};
+pub(crate) use difference::{
+    Difference, flight, leg_verbs, other_name, other_verbs, phrases, text,
+};
+pub(crate) use effects::counts::Counts;
+pub(crate) use effects::series::{DaysBySeries, Pattern, ViolationSeries};
+pub(crate) use effects::{Detail, Effects};
+pub(crate) use history::{CHANGES, ChangeRow, Extent, IMPORT_NOTE, LEGS_MAX};
+pub(crate) use overruled::{Authors, Overruled, overruled_by_transaction};
+pub(crate) use save::{Applied, CORRELATION, Ending, Transaction, preview_or_save};

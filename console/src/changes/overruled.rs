@@ -9,7 +9,7 @@ use rotabase_queries::error::SqlError;
 use serde_json::Value;
 
 use super::difference::{Difference, flight, leg_verbs, text};
-use crate::sessions::statements::{Sql, array, inspected, values};
+use crate::sessions::{Sql, array, inspected, values};
 
 /// The fields that planners edit and that files specify.
 const FIELDS: [&str; 7] = [

@@ -11,12 +11,7 @@ use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::planning::scenario::replay::Replay;
 
 use crate::error::{Result, SqlResult};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::state::token;
-use crate::sessions::statements::{Settings, texts};
-use crate::sessions::steps;
-use crate::sessions::steps::Step;
-use crate::sessions::work::SessionResult;
+use crate::sessions::{AuthenticatedRequest, SessionResult, Settings, Step, steps, texts, token};
 
 /// The setting that identifies a transaction in `changes`, or among the steps of a scenario.
 pub(crate) const CORRELATION: &str = "rotabase.correlation_id";

@@ -1,7 +1,7 @@
 //! Creates and drops scenarios. Neither changes a schedule, so neither has a preview or an undo.
 
 use crate::error::Result;
-use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::AuthenticatedRequest;
 
 /// Creates an empty scenario.
 pub(crate) async fn start(visit: &AuthenticatedRequest, name: &str, comment: &str) -> Result<()> {

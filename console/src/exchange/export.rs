@@ -22,9 +22,7 @@ use super::tables::{VIOLATIONS, exported_tables, is_child, read_only_expression,
 use super::workbook_writer;
 use super::workbook_writer::Content;
 use crate::error::{HttpError, Result};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{ask_optional, settings};
-use crate::sessions::work::SessionResult;
+use crate::sessions::{AuthenticatedRequest, SessionResult, ask_optional, settings};
 
 /// The maximum number of row batches queued for the writer of a workbook.
 const BATCHES_MAX: usize = 4;

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::export::{SheetQuery, workbook_download};
 use super::parameters::date_literal;
 use crate::error::{HttpError, Result};
-use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::AuthenticatedRequest;
 
 /// A report. Its query has the placeholders `{days}`, which follows a date, and `{station}`.
 pub(crate) struct Report {

@@ -11,7 +11,7 @@ use rotabase_sheets::{CSV_BYTES_MAX, Format, HEAD_BYTES, Report, WORKBOOK_BYTES_
 use tokio::sync::oneshot;
 
 use super::import_options::ImportOptions;
-use crate::sessions::statements::affected_rows;
+use crate::sessions::affected_rows;
 
 /// A file whose beginning has been received.
 pub(crate) struct Upload {

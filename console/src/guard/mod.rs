@@ -12,10 +12,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use crate::error::{HttpError, Result};
-use crate::pages::common::layout;
-use crate::pages::common::reader::wants_page;
-use crate::sessions::network::Peer;
-use crate::sessions::state::{ConsoleOptions, ConsoleState};
+use crate::pages::common::{layout, wants_page};
+use crate::sessions::{ConsoleOptions, ConsoleState, Peer};
 
 /// The Content Security Policy. It allows only same-origin resources, plus images that the browser generates.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; \

@@ -7,8 +7,7 @@ use axum::response::Response;
 use maud::html;
 use rotabase_queries::error::SqlState;
 
-use super::common::layout;
-use super::common::reader::Reader;
+use super::common::{Reader, layout};
 use crate::api::live::Live;
 
 pub(super) async fn page(Reader(visit): Reader, Extension(live): Extension<Arc<Live>>) -> Response {

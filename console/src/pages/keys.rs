@@ -3,8 +3,7 @@
 use axum::response::Response;
 use maud::html;
 
-use super::common::layout;
-use super::common::reader::Reader;
+use super::common::{Reader, layout};
 
 type Keys = &'static [(&'static [&'static str], &'static str)];
 

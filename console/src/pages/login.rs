@@ -10,14 +10,12 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::common::layout;
-use super::common::reader::{Reader, accepts_html};
+use super::common::{Reader, accepts_html, layout};
 use crate::error::HttpError;
-use crate::format::address::Address;
-use crate::sessions::authentication;
-use crate::sessions::authentication::{LoginForm, local_redirect};
-use crate::sessions::network::Peer;
-use crate::sessions::state::{ConsoleState, PasswordPolicy};
+use crate::format::Address;
+use crate::sessions::{
+    ConsoleState, LoginForm, PasswordPolicy, Peer, authentication, local_redirect,
+};
 
 /// The built-in role that every database has.
 const OWNER: &str = "rotabase";

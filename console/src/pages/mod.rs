@@ -22,7 +22,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::routing::{get, post};
 
-use crate::sessions::state::ConsoleState;
+use crate::sessions::ConsoleState;
 
 pub(crate) use cluster::samples::Samples;
 pub(crate) use login::log_in;

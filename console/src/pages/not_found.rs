@@ -8,10 +8,9 @@ use axum::response::{IntoResponse, Response};
 use maud::html;
 use rotabase_queries::error::SqlState;
 
-use super::common::layout;
-use super::common::reader::{Reader, wants_page};
+use super::common::{Reader, layout, wants_page};
 use crate::error::HttpError;
-use crate::sessions::state::ConsoleState;
+use crate::sessions::ConsoleState;
 
 pub(super) async fn page(State(console): State<Arc<ConsoleState>>, request: Request) -> Response {
     let (mut parts, _) = request.into_parts();

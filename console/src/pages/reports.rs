@@ -6,12 +6,11 @@ use maud::{Markup, html};
 use rotabase_sheets::tables::Kind;
 use serde::Deserialize;
 
-use super::common::reader::Reader;
-use super::common::{layout, listing};
+use super::common::{Reader, layout, listing};
 use crate::error::Result;
 use crate::exchange::reports::{REPORTS, Selection};
 use crate::format::time;
-use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::AuthenticatedRequest;
 
 /// The query parameters besides the selection.
 #[derive(Debug, Default, Deserialize)]

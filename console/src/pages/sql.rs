@@ -14,13 +14,11 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
 use serde::Deserialize;
 
-use super::common::layout;
-use super::common::reader::Reader;
+use super::common::{Reader, layout};
 use crate::error::{HttpError, Result};
 use crate::exchange::export;
-use crate::format::numbers::grouped;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Settings, TextRow, values};
+use crate::format::grouped;
+use crate::sessions::{AuthenticatedRequest, Settings, TextRow, values};
 
 /// The maximum number of rows shown per result. A CSV download has no limit.
 const ROWS_MAX: usize = 1000;

@@ -1,12 +1,27 @@
 //! Identifies the login and the scenario of a request, and runs its statements in a session of that login.
 
 pub(crate) mod authentication;
-pub(crate) mod logins;
-pub(crate) mod network;
-pub(crate) mod request;
+mod logins;
+mod network;
+mod request;
 pub(crate) mod scope;
-pub(crate) mod state;
-pub(crate) mod statements;
+mod state;
+mod statements;
 pub(crate) mod steps;
-pub(crate) mod throttle;
-pub(crate) mod work;
+mod throttle;
+mod work;
+
+pub(crate) use authentication::{LoginForm, local_redirect};
+pub(crate) use logins::Logins;
+pub use network::{Network, NetworkError, Peer};
+pub(crate) use request::{AuthenticatedRequest, cookie, is_logged_in};
+pub(crate) use scope::Scenario;
+pub use state::{ConsoleOptions, PasswordPolicy};
+pub(crate) use state::{ConsoleState, token};
+pub(crate) use statements::{
+    Plan, Settings, Sql, TextRow, affected_rows, array, ask, ask_optional, bound, group_reads,
+    inspected, may_write, settings, texts, values,
+};
+pub(crate) use steps::{Step, Steps};
+pub(crate) use throttle::Throttle;
+pub(crate) use work::{Rights, SessionResult};

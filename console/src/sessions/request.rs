@@ -11,7 +11,7 @@ use super::network::Peer;
 use super::scope::Scenario;
 use super::state::ConsoleState;
 use crate::error::{HttpError, Result};
-use crate::format::address::Address;
+use crate::format::Address;
 
 /// The header that carries a position token. In a response, it is the position that the data covers. In a request, it
 /// is the position that the response must cover.

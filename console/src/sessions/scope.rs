@@ -8,7 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
 
-use crate::format::address::SCENARIO_PREFIX;
+use crate::format::SCENARIO_PREFIX;
 
 /// The scenario of a request. A request for the plan has none.
 #[derive(Clone, Debug)]

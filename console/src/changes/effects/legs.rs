@@ -11,8 +11,8 @@ use super::counts::LegCounts;
 use super::rotations::{Aircraft, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
 use super::summary::Reassignments;
-use crate::format::time::minutes;
-use crate::sessions::statements::{TextRow, values};
+use crate::format::minutes;
+use crate::sessions::{TextRow, values};
 
 /// The maximum number of changed legs, and of groups of type mismatches, that are listed.
 const LISTED_MAX: usize = 50;

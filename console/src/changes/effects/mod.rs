@@ -21,7 +21,7 @@ use self::rotations::{ChangedRotation, Rotations};
 use self::series::ViolationSeries;
 use self::violations::{Violation, ViolationChanges};
 use crate::error::SqlResult;
-use crate::sessions::statements::inspected;
+use crate::sessions::inspected;
 
 /// The maximum number of new violations that are listed.
 const LISTED_MAX: usize = 200;

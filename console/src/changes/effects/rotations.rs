@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::counts::RotationCounts;
 use super::select::{SIDES, by_keys, distinct, on_both_sides};
-use crate::sessions::statements::values;
+use crate::sessions::values;
 
 /// The maximum number of changed rotations that are listed.
 const LISTED_MAX: usize = 200;

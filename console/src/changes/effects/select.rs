@@ -5,7 +5,7 @@ use rotabase_database::session::inspection::Side;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 
-use crate::sessions::statements::TextRow;
+use crate::sessions::TextRow;
 
 /// The maximum number of keys in one statement.
 pub(super) const KEYS_MAX: usize = 10_000;

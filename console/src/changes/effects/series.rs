@@ -9,7 +9,7 @@ use rotabase_engine::sort::SharedSort as _;
 use super::select::{by_keys, distinct};
 use super::violations::Violation;
 use crate::error::SqlResult;
-use crate::sessions::statements::values;
+use crate::sessions::values;
 
 /// The values that all violations of a series share. Only their days and aircraft differ.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

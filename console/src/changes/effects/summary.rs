@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::counts::{Counts, LegCounts};
-use crate::format::numbers::{counted, grouped};
-use crate::format::time::shift;
+use crate::format::{counted, grouped, shift};
 
 /// The maximum number of aircraft that a description names.
 const NAMED_MAX: usize = 4;

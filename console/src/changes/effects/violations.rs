@@ -10,7 +10,7 @@ use super::counts::ViolationCounts;
 use super::rotations::{OF_AIRPLANES, Rotations};
 use super::select::{by_keys, distinct, on_both_sides};
 use crate::error::SqlResult;
-use crate::sessions::statements::{TextRow, inspected, values};
+use crate::sessions::{TextRow, inspected, values};
 
 /// The maximum number of rotations whose violations are looked up. For more, a scan of all violations is cheaper.
 const ROTATIONS_MAX: usize = 2_000;
@@ -132,7 +132,7 @@ fn identified(rows: Vec<TextRow>, designators: &BTreeMap<String, String>) -> Ide
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sessions::statements::bound;
+    use crate::sessions::bound;
 
     #[test]
     fn violations_are_identified_by_kind_and_legs() {

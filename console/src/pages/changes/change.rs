@@ -8,18 +8,11 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde_json::Value;
 
-use crate::changes::difference::{Difference, flight, text};
-use crate::changes::history;
-use crate::changes::history::{ChangeRow, Extent, LEGS_MAX};
+use crate::changes::{ChangeRow, Difference, Extent, LEGS_MAX, flight, history, text};
 use crate::error::Result;
-use crate::format::address::Address;
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
-use crate::pages::common::labels::{KINDS, sign};
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, listing};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{array, values};
+use crate::format::{Address, counted, grouped, time};
+use crate::pages::common::{KINDS, Reader, layout, listing, sign};
+use crate::sessions::{AuthenticatedRequest, array, values};
 
 /// Two limits on the legs of a change. Up to the first, its details load automatically. Up to the second, they load on
 /// a click.

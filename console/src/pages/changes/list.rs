@@ -6,16 +6,12 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::change::{undo_links, violations_link};
-use crate::changes::history;
-use crate::changes::history::{CHANGES, ChangeRow};
+use crate::changes::{CHANGES, ChangeRow, history};
 use crate::error::Result;
-use crate::format::address::Address;
-use crate::format::numbers::grouped;
-use crate::format::time;
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, listing};
+use crate::format::{Address, grouped, time};
+use crate::pages::common::{Reader, layout, listing};
 use crate::pages::scenarios::review;
-use crate::sessions::request::AuthenticatedRequest;
+use crate::sessions::AuthenticatedRequest;
 
 /// The number of rows per page.
 const ROWS: usize = 50;

@@ -7,14 +7,11 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::change::facts;
-use crate::changes::action::{Action, Confirmation, Outcome};
-use crate::changes::history::ChangeRow;
+use crate::changes::{Action, ChangeRow, Confirmation, Outcome};
 use crate::error::HttpError;
-use crate::format::address::Address;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::bound;
+use crate::format::Address;
+use crate::pages::common::{Reader, layout};
+use crate::sessions::{AuthenticatedRequest, bound};
 
 pub(super) async fn page(Reader(visit): Reader, Path(id): Path<String>) -> Response {
     respond(&visit, &id, None).await

@@ -6,8 +6,8 @@ use maud::{Markup, html};
 use rotabase_database::health::{StreamReport, UpstreamState};
 
 use super::problems::Node;
-use crate::format::numbers::counted;
-use crate::pages::common::alarm::{LAG_MAX, is_lagging};
+use crate::format::counted;
+use crate::pages::common::{LAG_MAX, is_lagging};
 
 /// The `application_name` of a read replica's stream. Other streams belong to backups or other tools.
 const REPLICA_APPLICATION: &str = "rotabase replica";

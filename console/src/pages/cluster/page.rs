@@ -15,11 +15,9 @@ use super::nodes::{command, size};
 use super::problems::{Node, Problem, Shard, is_replica, problems};
 use super::samples::Samples;
 use crate::error::Result;
-use crate::format::numbers::{counted, grouped};
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, listing};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{TextRow, settings, values};
+use crate::format::{counted, grouped};
+use crate::pages::common::{Reader, layout, listing};
+use crate::sessions::{AuthenticatedRequest, TextRow, settings, values};
 
 const NODES: &str =
     "SELECT node, address, role, connected, this_node, shards_led, shards_voted, draining, node_type

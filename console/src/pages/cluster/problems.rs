@@ -2,8 +2,8 @@
 
 use rotabase_database::health::{NodeReport, UpstreamState};
 
-use crate::format::numbers::counted;
-use crate::pages::common::alarm::LAG_MAX;
+use crate::format::counted;
+use crate::pages::common::LAG_MAX;
 
 /// A row of `rotabase.nodes`.
 #[derive(Clone, Debug, Default)]

@@ -12,8 +12,7 @@ use rotabase_database::Database;
 use rotabase_database::session::ClientInfo;
 use rotabase_queries::error::SqlError;
 
-use crate::sessions::state::ConsoleState;
-use crate::sessions::statements::{texts, values};
+use crate::sessions::{ConsoleState, texts, values};
 
 /// The number of samples kept.
 const SAMPLES_MAX: usize = 90;

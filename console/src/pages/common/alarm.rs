@@ -8,8 +8,7 @@ use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::health::{Connectivity, UpstreamState};
 
-use crate::sessions::request::{AuthenticatedRequest, is_logged_in};
-use crate::sessions::state::ConsoleState;
+use crate::sessions::{AuthenticatedRequest, ConsoleState, is_logged_in};
 
 /// The projection lag in seconds above which a problem is reported.
 pub(crate) const LAG_MAX: f64 = 5.0;

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::changes::effects::series::Pattern;
+use crate::changes::Pattern;
 use crate::format::time;
 
 /// The kinds of violations: the SQL name, the symbol on the board and the display name.

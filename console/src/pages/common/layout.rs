@@ -10,9 +10,8 @@ use super::reader::is_fragment_request;
 use super::selector::Selector;
 use super::{alarm, wording};
 use crate::error::{HttpError, Result};
-use crate::format::address::Address;
-use crate::format::numbers::grouped;
-use crate::sessions::request::AuthenticatedRequest;
+use crate::format::{Address, grouped};
+use crate::sessions::AuthenticatedRequest;
 
 /// The navigation entries: path, label, and whether the entry requires SELECT on `legs`.
 const PAGES: [(&str, &str, bool); 8] = [

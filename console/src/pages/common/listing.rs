@@ -2,8 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::format::address::Address;
-use crate::format::numbers::grouped;
+use crate::format::{Address, grouped};
 
 /// The number of rows per page.
 pub(crate) const ROWS: usize = 100;

@@ -1,11 +1,18 @@
 //! The parts that several pages share. They import no page.
 
 pub(crate) mod alarm;
-pub(crate) mod labels;
+mod labels;
 pub(crate) mod layout;
 pub(crate) mod listing;
 pub(crate) mod preview;
-pub(crate) mod reader;
+mod reader;
 pub(crate) mod saved;
 mod selector;
 pub(crate) mod wording;
+
+pub(crate) use alarm::{LAG_MAX, is_lagging};
+pub(crate) use labels::{KINDS, sign};
+pub(crate) use layout::named;
+pub(crate) use listing::{ROWS, SortColumn};
+pub(crate) use preview::{Submitted, type_mismatches};
+pub(crate) use reader::{Reader, accepts_html, wants_page};

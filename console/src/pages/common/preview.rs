@@ -8,11 +8,8 @@ use maud::{Markup, html};
 
 use super::labels::sign;
 use super::listing;
-use crate::changes::action::{Confirmation, Preview};
-use crate::changes::effects::series::{DaysBySeries, ViolationSeries};
-use crate::format::address::Address;
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
+use crate::changes::{Confirmation, DaysBySeries, Preview, ViolationSeries};
+use crate::format::{Address, counted, grouped, time};
 
 /// The maximum number of series shown per list. The list's heading counts all violations.
 const SERIES_MAX: usize = 50;

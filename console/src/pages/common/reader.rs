@@ -7,10 +7,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, Uri, header};
 use axum::response::{IntoResponse, Response};
 
-use crate::format::address::Address;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::scope::Scenario;
-use crate::sessions::state::ConsoleState;
+use crate::format::Address;
+use crate::sessions::{AuthenticatedRequest, ConsoleState, Scenario};
 
 /// Extracts the login of a page request. Without one, it redirects to the login page.
 pub(crate) struct Reader(pub(crate) AuthenticatedRequest);

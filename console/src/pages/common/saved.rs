@@ -2,10 +2,9 @@
 
 use maud::{Markup, html};
 
-use crate::changes::difference::{Difference, phrases};
-use crate::changes::history::ChangeRow;
-use crate::format::address::Address;
-use crate::sessions::request::AuthenticatedRequest;
+use crate::changes::{ChangeRow, Difference, phrases};
+use crate::format::Address;
+use crate::sessions::AuthenticatedRequest;
 
 /// Renders the success message for the change `id`, which the user has just saved. Renders nothing for an unknown id.
 pub(crate) async fn message(visit: &AuthenticatedRequest, id: &str) -> Markup {

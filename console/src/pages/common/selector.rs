@@ -2,9 +2,8 @@
 
 use maud::{Markup, html};
 
-use crate::format::address::Address;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::values;
+use crate::format::Address;
+use crate::sessions::{AuthenticatedRequest, values};
 
 /// The maximum number of scenarios in the menu.
 const LISTED_MAX: usize = 8;

@@ -7,16 +7,11 @@ use serde::Deserialize;
 
 use super::rows::{find_row, no_table};
 use super::tables::Table;
-use crate::changes::action::{Action, Confirmation, Outcome, Preview};
+use crate::changes::{Action, Confirmation, Outcome, Preview};
 use crate::error::Result;
-use crate::format::numbers::counted;
-use crate::format::time;
-use crate::pages::common::layout;
-use crate::pages::common::layout::named;
-use crate::pages::common::preview::{Submitted, type_mismatches};
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{TextRow, bound, values};
+use crate::format::{counted, time};
+use crate::pages::common::{Reader, Submitted, layout, named, type_mismatches};
+use crate::sessions::{AuthenticatedRequest, TextRow, bound, values};
 
 const LIST: &str = "/data/rotations";
 

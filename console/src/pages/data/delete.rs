@@ -7,15 +7,11 @@ use serde::Deserialize;
 
 use super::rows::{find_row, no_table};
 use super::tables::Table;
-use crate::changes::action::{Action, Confirmation, Outcome, stale_row};
+use crate::changes::{Action, Confirmation, Outcome, stale_row};
 use crate::error::Result;
-use crate::format::numbers::counted;
-use crate::pages::common::layout;
-use crate::pages::common::layout::named;
-use crate::pages::common::preview::Submitted;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{ask_optional, bound, settings, values};
+use crate::format::counted;
+use crate::pages::common::{Reader, Submitted, layout, named};
+use crate::sessions::{AuthenticatedRequest, ask_optional, bound, settings, values};
 
 /// A count that a deletion changes: its query, whose parameter is the row's key, the counted noun, and the predicate.
 type Consequence = (&'static str, &'static str, &'static str);

@@ -9,11 +9,9 @@ use serde::Deserialize;
 
 use crate::error::Result;
 use crate::exchange::export::{ExportOptions, download, try_schedule};
-use crate::format::address::encoded;
-use crate::format::numbers::counted;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::{AuthenticatedRequest, cookie};
+use crate::format::{counted, encoded};
+use crate::pages::common::{Reader, layout};
+use crate::sessions::{AuthenticatedRequest, cookie};
 
 const TITLE: &str = "Export";
 

@@ -9,10 +9,8 @@ use super::downloads::last_messages;
 use super::rows::tabs;
 use crate::error::Result;
 use crate::exchange::tables::exported_tables;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::may_write;
+use crate::pages::common::{Reader, layout};
+use crate::sessions::{AuthenticatedRequest, may_write};
 
 const TITLE: &str = "Import and export";
 

@@ -9,11 +9,9 @@ use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
 use rotabase_queries::error::SqlError;
 
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::statements::{array, ask_optional, inspected, may_write, settings, values};
+use crate::format::{counted, grouped, time};
+use crate::pages::common::{Reader, layout};
+use crate::sessions::{array, ask_optional, inspected, may_write, settings, values};
 
 /// The maximum number of airports that the form shows. The busiest come first. The button registers the others too.
 const AIRPORTS_MAX: usize = 200;

@@ -18,7 +18,7 @@ use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 
-use crate::sessions::state::ConsoleState;
+use crate::sessions::ConsoleState;
 
 pub(super) fn router() -> Router<Arc<ConsoleState>> {
     Router::new()

@@ -11,16 +11,9 @@ use serde::Deserialize;
 
 use super::tables::{Column, Kind, TABLES, Table};
 use crate::error::{HttpError, Result};
-use crate::format::address::{Address, encoded};
-use crate::format::numbers::counted;
-use crate::format::time;
-use crate::pages::common::layout::named;
-use crate::pages::common::listing::{ROWS, SortColumn};
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, listing, saved};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{TextRow, values};
-use crate::sessions::work::Rights;
+use crate::format::{Address, counted, encoded, time};
+use crate::pages::common::{ROWS, Reader, SortColumn, layout, listing, named, saved};
+use crate::sessions::{AuthenticatedRequest, Rights, TextRow, values};
 
 /// The maximum number of unregistered airports that are named. The button registers all of them.
 const UNREGISTERED_MAX: usize = 40;

@@ -8,13 +8,11 @@ use maud::html;
 use super::rows::{Fields, PageParams, no_table, rejected};
 use super::tables::{Column, Kind, Table, given};
 use super::{missing_airports, time_zones};
-use crate::changes::action::{Action, Confirmation, Outcome, stale_row};
+use crate::changes::{Action, Confirmation, Outcome, stale_row};
 use crate::error::{HttpError, Result};
-use crate::format::address::Address;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::settings;
+use crate::format::Address;
+use crate::pages::common::{Reader, layout};
+use crate::sessions::{AuthenticatedRequest, settings};
 
 const REGISTER: &str = "INSERT INTO airports (code, minimum_ground_time) SELECT code, coalesce($1::interval, '0') FROM unregistered_airports";
 const REGISTER_WITH_ZONES: &str = "INSERT INTO airports (code, minimum_ground_time, time_zone)

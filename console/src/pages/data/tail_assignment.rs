@@ -6,15 +6,11 @@ use maud::{Markup, html};
 
 use super::rows::{Fields, PageParams, no_table, rejected};
 use super::tables::{Kind, Table, given};
-use crate::changes::action::{Action, Confirmation, Outcome, Preview, stale_row};
+use crate::changes::{Action, Confirmation, Outcome, Preview, stale_row};
 use crate::error::{HttpError, Result};
-use crate::format::numbers::counted;
-use crate::pages::common::layout;
-use crate::pages::common::layout::named;
-use crate::pages::common::preview::{Submitted, type_mismatches};
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{bound, values};
+use crate::format::counted;
+use crate::pages::common::{Reader, Submitted, layout, named, type_mismatches};
+use crate::sessions::{AuthenticatedRequest, bound, values};
 
 const TABLE: &str = "airplane_rotations";
 const LIST: &str = "/data/airplane_rotations";

@@ -8,9 +8,8 @@ use maud::{Markup, html};
 use rotabase_queries::error::{SqlError, SqlState};
 
 use crate::error::Result;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
+use crate::pages::common::{Reader, layout};
+use crate::sessions::AuthenticatedRequest;
 
 /// Takes the entered text by airport code. Responds with one field per airport that holds its time zone, or with an error.
 pub(super) async fn resolve(

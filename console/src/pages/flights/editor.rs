@@ -5,11 +5,9 @@ use axum::response::Response;
 use serde::Deserialize;
 
 use crate::error::{HttpError, Result};
-use crate::format::address::Address;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::values;
+use crate::format::Address;
+use crate::pages::common::{Reader, layout};
+use crate::sessions::{AuthenticatedRequest, values};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]

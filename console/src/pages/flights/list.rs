@@ -8,13 +8,9 @@ use serde::Deserialize;
 
 use super::row::{COLUMNS, SELECT, SELECTED, Series};
 use crate::error::Result;
-use crate::format::address::Address;
-use crate::format::time;
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, listing};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::TextRow;
-use crate::sessions::work::Rights;
+use crate::format::{Address, time};
+use crate::pages::common::{Reader, layout, listing};
+use crate::sessions::{AuthenticatedRequest, Rights, TextRow};
 
 /// The order in which `flight_series` computes its rows. A page in this order reads only the flights up to its end.
 const ORDER: &str = "carrier, flight_number, suffix, series_number";

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::routing::get;
 
-use crate::sessions::state::ConsoleState;
+use crate::sessions::ConsoleState;
 
 pub(super) fn router() -> Router<Arc<ConsoleState>> {
     Router::new()

@@ -2,11 +2,9 @@
 
 use maud::{Markup, html};
 
-use crate::format::address::Address;
-use crate::format::numbers::grouped;
-use crate::format::time;
-use crate::pages::common::listing::SortColumn;
-use crate::sessions::statements::{TextRow, values};
+use crate::format::{Address, grouped, time};
+use crate::pages::common::SortColumn;
+use crate::sessions::{TextRow, values};
 
 /// The columns of `flight_series` that [`Series::new`] reads.
 pub(super) const SELECT: &str =

@@ -9,11 +9,10 @@ use serde::Deserialize;
 
 use super::review::View;
 use super::{groups, review};
-use crate::changes::action::Action;
+use crate::changes::Action;
 use crate::error::Result;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::bound;
+use crate::pages::common::Reader;
+use crate::sessions::{AuthenticatedRequest, bound};
 
 /// The pressed button, whose value identifies a group of entries or a step.
 #[derive(Debug, Default, Deserialize)]

@@ -5,14 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_queries::tables::{ChangedRow, Target};
 use serde_json::Value;
 
-use crate::changes::difference::{Difference, flight, leg_verbs, other_name, other_verbs, text};
-use crate::changes::overruled;
-use crate::changes::overruled::Authors;
+use crate::changes::{
+    Authors, Difference, flight, leg_verbs, other_name, other_verbs, overruled, text,
+};
 use crate::error::Result;
-use crate::format::numbers::checksum;
-use crate::format::time;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Sql, TextRow, settings, texts, values};
+use crate::format::{checksum, time};
+use crate::sessions::{AuthenticatedRequest, Sql, TextRow, settings, texts, values};
 
 /// The description that the entries of a group share. Groups are listed in this order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,14 +7,9 @@ use serde::Deserialize;
 
 use crate::changes::scenarios;
 use crate::error::Result;
-use crate::format::address::Address;
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, listing};
-use crate::sessions::authentication::local_redirect;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::values;
+use crate::format::{Address, counted, grouped, time};
+use crate::pages::common::{Reader, layout, listing};
+use crate::sessions::{AuthenticatedRequest, local_redirect, values};
 
 pub(super) async fn page(Reader(visit): Reader) -> Response {
     layout::answer(&visit, "/scenarios", "Scenarios", html! {}, body(&visit).await).await

@@ -6,15 +6,11 @@ use maud::html;
 use serde::Deserialize;
 
 use super::review;
-use crate::changes::action::{Action, Confirmation, Outcome};
+use crate::changes::{Action, Confirmation, Outcome};
 use crate::error::Result;
-use crate::format::address::Address;
-use crate::format::numbers::counted;
-use crate::pages::common::layout;
-use crate::pages::common::preview::Submitted;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::bound;
+use crate::format::{Address, counted};
+use crate::pages::common::{Reader, Submitted, layout};
+use crate::sessions::{AuthenticatedRequest, bound};
 
 const TITLE: &str = "Merge into the plan";
 

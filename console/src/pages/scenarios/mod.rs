@@ -11,7 +11,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::routing::{get, post};
 
-use crate::sessions::state::ConsoleState;
+use crate::sessions::ConsoleState;
 
 pub(super) fn router() -> Router<Arc<ConsoleState>> {
     Router::new()

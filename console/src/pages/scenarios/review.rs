@@ -9,12 +9,9 @@ use serde::Deserialize;
 use super::groups;
 use super::groups::{Group, Heading};
 use crate::error::{HttpError, Result};
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
-use crate::pages::common::labels::KINDS;
-use crate::pages::common::{layout, listing, saved};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::values;
+use crate::format::{counted, grouped, time};
+use crate::pages::common::{KINDS, layout, listing, saved};
+use crate::sessions::{AuthenticatedRequest, values};
 
 /// The query parameters of the page.
 #[derive(Debug, Default, Deserialize)]

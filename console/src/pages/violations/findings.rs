@@ -6,13 +6,11 @@ use std::collections::BTreeMap;
 use rotabase_engine::sort::SharedSort as _;
 use serde::Deserialize;
 
-use crate::changes::effects::series::Pattern;
+use crate::changes::Pattern;
 use crate::error::Result;
-use crate::format::address::Address;
-use crate::pages::common::listing;
-use crate::pages::common::listing::SortColumn;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{TextRow, values};
+use crate::format::Address;
+use crate::pages::common::{SortColumn, listing};
+use crate::sessions::{AuthenticatedRequest, TextRow, values};
 
 /// A query for all violations, extended by their legs and by ground times in minutes. An overlap begins with the later
 /// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.

@@ -7,12 +7,10 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use crate::changes::action::Action;
+use crate::changes::Action;
 use crate::error::Result;
-use crate::pages::common::layout;
-use crate::pages::common::reader::Reader;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{may_write, values};
+use crate::pages::common::{Reader, layout};
+use crate::sessions::{AuthenticatedRequest, may_write, values};
 
 /// The kinds of violations that have fixes.
 pub(super) const FIXABLE: [&str; 3] = ["ground_time", "continuity", "maintenance"];

@@ -11,15 +11,9 @@ use super::findings::{COLUMNS, Filter, Group, Series, TIMES, Tally, count};
 use super::fixes::FIXABLE;
 use super::{findings, unchecked};
 use crate::error::Result;
-use crate::format::address::Address;
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
-use crate::pages::common::labels::{KINDS, sign};
-use crate::pages::common::layout::named;
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, listing, saved};
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{array, values};
+use crate::format::{Address, counted, grouped, time};
+use crate::pages::common::{KINDS, Reader, layout, listing, named, saved, sign};
+use crate::sessions::{AuthenticatedRequest, array, values};
 
 /// The number of facet values shown while collapsed. `VALUES_MAX` applies when expanded.
 const VALUES: usize = 8;

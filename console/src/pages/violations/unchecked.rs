@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
-use crate::format::numbers::counted;
-use crate::sessions::request::AuthenticatedRequest;
+use crate::format::counted;
+use crate::sessions::AuthenticatedRequest;
 
 /// A reason why a schedule without violations may still be unflyable.
 struct Gap {

@@ -8,9 +8,8 @@ use rotabase_database::session::inspection::Side;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 
-use crate::format::numbers::{counted, grouped};
-use crate::format::time;
-use crate::sessions::statements::{TextRow, array, inspected, values};
+use crate::format::{counted, grouped, time};
+use crate::sessions::{TextRow, array, inspected, values};
 
 /// The number of legs above which the comparison is not attempted.
 const LEGS_MAX: u64 = 300_000;

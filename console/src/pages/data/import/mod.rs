@@ -20,23 +20,18 @@ use rotabase_sheets::{Counts, Format, Report, SheetReport, Topic};
 use serde::Deserialize;
 
 use self::flights::Flights;
-use crate::changes::effects::series::ViolationSeries;
-use crate::changes::effects::{Detail, Effects};
-use crate::changes::history::IMPORT_NOTE;
-use crate::changes::overruled::{Overruled, overruled_by_transaction};
-use crate::changes::save::{Applied, Ending, Transaction, preview_or_save};
-use crate::changes::scenarios;
+use crate::changes::{
+    Applied, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction, ViolationSeries,
+    overruled_by_transaction, preview_or_save, scenarios,
+};
 use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
 use crate::exchange::upload::{Upload, with_location};
-use crate::format::address::Address;
-use crate::format::numbers::{checksum, counted, grouped};
-use crate::pages::common::reader::Reader;
-use crate::pages::common::{layout, preview, wording};
+use crate::format::{Address, checksum, counted, grouped};
+use crate::pages::common::{Reader, layout, preview, wording};
 use crate::pages::data::missing_airports;
 use crate::pages::data::missing_airports::MissingAirport;
-use crate::sessions::request::AuthenticatedRequest;
-use crate::sessions::statements::{Settings, settings};
+use crate::sessions::{AuthenticatedRequest, Settings, settings};
 
 /// The query parameters that the upload form adds to the options of an import.
 #[derive(Debug, Default, Deserialize)]

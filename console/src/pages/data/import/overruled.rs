@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use crate::changes::overruled::Overruled;
-use crate::format::numbers::counted;
-use crate::format::time;
+use crate::changes::Overruled;
+use crate::format::{counted, time};
 use crate::pages::common::listing;
 
 /// The maximum number of listed series.
