@@ -185,16 +185,6 @@ export class Board extends EventTarget {
     redraw() { this.sheet.request(true); }
 
     /**
-     * Redraws the lines that contain the given legs.
-     * @param {Iterable<string>} ids
-     */
-    redrawLegs(ids) {
-        const legs = [...ids].flatMap(id => this.leg(id) ?? []);
-        this.reading.renew(legs.flatMap(it => it.rotation ?? []));
-        if (legs.some(it => it.rotation === null)) this.sheet.pool.renew(null);
-    }
-
-    /**
      * Reloads changed data and resolves once it is drawn.
      * @param {import('./reading.js').Note} [note] everything if not given
      */

@@ -12,7 +12,7 @@ use rotabase_tests::server::Server;
 use rotabase_tests::tool;
 use serde_json::json;
 
-use super::{CLOSE, Client, FORM, enter, key, log_in, post};
+use super::{CLOSE, Client, FORM, empty, enter, key, log_in, post};
 
 #[test]
 fn login_requires_the_key_or_a_password() {
@@ -194,8 +194,7 @@ fn assets_have_checksummed_urls_and_are_cached_as_immutable() {
 
 #[test]
 fn time_size_row_and_login_limits_are_enforced() {
-    let server = Server::start();
-    let client = Client::with_key(&server, "rotabase");
+    let (server, client) = empty();
     assert_eq!(client.value("SHOW statement_timeout"), "30s");
     let slow = client.post(
         "/api/sql",
@@ -230,8 +229,7 @@ fn time_size_row_and_login_limits_are_enforced() {
 
 #[test]
 fn abandoned_request_cancels_its_statement() {
-    let server = Server::start();
-    let client = Client::with_key(&server, "rotabase");
+    let (server, client) = empty();
     let body = json!({ "sql": "SELECT pg_sleep(25)" }).to_string();
     let mut socket = TcpStream::connect(("127.0.0.1", server.http)).unwrap();
     write!(

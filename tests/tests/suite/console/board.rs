@@ -4,7 +4,7 @@ use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::server::Server;
 use serde_json::{Value, json};
 
-use super::{BOARD, asked, bar, demo_as, enter, look};
+use super::{BOARD, asked, bar, demo_as, enter, look, open_page};
 
 /// 60 unassigned legs that are all in the air at once. Every tenth flies to Hamburg.
 const UNASSIGNED: &str = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
@@ -163,7 +163,7 @@ fn overlap_on_the_violations_page_leads_to_its_day() {
     // The earlier rotation of D-RBBF starts two days before the overlap.
     let later = "SELECT other_leg_id FROM schedule_violations WHERE kind = 'airplane' AND registration = 'D-RBBF'";
     let later = asked(&server, later);
-    browser.open(&format!("http://127.0.0.1:{}/violations?kind=airplane", server.http));
+    open_page(&server, &browser, "/violations?kind=airplane");
     browser.run(
         "[...document.querySelectorAll('.rows tr')].find(it => it.innerText.includes('D-RBBF'))
             .querySelector('a[href^=\"/?\"]').setAttribute('data-overlap', '')",
@@ -275,7 +275,7 @@ fn preload_list_equals_the_modules_that_the_browser_imports() {
     );
     // In a document without preload links, import an export that does not exist. The browser then fetches all static
     // imports but runs no module, so no dynamic import starts.
-    browser.open(&format!("http://127.0.0.1:{}/healthz", server.http));
+    open_page(&server, &browser, "/healthz");
     let imported = browser.run_with(
         "const source = arguments[0].map((it, at) => `import { absent as a${at} } from '${it}';`).join('');
          return import(URL.createObjectURL(new Blob([source], { type: 'text/javascript' }))).catch(error => error.name)",

@@ -4,7 +4,7 @@ use rotabase_tests::browser::Browser;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::Server;
 
-use super::{BOARD, Bar, asked, bar, demo_as, enter, enter_as, look, minute, said};
+use super::{BOARD, Bar, asked, bar, demo_as, enter, enter_as, look, minute, open_page, said};
 
 const VIEW: &str = "from=2026-11-03T00:00&filter=type:359";
 
@@ -129,9 +129,7 @@ fn a_schedule_that_was_just_loaded_is_seen_at_once() {
     browser.wait_for_text("No leg has a rotation yet");
     browser.wait(&format!("{BOARD}.drawn().legs.length === 1"));
     // A view beyond the schedule links back to the nearest day with legs.
-    let (address, _) = server.console();
-    let base = address.split("/?").next().unwrap_or_default();
-    browser.open(&format!("{base}/?from=2031-01-01T00:00"));
+    open_page(&server, &browser, "/?from=2031-01-01T00:00");
     browser.press("Wed 1 May 2030");
     browser.wait(&format!("{BOARD}.drawn().legs.length === 1"));
 }

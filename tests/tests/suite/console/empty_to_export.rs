@@ -6,11 +6,10 @@ use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
-use serde_json::json;
 
 use super::files::{contents, import};
 use super::import_page::choose;
-use super::{BOARD, Client, asked, enter};
+use super::{BOARD, Client, asked, download_into, enter};
 
 /// The round trips from the hub: destination, days of operation, departure and block time in minutes.
 const ROUND_TRIPS: [(&str, &str, u32, u32); 8] = [
@@ -74,10 +73,7 @@ pub(super) fn download(browser: &Browser, directory: &Path, name: &str) -> Vec<u
 fn planner_goes_from_an_empty_database_to_a_valid_export() {
     let server = Server::start();
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
-    browser.devtools(
-        "Browser.setDownloadBehavior",
-        &json!({ "behavior": "allow", "downloadPath": directory.path() }),
-    );
+    download_into(&browser, directory.path());
 
     open(&browser, "/data");
     choose(&browser, &directory, "winter.ssim", &regional_season());

@@ -8,7 +8,7 @@ use rotabase_tests::http::{self, Answer};
 use rotabase_tests::server::Server;
 use rotabase_tests::tool;
 
-use super::{CLOSE, Client, FORM, asked, post};
+use super::{CLOSE, Client, FORM, asked, empty, post};
 
 /// Rotation names that a spreadsheet or an XML parser would change.
 const NAMES: [&str; 12] = [
@@ -53,12 +53,6 @@ pub(super) fn contents(server: &Server) -> String {
          SELECT to_jsonb(t) - 'version' FROM legs t ORDER BY id;
          SELECT * FROM airplane_rotations ORDER BY 1, 2",
     )
-}
-
-pub(super) fn empty() -> (Server, Client) {
-    let server = Server::start();
-    let client = Client::with_key(&server, "rotabase");
-    (server, client)
 }
 
 fn filled() -> (Server, Client) {

@@ -5,9 +5,9 @@ use rotabase_tests::server::Server;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::files::{empty, upload};
+use super::files::upload;
 use super::import_page::choose;
-use super::{Client, asked, enter, enter_as};
+use super::{Client, asked, empty, enter, enter_as};
 
 const DEPARTURES: &str =
     "SELECT flight_number, to_char(departure_time, 'MM-DD HH24:MI') FROM legs ORDER BY 1, 2";

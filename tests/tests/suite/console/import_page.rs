@@ -7,7 +7,7 @@ use rotabase_tests::ssim::{self, Record};
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::{Client, asked, enter};
+use super::{Client, asked, download_into, enter};
 
 /// Selects a file with this content in the import form.
 pub(super) fn choose(browser: &Browser, directory: &TempDir, name: &str, content: &str) {
@@ -161,10 +161,7 @@ fn downloads_show_omitted_legs_and_messages_continue_the_previous_download() {
         SELECT 'RB', number, '2026-11-02', 'FRA', 'MUC', '2026-11-02 08:00Z', '2026-11-02 09:00Z', type FROM (VALUES (1, 'DH8D'), (2, '320')) v (number, type)";
     asked(&server, insert);
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
-    browser.devtools(
-        "Browser.setDownloadBehavior",
-        &json!({ "behavior": "allow", "downloadPath": directory.path() }),
-    );
+    download_into(&browser, directory.path());
     let download = |name: &str, text: &str| {
         browser.click(&format!("#export [formaction$='/{name}']"));
         browser.wait_for_text(text);

@@ -152,11 +152,36 @@ fn asked(server: &Server, sql: &str) -> String {
 /// A JavaScript expression for the page's board object.
 const BOARD: &str = "document.querySelector('#board').board";
 
+/// Starts a server without data, and logs a client in.
+fn empty() -> (Server, Client) {
+    let server = Server::start();
+    let client = Client::with_key(&server, "rotabase");
+    (server, client)
+}
+
+/// Opens the console's page at `path`.
+fn open_page(server: &Server, browser: &Browser, path: &str) {
+    browser.open(&format!("http://127.0.0.1:{}{path}", server.http));
+}
+
+/// Makes the browser save its downloads in `directory`.
+fn download_into(browser: &Browser, directory: &std::path::Path) {
+    browser.devtools(
+        "Browser.setDownloadBehavior",
+        &json!({ "behavior": "allow", "downloadPath": directory }),
+    );
+}
+
+/// Starts a browser that shows the server's board with the query string `view`.
+fn with_board(server: Server, view: &str) -> (Server, Browser) {
+    let browser = enter(&server);
+    look(&server, &browser, view);
+    (server, browser)
+}
+
 /// Opens the board with the query string `view`, and waits until legs are drawn.
 fn look(server: &Server, browser: &Browser, view: &str) {
-    let (address, _) = server.console();
-    let base = address.split("/?").next().unwrap_or_default();
-    browser.open(&format!("{base}/?{view}"));
+    open_page(server, browser, &format!("/?{view}"));
     browser.wait(&format!("{BOARD}.drawn().legs.length"));
 }
 

@@ -5,7 +5,7 @@ use rotabase_tests::ssim::{self, Record};
 use serde_json::json;
 
 use super::forms::{Page, shuttle, shuttle_on};
-use super::{Client, asked};
+use super::{Client, asked, empty};
 
 const OVERLAPS: &str = "SELECT count(*) FROM schedule_violations WHERE kind = 'airplane'";
 const ASSIGN: &str =
@@ -214,8 +214,7 @@ fn the_sql_page_shows_the_output_of_copy() {
 
 #[test]
 fn a_city_selects_its_time_zone_or_the_error_names_the_airport() {
-    let server = Server::start();
-    let client = Client::with_key(&server, "rotabase");
+    let (_server, client) = empty();
     let resolve = |fields: &str| client.submit_form("/data/airports/zones", fields);
     let body = resolve("FCO=Rome&JFK=new+york&FRA=Europe/Berlin").0.body;
     for (airport, zone) in
@@ -226,4 +225,18 @@ fn a_city_selects_its_time_zone_or_the_error_names_the_airport() {
     assert!(resolve("").0.body.contains("data-state=\"resolved\""));
     resolve("FCO=Rome&KGS=Kos").shows(&["no time zone matches \"Kos\" for airport KGS"]);
     resolve("IST=Istanbul").shows(&["for airport IST", "Asia/Istanbul, Europe/Istanbul"]);
+}
+
+#[test]
+fn a_role_that_cannot_read_the_fleet_gets_the_same_preview() {
+    let (server, owner) = shuttle();
+    asked(
+        &server,
+        "CREATE ROLE ben LOGIN; GRANT SELECT ON legs TO ben; GRANT ALL ON airports TO ben",
+    );
+    for client in [owner, Client::with_key(&server, "ben")] {
+        client
+            .submit_form("/data/airports", "do=update&key=MUC&revision=1&minimum_ground_time=90")
+            .shows(&["14 violations would be added", "Ground time at MUC 1:00, minimum 1:30"]);
+    }
 }

@@ -8,7 +8,7 @@ use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 use serde_json::json;
 
-use super::{BOARD, Client, asked, bar, demo_as, enter, enter_as, look};
+use super::{BOARD, Client, asked, bar, demo_as, enter, enter_as, look, open_page};
 
 /// Returns the logged-in role.
 fn role(browser: &Browser) -> String {
@@ -102,9 +102,7 @@ fn pages_report_errors() {
     server.psql("CREATE ROLE crew LOGIN").expect_success();
     let browser = enter_as(&server, "crew", "");
     browser.wait_for_text("crew does not have access to this page");
-    let (address, _) = server.console();
-    let base = address.split("/?").next().unwrap_or_default();
-    browser.open(&format!("{base}/nowhere"));
+    open_page(&server, &browser, "/nowhere");
     browser.wait_for_text("Page not found");
     browser.press("Cluster");
     browser.wait_for_text("Healthy");
@@ -241,7 +239,7 @@ fn names_are_html_escaped_on_every_page() {
     );
     server.psql(&rename).expect_success();
     for page in ["/violations", "/changes", "/data/rotations", &format!("/?leg={leg}")] {
-        browser.open(&format!("http://127.0.0.1:{}{page}", server.http));
+        open_page(&server, &browser, page);
         browser.wait(&format!(
             "document.body.innerText.includes('{NAME}') || document.querySelector('input[value=\"{NAME}\"]')"
         ));

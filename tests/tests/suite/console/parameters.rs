@@ -1,9 +1,8 @@
 //! Tests the conversion of JSON parameters in the console's API.
 
 use rotabase_tests::http::Answer;
-use rotabase_tests::server::Server;
 
-use super::{Client, post};
+use super::{Client, empty, post};
 
 /// Posts a body as text, because `serde_json::Value` may round its numbers.
 fn send(client: &Client, path: &str, body: &str) -> Answer {
@@ -17,8 +16,7 @@ fn statement(parameter: &str) -> String {
 
 #[test]
 fn parameters_keep_their_digits_and_key_order() {
-    let server = Server::start();
-    let client = Client::with_key(&server, "rotabase");
+    let (_server, client) = empty();
     for (parameter, text) in [
         (r#""a\u00e9""#, Some("aé")),
         ("null", None),
@@ -41,8 +39,7 @@ fn parameters_keep_their_digits_and_key_order() {
 
 #[test]
 fn array_parameters_have_at_most_six_dimensions() {
-    let server = Server::start();
-    let client = Client::with_key(&server, "rotabase");
+    let (_server, client) = empty();
     let nested = |depth| statement(&format!("{}1{}", "[".repeat(depth), "]".repeat(depth)));
     assert_eq!(send(&client, "/api/sql", &nested(6)).status, 200);
     let answer = send(&client, "/api/sql", &nested(7));

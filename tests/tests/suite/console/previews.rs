@@ -7,7 +7,7 @@ use rotabase_tests::server::Server;
 use serde_json::json;
 
 use super::editing::include_other_times;
-use super::{BOARD, Client, DAY, asked, bar, demo_as, enter, line, look, said};
+use super::{BOARD, Client, DAY, asked, bar, demo_as, line, look, said, with_board};
 
 /// Two weeks around the end of daylight saving time in Europe. An A350 flies FRA-DXB-FRA daily. An A320 flies FRA-MUC
 /// and then leaves from HAM. A second A320 is free, and the rotation `Spare` has no aircraft.
@@ -37,9 +37,7 @@ pub(super) const VIEW: &str = "from=2026-10-19T00:00&hour=30";
 pub(super) fn small_schedule() -> (Server, Browser) {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
-    let browser = enter(&server);
-    look(&server, &browser, VIEW);
-    (server, browser)
+    with_board(server, VIEW)
 }
 
 /// Returns the id of a flight's first leg.

@@ -3,7 +3,7 @@
 use rotabase_tests::server::Server;
 
 use super::forms::{shuttle, shuttle_on};
-use super::{Client, asked, enter};
+use super::{Client, asked, enter, open_page};
 
 const VIOLATIONS: &str = "SELECT count(*) FROM schedule_violations";
 const LONG_TURN: &str = "UPDATE airports SET minimum_ground_time = '1:30' WHERE code = 'MUC'";
@@ -247,7 +247,7 @@ fn changes_page_fits_a_narrow_window_and_sorts() {
     let browser = enter(&server);
     // A window of 1280 pixels at 200% zoom.
     browser.resize(640, 600);
-    browser.open(&format!("http://127.0.0.1:{}/changes", server.http));
+    open_page(&server, &browser, "/changes");
     browser.wait_for_text("14 new");
     browser.wait("[document.documentElement, document.querySelector('.frame')].every(it => it.scrollWidth <= it.clientWidth)");
     let first_row = "document.querySelector('tbody tr').innerText.includes('terminal')";

@@ -3,9 +3,9 @@
 use rotabase_tests::browser::Browser;
 use rotabase_tests::server::Server;
 
-use super::files::{assert_rejected, empty, export, import, upload};
+use super::files::{assert_rejected, export, import, upload};
 use super::previews::{await_saving, open_with, preview, select};
-use super::{BOARD, asked, bar, enter, line, look, minute};
+use super::{BOARD, asked, bar, empty, line, minute, with_board};
 use crate::suite::routing::schedule;
 
 const VIEW: &str = "from=2026-11-02T00:00";
@@ -21,9 +21,7 @@ const BREAKDOWN: &str = "INSERT INTO maintenance_periods (registration, starts_a
 fn board_with(more: &str) -> (Server, Browser) {
     let server = Server::start();
     server.psql(&(schedule() + more)).expect_success();
-    let browser = enter(&server);
-    look(&server, &browser, VIEW);
-    (server, browser)
+    with_board(server, VIEW)
 }
 
 /// Sets a time input of the open dialog, whose keyboard input depends on the browser's locale.

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::import_page::choose;
 use super::previews::{await_saving, first_leg, open_with, preview, select};
-use super::{BOARD, Client, FORM, asked, bar, enter, enter_as, line, look, post, said};
+use super::{BOARD, Client, FORM, asked, bar, enter, enter_as, line, look, open_page, post, said};
 use crate::suite::routing::{TAILS, schedule};
 
 const VIEW: &str = "from=2026-11-02T00:00";
@@ -22,10 +22,6 @@ pub(super) fn asked_in(server: &Server, scenario: &str, sql: &str) -> String {
         .expect_success()
         .trim_end()
         .to_owned()
-}
-
-fn open(server: &Server, browser: &Browser, path: &str) {
-    browser.open(&format!("http://127.0.0.1:{}{path}", server.http));
 }
 
 /// Returns the rows of a table on the page, with `|` between the first `columns` cells.
@@ -143,9 +139,9 @@ fn each_conflict_is_decided_for_the_scenario_or_the_plan() {
         .concat(),
     );
     let browser = enter(&server);
-    open(&server, &browser, &format!("/scenario:a%2Fb/?{VIEW}"));
+    open_page(&server, &browser, &format!("/scenario:a%2Fb/?{VIEW}"));
     browser.wait_for_text("4 changes are in conflict with the plan and not shown");
-    open(&server, &browser, "/scenarios");
+    open_page(&server, &browser, "/scenarios");
     browser.press("Review");
     browser.wait_for_text("The plan has also changed the STD of leg RB1");
     let decide = |conflicts: u32, name: &str| {

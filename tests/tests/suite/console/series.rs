@@ -7,7 +7,7 @@ use super::editing::{enter_values, flight};
 use super::forms::shuttle;
 use super::previews::{first_leg, open_with, preview, save_as_previewed, select, small_schedule};
 use super::scenarios::asked_in;
-use super::{BOARD, asked, enter, look};
+use super::{BOARD, asked, look, open_page, with_board};
 
 const VIEW: &str = "from=2026-11-02T00:00";
 
@@ -20,9 +20,7 @@ const TIMES: &str =
 fn board_with(more: &str) -> (Server, Browser) {
     let (server, _) = shuttle();
     asked(&server, &format!("UPDATE airplanes SET aircraft_type = '320'; {more}"));
-    let browser = enter(&server);
-    look(&server, &browser, VIEW);
-    (server, browser)
+    with_board(server, VIEW)
 }
 
 /// Chooses the rest of the series in the open dialog, and waits for its last day.
@@ -121,7 +119,7 @@ fn a_retime_in_a_scenario_warns_that_it_replaces_a_change_in_conflict() {
     let (server, browser) = board_with("CALL create_scenario('s')");
     asked_in(&server, "s", &shift(5));
     asked(&server, &shift(10));
-    browser.open(&format!("http://127.0.0.1:{}/scenario:s/?{VIEW}", server.http));
+    open_page(&server, &browser, &format!("/scenario:s/?{VIEW}"));
     browser.wait(&format!("{BOARD}.drawn().legs.length"));
     select(&server, &browser, 101);
     open_with(&browser, "t");
@@ -314,4 +312,35 @@ fn a_reason_applies_to_one_change() {
         save_as_previewed(&server, &browser, "1 leg retimed");
     }
     assert_eq!(asked(&server, "SELECT count(*) FROM changes WHERE note LIKE '%slot%'"), "1");
+}
+
+#[test]
+fn a_series_has_the_same_local_std_and_the_same_sta_or_block_time() {
+    let (server, client) = shuttle();
+    let changes = [
+        // A clock change at both airports, and at the destination only.
+        "departure_time = departure_time - '1 hour'::interval, arrival_time = arrival_time - '1 hour'::interval,
+            departure_utc_offset = departure_utc_offset + 60, arrival_utc_offset = arrival_utc_offset + 60",
+        "arrival_utc_offset = arrival_utc_offset + 60",
+        "departure_time = departure_time + '5 min'",
+        "arrival_time = arrival_time + '5 min'",
+        "arrival_airport = 'VIE'",
+    ];
+    let mut legs = Vec::new();
+    for (change, day) in changes.into_iter().zip(3..) {
+        let leg = asked(
+            &server,
+            &format!(
+                "SELECT id FROM legs WHERE flight_number = 100 AND day_of_origin = '2026-11-0{day}'"
+            ),
+        );
+        asked(&server, &format!("UPDATE legs SET {change} WHERE id = '{leg}'"));
+        legs.push(leg);
+    }
+    let first = first_leg(&server, 100);
+    let flight =
+        &client.post("/api/series", &serde_json::json!({ "legs": [first] })).json()[&first];
+    let found: Vec<_> = legs.iter().map(|leg| flight[leg].as_bool()).collect();
+    assert_eq!(found, [Some(true), Some(true), Some(false), Some(false), None]);
+    assert_eq!(flight.as_object().unwrap().len(), 13);
 }

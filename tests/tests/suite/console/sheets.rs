@@ -7,8 +7,8 @@ use std::process::Command;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool;
 
-use super::files::{assert_rejected, empty, export, import, upload};
-use super::{Client, asked};
+use super::files::{assert_rejected, export, import, upload};
+use super::{Client, asked, empty};
 
 const LEGS: &str = "SELECT carrier || flight_number || suffix, day_of_origin, to_char(departure_time, 'DD HH24:MI'),
     to_char(arrival_time, 'DD HH24:MI') FROM legs ORDER BY 1, 2";

@@ -2,7 +2,7 @@
 
 use rotabase_tests::server::Server;
 
-use super::{BOARD, Client, DAY, asked, demo_as, enter, enter_as, look};
+use super::{BOARD, Client, DAY, asked, demo_as, enter, enter_as, look, open_page};
 
 #[test]
 fn board_uses_utc_days_regardless_of_role_settings() {
@@ -70,7 +70,7 @@ fn more_open_legs_than_a_browser_holds_are_counted() {
         FROM generate_series(1, 9600) number, generate_series(timestamptz '2026-11-02Z', '2026-11-22Z', '1 day') day";
     asked(&server, legs);
     let browser = enter(&server);
-    browser.open(&format!("http://127.0.0.1:{}/?from=2026-11-02T00:00&hour=2.1", server.http));
+    open_page(&server, &browser, "/?from=2026-11-02T00:00&hour=2.1");
     browser.wait(&format!("{BOARD}.layout.titles.pool === '201,600 unassigned'"));
     browser.keys("1");
     browser

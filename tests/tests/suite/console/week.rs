@@ -8,14 +8,13 @@ use rotabase_tests::browser::Browser;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
-use serde_json::json;
 use tempfile::TempDir;
 
 use super::editing::enter_values;
 use super::empty_to_export::{download, open};
 use super::import_page::choose;
 use super::previews::{await_saving, open_with, preview, save_as_previewed, select};
-use super::{BOARD, asked, enter, look};
+use super::{BOARD, asked, download_into, enter, look};
 
 /// The round trips from the hub: flight, destination, days of operation and departure in minutes.
 const SEASON: [(u32, &str, &str, u32); 4] = [
@@ -229,10 +228,7 @@ fn planner_works_through_a_week() {
     let server = Server::start();
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
     browser.resize(1280, 800);
-    browser.devtools(
-        "Browser.setDownloadBehavior",
-        &json!({ "behavior": "allow", "downloadPath": directory.path() }),
-    );
+    download_into(&browser, directory.path());
     let planner = Planner { server, browser, directory, pictures: Cell::new(1) };
     planner.import_season();
     let published = asked(&planner.server, "SELECT now() AT TIME ZONE 'UTC'");
