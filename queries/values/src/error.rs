@@ -315,5 +315,35 @@ impl<E: Into<io::Error>> From<E> for SqlError {
     }
 }
 
+/// Creates an [`SqlError`] from the name of an [`SqlState`] and the arguments of [`format!`].
+///
+/// ```
+/// use rotabase_values::error::{SqlState, error};
+///
+/// let name = "leg";
+/// let error = error!(UNDEFINED_TABLE, "relation {name} does not exist").with_hint("Use legs.");
+/// assert_eq!((error.state, &*error.message), (SqlState::UNDEFINED_TABLE, "relation leg does not exist"));
+/// ```
+#[doc(hidden)]
+#[macro_export]
+macro_rules! sql_error {
+    ($state:ident, $($message:tt)+) => {
+        $crate::error::SqlError::new($crate::error::SqlState::$state, format!($($message)+))
+    };
+}
+
+/// Returns early with an [`error!`].
+#[doc(hidden)]
+#[macro_export]
+macro_rules! sql_bail {
+    ($($error:tt)+) => {
+        return Err($crate::error::error!($($error)+))
+    };
+}
+
+// Macros are exported at the root of the crate, where `error` already names this module.
+#[doc(inline)]
+pub use {sql_bail as bail, sql_error as error};
+
 /// A result whose error type defaults to [`SqlError`].
 pub type Result<T, E = SqlError> = std::result::Result<T, E>;

@@ -3,7 +3,8 @@
 //! [`PgType`] identifies a type. [`Datum`] holds a value and records only its representation, not its exact type.
 //! [`text`] and [`binary`] parse and format values, and [`compare`](mod@compare) orders and hashes them. [`functions`]
 //! implements the built-in functions and resolves calls to them. [`numeric`], [`datetime`] and [`json`] implement those
-//! type families. [`error`] defines the errors that clients receive.
+//! type families. [`error`] defines the errors that clients receive, and [`wording`] formats the counts and lists in
+//! their messages.
 //!
 //! Formatting and some functions depend on the session. [`context`] provides its settings, the current time and the
 //! cancellation flag.
@@ -31,6 +32,7 @@ pub mod size;
 pub mod text;
 pub mod type_table;
 pub mod typmod;
+pub mod wording;
 
 pub use built_in::BuiltInNames;
 pub use compare::{HashFn, compare, hash, is_comparable, is_ordered};

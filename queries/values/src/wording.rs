@@ -1,0 +1,46 @@
+//! Formats the counts and shortened lists of messages.
+
+use std::fmt::Display;
+
+/// Formats a count with thousands separators, as in `1,500`.
+pub fn grouped(count: impl Display) -> String {
+    let digits = count.to_string();
+    let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
+    groups.collect::<Vec<_>>().join(",")
+}
+
+/// Formats a count with the singular or the plural of its noun, as in `1 leg` or `1,500 legs`.
+pub fn counted(count: impl Display, one: &str, several: &str) -> String {
+    counted_plain(grouped(count), one, several)
+}
+
+/// Like [`counted`], without thousands separators.
+pub fn counted_plain(count: impl Display, one: &str, several: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {}", if count == "1" { one } else { several })
+}
+
+/// Returns the last item of a shortened list, such as `and 3 more`, unless the list omits nothing.
+pub fn and_more(omitted: usize) -> Option<String> {
+    (omitted > 0).then(|| format!("and {omitted} more"))
+}
+
+/// Joins the first `limit` names, as in `FRA, MUC and 3 more`.
+pub fn listed(names: impl ExactSizeIterator<Item = impl Display>, limit: usize) -> String {
+    let more = and_more(names.len().saturating_sub(limit));
+    let first = names.take(limit).map(|it| it.to_string()).collect::<Vec<_>>().join(", ");
+    if let Some(more) = more { format!("{first} {more}") } else { first }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_and_lists_are_formatted() {
+        let legs = [0, 1, 999, 1_234_567].map(|count| counted(count, "leg", "legs"));
+        assert_eq!(legs, ["0 legs", "1 leg", "999 legs", "1,234,567 legs"]);
+        assert_eq!(counted_plain(1500, "row", "rows"), "1500 rows");
+        assert_eq!([listed(1..3, 2), listed(1..6, 2)], ["1, 2", "1, 2 and 3 more"]);
+    }
+}
