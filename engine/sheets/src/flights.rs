@@ -1,7 +1,7 @@
 //! Reads the flight of each row. Its carrier, number and suffix can be in one cell or in three.
 
 use rotabase_engine::schedule::{Carrier, FlightId, Suffix};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use crate::field::{Field, Role};
 use crate::findings::quoted;
@@ -23,10 +23,7 @@ impl<'s> Flights<'s> {
         const CARRIER: &str = "an airline's code such as RB";
         let [flights] = sheet.parse_together(["flight_number"], &FLIGHTS)?;
         let invalid = |text: &str| {
-            SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                format!("CARRIER {} is not {CARRIER}", quoted(text)),
-            )
+            error!(INVALID_PARAMETER_VALUE, "CARRIER {} is not {CARRIER}", quoted(text))
         };
         let carrier = sheet
             .options

@@ -8,7 +8,7 @@ use std::io::Read;
 use std::ops::RangeInclusive;
 
 use hashbrown::HashTable;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail};
 use rustc_hash::FxBuildHasher;
 
 use crate::csv::{DELIMITERS, Parser, Record};
@@ -130,8 +130,7 @@ impl Grid {
         let (row, mut bytes) = (self.lines.len(), 0);
         for (at, cell) in cells.filter(|(_, cell)| !cell.text.is_empty()) {
             if at >= COLUMNS_MAX {
-                let message = format!("line {line} has more than {COLUMNS_MAX} columns");
-                return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+                bail!(PROGRAM_LIMIT_EXCEEDED, "line {line} has more than {COLUMNS_MAX} columns");
             }
             if self.columns.len() <= at {
                 self.columns.resize_with(at + 1, GridColumn::default);

@@ -60,7 +60,7 @@ use recognise::{Recognised, layout_of, recognise};
 pub use report::{Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Topic};
 use rotabase_engine::schedule::{AirportCode, TimeZoneName};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_values::error::{Remedy, Result, SqlError, SqlState};
+use rotabase_values::error::{Remedy, Result, SqlError, SqlState, error};
 pub use rows::{Rows, Value};
 use sheet::Sheet;
 use tables::Table;
@@ -210,7 +210,7 @@ fn given_days(option: &str, text: &str, options: &Options) -> Result<(i64, i64)>
         (0..i64::from(rotabase_ssim::PERIOD_DAYS_MAX)).contains(&(last - first))
     })
     .ok_or_else(|| {
-        SqlError::new(SqlState::INVALID_DATETIME_FORMAT, format!("invalid {option}: \"{text}\""))
+        error!(INVALID_DATETIME_FORMAT, "invalid {option}: \"{text}\"")
             .with_hint("Write a date as 2027-01-14, and a period as 2027-01-11/2027-01-17.")
     })
 }

@@ -1,7 +1,7 @@
 //! Parses the distinct values of a column in one notation, and looks them up by row.
 
 use rotabase_values::datetime::calendar::civil;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use crate::bad_file;
 use crate::field::{Distinct, Field};
@@ -77,9 +77,7 @@ impl<'s, T> Parsed<'s, T> {
 
     /// Like [`Self::get`], but a blank cell is an error.
     pub(crate) fn required(&self, row: usize) -> Result<&T> {
-        self.get(row)?.ok_or_else(|| {
-            SqlError::new(SqlState::NOT_NULL_VIOLATION, format!("{} is empty", self.place(row)))
-        })
+        self.get(row)?.ok_or_else(|| error!(NOT_NULL_VIOLATION, "{} is empty", self.place(row)))
     }
 
     /// Returns the value in a row, if it is valid.

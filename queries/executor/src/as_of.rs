@@ -12,7 +12,7 @@ use rotabase_projection::column::ColumnSource;
 use rotabase_projection::packed::View;
 use rotabase_projection::statistics::TableStatistics;
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 
 use crate::exec::{ExecContext, Reservation, evaluate};
 pub use crate::instant::{Instant, PastSnapshots};
@@ -28,9 +28,9 @@ impl Instant {
     pub fn timestamp(&self, context: &ExecContext) -> Result<Timestamp> {
         match evaluate(&self.expression, &[], context)? {
             Datum::TimestampTz(microseconds) => Ok(last_timestamp(microseconds)),
-            Datum::Null => Err(SqlError::new(
-                SqlState::NULL_VALUE_NOT_ALLOWED,
-                "argument of FOR SYSTEM_TIME AS OF must not be null",
+            Datum::Null => Err(error!(
+                NULL_VALUE_NOT_ALLOWED,
+                "argument of FOR SYSTEM_TIME AS OF must not be null"
             )
             .at(self.position)),
             other => Err(SqlError::internal(format!("{other:?} is not a timestamp"))),

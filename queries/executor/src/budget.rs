@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use rotabase_projection::memory_pool::{MemoryPool, PoolShare};
 use rotabase_values::context::Cancel;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 
 /// The most nodes that binding one statement may create, views included. Nodes measure weighted size: an expression, a
 /// column of a `FROM` item and a column of a join are one node each, and queries and grouping sets cost extra.
@@ -184,7 +184,7 @@ fn add(counter: &Cell<usize>, amount: usize) -> usize {
 
 #[cold]
 fn too_large(detail: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "statement is too complex to plan")
+    error!(STATEMENT_TOO_COMPLEX, "statement is too complex to plan")
         .with_detail(detail)
         .with_hint("Split the statement into smaller ones.")
 }

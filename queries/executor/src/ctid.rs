@@ -11,7 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rotabase_values::PgType::{AnyArray, Oid, Record, Text, Tid, TidArray};
 use rotabase_values::compare::{any, hash_any};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{Arguments, ScalarFunction};
 use rotabase_values::{ArrayValue, Datum, PgType};
@@ -170,8 +170,7 @@ fn key(table: u32, place: i64) -> Result<Option<Key>> {
     let places = PLACES.lock();
     let Some(places) = &*places else { return Ok(None) };
     let row = places.row(block * BLOCK_ROWS + offset).map_err(|Evicted| {
-        let message = format!("ctid ({block},{}) has expired", offset + 1);
-        SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+        error!(PROGRAM_LIMIT_EXCEEDED, "ctid ({block},{}) has expired", offset + 1)
             .with_detail(format!("Only the {ROWS_MAX} most recently read ctid values are valid."))
             .with_hint("Read the row again, or identify it by its primary key.")
     })?;

@@ -8,7 +8,7 @@ use super::functions::{Functions, registry};
 use super::objects::{ObjectNames, undefined};
 use super::type_table::{self, FunctionName};
 use super::{Encoding, PgType};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail};
 
 static FUNCTIONS: LazyLock<Functions> =
     LazyLock::new(|| Functions::of(registry::TABLES.iter().copied()));
@@ -44,10 +44,7 @@ impl ObjectNames for BuiltInNames {
             PgType::Regproc => match FUNCTIONS.named(bare) {
                 [one] => Some(one.callee.oid()),
                 [] => type_functions().find(|it| it.1 == bare).map(|it| it.0),
-                _ => {
-                    let message = format!("more than one function named \"{name}\"");
-                    return Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message));
-                }
+                _ => bail!(AMBIGUOUS_FUNCTION, "more than one function named \"{name}\""),
             },
             PgType::Regnamespace if bare == "pg_catalog" => Some(11),
             _ => None,

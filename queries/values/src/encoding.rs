@@ -10,7 +10,7 @@ use encoding_rs::{
     WINDOWS_1256, WINDOWS_1257, WINDOWS_1258,
 };
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// A character encoding, identified by PostgreSQL's encoding number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -263,11 +263,11 @@ impl Encoding {
 
     fn unwritable(self, character: char) -> SqlError {
         let bytes = hexadecimal(character.encode_utf8(&mut [0; 4]).as_bytes());
-        let message = format!(
+        error!(
+            UNTRANSLATABLE_CHARACTER,
             "character with byte sequence {bytes} in encoding \"UTF8\" has no equivalent in encoding \"{}\"",
             self.name()
-        );
-        SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, message)
+        )
     }
 }
 

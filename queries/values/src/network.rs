@@ -4,7 +4,7 @@
 
 use std::net::Ipv6Addr;
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 use crate::text::invalid_syntax;
 use crate::{Datum, PgType};
 
@@ -121,8 +121,7 @@ fn check_cidr(network: Network, text: &str) -> Result<()> {
     if network.network() == network {
         return Ok(());
     }
-    let message = format!("invalid cidr value: \"{text}\"");
-    Err(SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
+    Err(error!(INVALID_TEXT_REPRESENTATION, "invalid cidr value: \"{text}\"")
         .with_detail("Value has bits set to right of mask."))
 }
 
@@ -227,8 +226,7 @@ pub(crate) fn abbreviated(network: Network) -> String {
 /// Decodes the binary format: family, prefix length, `cidr` flag, address length and address.
 pub(crate) fn read_binary(ty: PgType, bytes: &[u8]) -> Result<Datum> {
     let invalid = |what: &str| {
-        let message = format!("invalid {what} in external \"{ty}\" value");
-        SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, message)
+        error!(INVALID_BINARY_REPRESENTATION, "invalid {what} in external \"{ty}\" value")
     };
     let [family, bits, _, length, address @ ..] = bytes else { return Err(invalid("length")) };
     let is_six = match *family {
@@ -244,11 +242,8 @@ pub(crate) fn read_binary(ty: PgType, bytes: &[u8]) -> Result<Datum> {
         return Err(invalid("length"));
     }
     if ty == PgType::Cidr && network.network() != network {
-        return Err(SqlError::new(
-            SqlState::INVALID_BINARY_REPRESENTATION,
-            "invalid external \"cidr\" value",
-        )
-        .with_detail("Value has bits set to right of mask."));
+        return Err(error!(INVALID_BINARY_REPRESENTATION, "invalid external \"cidr\" value")
+            .with_detail("Value has bits set to right of mask."));
     }
     Ok(network.datum())
 }

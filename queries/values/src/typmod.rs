@@ -2,7 +2,7 @@
 
 use super::PgType;
 use super::datetime::token::Unit;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// The offset that PostgreSQL adds to string and `numeric` modifiers (`VARHDRSZ`).
 const HEADER: i32 = 4;
@@ -62,10 +62,9 @@ pub fn from_arguments(ty: PgType, arguments: &[i32]) -> Result<i32> {
             | PgType::Interval,
             _,
         ) => Err(invalid("invalid type modifier".to_owned())),
-        _ => Err(SqlError::new(
-            SqlState::SYNTAX_ERROR,
-            format!("type modifier is not allowed for type \"{}\"", ty.typname()),
-        )),
+        _ => {
+            Err(error!(SYNTAX_ERROR, "type modifier is not allowed for type \"{}\"", ty.typname()))
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::AirportCode;
 use rotabase_values::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, bail};
 
 use super::dates::date;
 use crate::Known;
@@ -301,7 +301,7 @@ impl<'s> TimeColumns<'s> {
             } else {
                 "the block time exceeds a day"
             };
-            return Err(SqlError::new(SqlState::CHECK_VIOLATION, format!("{column}: {cause}")));
+            bail!(CHECK_VIOLATION, "{column}: {cause}");
         }
         let local_date =
             (departs + from.offset_at(departs).unwrap_or(leaves - departs)).div_euclid(DAY);

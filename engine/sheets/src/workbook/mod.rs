@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::io::{BufReader, Read as _, SeekFrom};
 
 use calamine::{Data, DataRef, Dimensions, ExcelDateTime, Range, Sheet, SheetType, SheetVisible};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use zip::ZipArchive;
 
 use crate::format::{COMPOUND_FILE_MAGIC, ZIP_MAGIC};
@@ -273,6 +273,6 @@ fn unreadable(cause: impl std::fmt::Display) -> SqlError {
 
 /// Returns the error for a workbook that exceeds a limit. `cause` completes the sentence "the workbook …".
 fn too_large(cause: &str) -> SqlError {
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("the workbook {cause}"))
+    error!(PROGRAM_LIMIT_EXCEEDED, "the workbook {cause}")
         .with_hint("Split the workbook, or save its sheets as CSV files.")
 }

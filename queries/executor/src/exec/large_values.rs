@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use rotabase_projection::memory_pool::{MemoryPool, PoolShare};
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::ScalarFunction;
 use rotabase_values::functions::limit::{VALUE_BYTES_MAX, too_long};
 use rotabase_values::size::heap_bytes;
@@ -137,7 +137,7 @@ fn weight(value: &Datum, bytes: usize) -> usize {
 }
 
 fn exceeded() -> SqlError {
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "statement holds too many large values")
+    error!(PROGRAM_LIMIT_EXCEEDED, "statement holds too many large values")
         .with_detail(
             "A statement can hold about 1 GB of computed values, and combine 512 MB in one call.",
         )

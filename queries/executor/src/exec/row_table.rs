@@ -6,7 +6,7 @@ use hashbrown::HashTable;
 use rotabase_projection::column::index;
 use rotabase_projection::memory::Reservation;
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::size::bytes_of;
 
 use crate::exec::environment::Statement;
@@ -80,10 +80,7 @@ impl RowTable {
     fn place(&mut self, hash: u64, row: &[Datum]) -> Result<usize> {
         let number = self.hashes.len();
         let place = u32::try_from(number).map_err(|_| {
-            SqlError::new(
-                SqlState::PROGRAM_LIMIT_EXCEEDED,
-                "too many distinct rows in one statement",
-            )
+            error!(PROGRAM_LIMIT_EXCEEDED, "too many distinct rows in one statement")
         })?;
         self.values.extend_from_slice(row);
         self.hashes.push(hash);

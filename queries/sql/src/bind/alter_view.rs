@@ -1,6 +1,6 @@
 //! Binds the statements that rename a view or set its comments.
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use super::binder::Binder;
 use crate::bound::{Bound, Skipped};
@@ -14,8 +14,7 @@ impl Binder<'_> {
         let entry = match self.find_entry(name) {
             Ok(entry) => entry,
             Err(error) if *if_exists && error.state == SqlState::UNDEFINED_TABLE => {
-                let message = format!("{}, skipping", error.message);
-                let notices = vec![SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)];
+                let notices = vec![error!(SUCCESSFUL_COMPLETION, "{}, skipping", error.message)];
                 return Ok(Bound::Skipped(Skipped { tag, notices, rest: None }));
             }
             Err(error) => return Err(SqlError { position: None, ..error }),
@@ -39,10 +38,9 @@ impl Binder<'_> {
     fn not_a_user_view(&self, entry: &Entry) -> SqlError {
         let name = entry.name();
         if self.relation_kind((Some(entry.schema()), name)) == Some("table") {
-            return SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a view"));
+            return error!(WRONG_OBJECT_TYPE, "\"{name}\" is not a view");
         }
-        let message = format!("permission denied: \"{name}\" is a built-in view");
-        SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+        error!(INSUFFICIENT_PRIVILEGE, "permission denied: \"{name}\" is a built-in view")
             .with_hint("Create a view of your own that selects from it.")
     }
 }

@@ -6,7 +6,7 @@ use rotabase_executor::plan::references::has_subquery;
 use rotabase_executor::plan::{Expr, Plan, PlanNode};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::Target;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use sqlparser::ast;
 
 use super::binder::{Binder, unsupported};
@@ -38,8 +38,7 @@ impl Binder<'_> {
         let mut options = node.options.clone();
         let is_schedule = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name, node.from).is_some_and(|it| it != PseudoTable::LegRotations));
         if !is_schedule && !node.from && node.predicate.is_some() {
-            let message = "WHERE clause not allowed with COPY TO";
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+            bail!(SYNTAX_ERROR, "WHERE clause not allowed with COPY TO");
         }
         if !is_schedule && options.ssim != SsimLoad::default() {
             let message = "HORIZON, REPLACE, OVERWRITE and STRICT can only be used with COPY ssim";
@@ -258,8 +257,7 @@ impl Binder<'_> {
         let relation = match self.find_entry(name)? {
             Entry::Relation(relation) => relation,
             Entry::View(view) => {
-                let message = format!("cannot copy from view \"{}\"", view.name);
-                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+                return Err(error!(WRONG_OBJECT_TYPE, "cannot copy from view \"{}\"", view.name)
                     .with_hint("Try the COPY (SELECT ...) TO variant."));
             }
         };

@@ -6,7 +6,7 @@ use rotabase_executor::plan::references::{columns, has_subquery};
 use rotabase_executor::plan::{Expr, Plan, PlanNode, SortKey};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::{Target, legs};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use sqlparser::ast;
 
 use super::binder::Binder;
@@ -135,7 +135,7 @@ impl Binder<'_> {
                 CopySource::Ssim(filter.map(|it| (in_flight_order(&legs, it.clone()), it)))
             }
             ScheduleFormat::Messages if options.messages.since.is_none() => {
-                return Err(SqlError::new(SqlState::SYNTAX_ERROR, format!("COPY {name} TO requires SINCE"))
+                return Err(error!(SYNTAX_ERROR, "COPY {name} TO requires SINCE")
                     .with_hint("Specify the time of the receiver's schedule, as in WITH (SINCE '2026-10-01 12:00Z').")
                     .at(self.text.at_name(name)));
             }

@@ -5,7 +5,7 @@
 
 use rotabase_executor::relation::RelationKind;
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use sqlparser::ast;
 
 use super::binder::Binder;
@@ -78,10 +78,10 @@ impl Binder<'_> {
             match self.missing(&VIEW, (schema.as_deref(), name))? {
                 Some(reason) => skipped(reason, if_exists, &mut notices)?,
                 None if self.is_built_in((schema.as_deref(), name)) => {
-                    let message = format!(
+                    bail!(
+                        DEPENDENT_OBJECTS_STILL_EXIST,
                         "cannot drop view {name} because it is required by the database system"
                     );
-                    return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
                 }
                 None => left.push((schema.clone(), name.clone())),
             }
@@ -106,8 +106,7 @@ impl Binder<'_> {
         let target = schema.unwrap_or(PUBLIC);
         match kind.class {
             ObjectClass::Schema if own.starts_with("pg_") => {
-                let message = format!("unacceptable schema name \"{own}\"");
-                Err(SqlError::new(SqlState::RESERVED_NAME, message)
+                Err(error!(RESERVED_NAME, "unacceptable schema name \"{own}\"")
                     .with_detail("The prefix \"pg_\" is reserved for system schemas."))
             }
             ObjectClass::Schema if self.catalog.has_schema(own) => {
@@ -161,10 +160,10 @@ impl Binder<'_> {
                 let built_in = PgType::from_name(own)
                     .filter(|_| schema.is_none_or(|schema| schema == PG_CATALOG));
                 if let Some(ty) = built_in {
-                    let message = format!(
+                    bail!(
+                        DEPENDENT_OBJECTS_STILL_EXIST,
                         "cannot drop type {ty} because it is required by the database system"
                     );
-                    return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
                 }
                 if let Some(relation) =
                     self.relation_kind((schema, own)).filter(|it| *it != "index")
@@ -256,10 +255,10 @@ impl Binder<'_> {
             return Ok(no_schema(schema));
         }
         if !self.catalog.functions().named(name).is_empty() {
-            let message = format!(
+            bail!(
+                DEPENDENT_OBJECTS_STILL_EXIST,
                 "cannot drop function {name} because it is required by the database system"
             );
-            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
         }
         let mut types = Vec::new();
         for argument in function.arguments.iter().flatten() {
@@ -296,7 +295,7 @@ fn skipped(reason: SqlError, allowed: bool, notices: &mut Vec<SqlError>) -> Resu
 
 /// Returns the error for a missing schema (SQLSTATE 3F000).
 pub(super) fn no_schema(name: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
+    error!(INVALID_SCHEMA_NAME, "schema \"{name}\" does not exist")
 }
 
 /// Returns the error for dropping a relation as the wrong kind, such as `DROP TABLE` of a view.

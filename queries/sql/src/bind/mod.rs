@@ -36,7 +36,7 @@ use rotabase_executor::exec::Settings;
 use rotabase_executor::plan::references::has_subquery;
 use rotabase_executor::plan::{Expr, Plan, PlanNode, size};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_values::functions::CoercionContext;
 use scope::{Clause, Level, Namespace};
 use slots::Slots;
@@ -299,33 +299,27 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
     let schema = schema
         .map(str::to_owned)
         .or_else(|| path.clone().find(|schema| binder.catalog.has_schema(schema)).cloned())
-        .ok_or_else(|| {
-            SqlError::new(SqlState::INVALID_SCHEMA_NAME, "no schema has been selected to create in")
-        })?;
+        .ok_or_else(|| error!(INVALID_SCHEMA_NAME, "no schema has been selected to create in"))?;
     if !binder.catalog.has_schema(&schema) {
-        let message = format!("schema \"{schema}\" does not exist");
-        return Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message)
+        return Err(error!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist")
             .at(binder.text.at_name(&node.name)));
     }
     if schema != PUBLIC {
-        let message = format!("permission denied for schema {schema}");
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+        return Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for schema {schema}")
             .at(binder.text.at_name(&node.name)));
     }
     binder.with.expect(WithContext::View);
     let plan = binder.bind_query(&node.query, true)?;
     let mut columns = plan.columns.to_vec();
     if node.columns.len() > columns.len() {
-        let message = "CREATE VIEW specifies more column names than columns";
-        return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        bail!(SYNTAX_ERROR, "CREATE VIEW specifies more column names than columns");
     }
     for (column, given) in columns.iter_mut().zip(&node.columns) {
         column.name.clone_from(&given.value);
     }
     for (n, column) in columns.iter().enumerate() {
         if columns[..n].iter().any(|other| other.name == column.name) {
-            let message = format!("column \"{}\" specified more than once", column.name);
-            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+            bail!(DUPLICATE_COLUMN, "column \"{}\" specified more than once", column.name);
         }
     }
     debug_assert!(source.text.contains(&node.text), "a view stores its original query text");

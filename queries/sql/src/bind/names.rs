@@ -2,7 +2,7 @@
 //! names.
 
 use rotabase_executor::plan::Expr;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use sqlparser::ast;
 
 use super::binder::Binder;
@@ -95,8 +95,8 @@ impl Binder<'_> {
     }
 
     fn ambiguous(&self, column: &ast::Ident, at: &ast::Ident) -> SqlError {
-        let message = format!("column reference \"{}\" is ambiguous", column.value);
-        SqlError::new(SqlState::AMBIGUOUS_COLUMN, message).at(self.text.at_ident(at))
+        error!(AMBIGUOUS_COLUMN, "column reference \"{}\" is ambiguous", column.value)
+            .at(self.text.at_ident(at))
     }
 
     /// Returns the error for a column qualifier that matches no visible relation.

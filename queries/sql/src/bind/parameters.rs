@@ -4,7 +4,7 @@
 //! parameter whose type is never determined is an error.
 
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 /// The highest parameter number, which is the limit of the protocol's Bind message.
 pub(crate) const PARAMETERS_MAX: usize = 65535;
@@ -52,10 +52,8 @@ impl Parameters {
         number: usize,
         position: Option<usize>,
     ) -> Result<(usize, PgType)> {
-        let missing = || {
-            let message = format!("there is no parameter ${number}");
-            SqlError::new(SqlState::UNDEFINED_PARAMETER, message).at(position)
-        };
+        let missing =
+            || error!(UNDEFINED_PARAMETER, "there is no parameter ${number}").at(position);
         let place = number.checked_sub(1).ok_or_else(missing)?;
         if place >= PARAMETERS_MAX || self.forbidden {
             return Err(missing());

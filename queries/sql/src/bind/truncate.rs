@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_executor::relation::{Relation, RelationKind};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use sqlparser::ast;
 
 use super::binder::Binder;
@@ -34,8 +34,7 @@ impl Binder<'_> {
                         "Truncate table \"{name}\" at the same time, or use TRUNCATE ... CASCADE."
                     )));
             }
-            let message = format!("truncate cascades to table \"{name}\"");
-            notices.push(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+            notices.push(error!(SUCCESSFUL_COMPLETION, "truncate cascades to table \"{name}\""));
             tables.push(referring);
         }
         // Delete from referencing tables first, so that no deleted row is still referenced.
@@ -61,15 +60,12 @@ impl Binder<'_> {
             Entry::Relation(relation) if relation.schema().kind == RelationKind::Table => {
                 Ok(Arc::clone(relation))
             }
-            _ if entry.schema() == PG_CATALOG => {
-                let message =
-                    format!("permission denied: \"{}\" is a system catalog", entry.name());
-                Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
-            }
-            _ => {
-                let message = format!("\"{}\" is not a table", entry.name());
-                Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message))
-            }
+            _ if entry.schema() == PG_CATALOG => Err(error!(
+                INSUFFICIENT_PRIVILEGE,
+                "permission denied: \"{}\" is a system catalog",
+                entry.name()
+            )),
+            _ => Err(error!(WRONG_OBJECT_TYPE, "\"{}\" is not a table", entry.name())),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Parses `COPY`, with both the parenthesised and the legacy option syntax, and `SUBSCRIBE`.
 
 use rotabase_values::Encoding;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;
 
@@ -209,15 +209,14 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
             .replace(is_first(cursor, name, ["warn", "stop"])?)
             .is_some(),
         _ => {
-            let message = format!("option \"{name}\" not recognized");
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(position));
+            return Err(error!(SYNTAX_ERROR, "option \"{name}\" not recognized").at(position));
         }
     };
     if again { Err(redundant(position)) } else { Ok(()) }
 }
 
 fn redundant(position: Option<usize>) -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, "conflicting or redundant options").at(position)
+    error!(SYNTAX_ERROR, "conflicting or redundant options").at(position)
 }
 
 fn text(cursor: &mut TokenCursor<'_>, option: &str) -> Result<String> {
@@ -234,7 +233,7 @@ fn text(cursor: &mut TokenCursor<'_>, option: &str) -> Result<String> {
             Ok(digits.clone())
         }
         Some(Token::Comma | Token::RParen) => {
-            Err(SqlError::new(SqlState::SYNTAX_ERROR, format!("{option} requires a parameter")))
+            Err(error!(SYNTAX_ERROR, "{option} requires a parameter"))
         }
         _ => Err(cursor.error()),
     }
@@ -250,8 +249,8 @@ fn format(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<bool> {
         "csv" => CopyFormat::Csv,
         "binary" => CopyFormat::Binary,
         _ => {
-            let message = format!("COPY format \"{name}\" not recognized");
-            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).at(position));
+            return Err(error!(INVALID_PARAMETER_VALUE, "COPY format \"{name}\" not recognized")
+                .at(position));
         }
     };
     raw.schedule.format = Some(name);
@@ -294,10 +293,7 @@ fn header(cursor: &mut TokenCursor<'_>) -> Result<CopyHeader> {
         "match" => Ok(CopyHeader::Match),
         "true" | "on" | "1" => Ok(CopyHeader::Present),
         "false" | "off" | "0" => Ok(CopyHeader::None),
-        _ => {
-            let message = "header requires a Boolean value or \"match\"";
-            Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
-        }
+        _ => Err(error!(SYNTAX_ERROR, "header requires a Boolean value or \"match\"")),
     }
 }
 
@@ -359,11 +355,7 @@ fn old_option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> 
             again
         }
         _ => {
-            return Err(SqlError::new(
-                SqlState::SYNTAX_ERROR,
-                format!("syntax error at or near \"{name}\""),
-            )
-            .at(position));
+            return Err(error!(SYNTAX_ERROR, "syntax error at or near \"{name}\"").at(position));
         }
     };
     if again { Err(redundant(position)) } else { Ok(()) }
@@ -393,13 +385,10 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
     }
     let encoding = encoding(raw.encoding.as_deref())?;
     if binary && raw.delimiter.is_some() {
-        return Err(SqlError::new(
-            SqlState::SYNTAX_ERROR,
-            "cannot specify DELIMITER in BINARY mode",
-        ));
+        bail!(SYNTAX_ERROR, "cannot specify DELIMITER in BINARY mode");
     }
     if binary && raw.null.is_some() {
-        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "cannot specify NULL in BINARY mode"));
+        bail!(SYNTAX_ERROR, "cannot specify NULL in BINARY mode");
     }
     let null = raw.null.unwrap_or_else(|| if csv { String::new() } else { "\\N".to_owned() });
     let delimiter = match raw.delimiter {
@@ -422,9 +411,7 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
     let (quote, escape) = quoting(raw.quote.as_deref(), raw.escape.as_deref(), csv, delimiter)?;
     check_force(&raw.force, csv, from)?;
     if null.as_bytes().contains(&delimiter) {
-        return Err(SqlError::unsupported(
-            "COPY delimiter must not appear in the NULL specification",
-        ));
+        bail!(FEATURE_NOT_SUPPORTED, "COPY delimiter must not appear in the NULL specification");
     }
     if csv && null.as_bytes().contains(&quote) {
         return Err(SqlError::unsupported(

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, bail};
 use sqlparser::tokenizer::Token;
 
 use super::token_cursor::TokenCursor;
@@ -52,8 +52,7 @@ pub(crate) fn declare(cursor: &mut TokenCursor<'_>) -> Result<Node> {
 /// Sets an option that may be repeated but not contradicted. `both` names the two forms in the error.
 fn once(option: &mut Option<bool>, value: bool, both: &str) -> Result<()> {
     if option.replace(value).is_some_and(|before| before != value) {
-        let message = format!("cannot specify both {both}");
-        return Err(SqlError::new(SqlState::INVALID_CURSOR_DEFINITION, message));
+        bail!(INVALID_CURSOR_DEFINITION, "cannot specify both {both}");
     }
     Ok(())
 }

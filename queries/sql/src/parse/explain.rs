@@ -1,6 +1,6 @@
 //! Parses EXPLAIN and its options.
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use sqlparser::tokenizer::Token;
 
 use super::parse_statement;
@@ -91,8 +91,7 @@ fn option(
         "timing" => *timing = Some(boolean(cursor, name)?),
         "summary" => *summary = Some(boolean(cursor, name)?),
         _ => {
-            let message = format!("unrecognized EXPLAIN option \"{name}\"");
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(position));
+            return Err(error!(SYNTAX_ERROR, "unrecognized EXPLAIN option \"{name}\"").at(position));
         }
     }
     Ok(())
@@ -106,7 +105,7 @@ fn format(cursor: &mut TokenCursor<'_>) -> Result<ExplainFormat> {
             word.to_owned()
         }
         None if matches!(cursor.peek(), Some(Token::Comma | Token::RParen)) => {
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "format requires a parameter"));
+            bail!(SYNTAX_ERROR, "format requires a parameter");
         }
         None => cursor.string()?.to_ascii_lowercase(),
     };
@@ -134,8 +133,6 @@ pub(crate) fn boolean(cursor: &mut TokenCursor<'_>, option: &str) -> Result<bool
     match value.as_str() {
         "true" | "on" | "1" => Ok(true),
         "false" | "off" | "0" => Ok(false),
-        _ => {
-            Err(SqlError::new(SqlState::SYNTAX_ERROR, format!("{option} requires a Boolean value")))
-        }
+        _ => Err(error!(SYNTAX_ERROR, "{option} requires a Boolean value")),
     }
 }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use rotabase_executor::budget::PlanningBudget;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use sqlparser::tokenizer::{
     Location, Span, Token, TokenWithSpan, TokenizerError, Whitespace, Word,
 };
@@ -37,7 +37,7 @@ pub(crate) struct Lexed {
 /// Fails for a text that is too long. Call it before copying the text.
 pub(crate) fn check_length(text: &str, budget: &PlanningBudget) -> Result<()> {
     if text.len() > STATEMENT_BYTES_MAX {
-        return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "statement is too long")
+        return Err(error!(STATEMENT_TOO_COMPLEX, "statement is too long")
             .with_detail(format!("A statement may have {STATEMENT_BYTES_MAX} bytes."))
             .with_hint("Load large amounts of data with COPY."));
     }
@@ -103,7 +103,7 @@ fn unterminated(error: &TokenizerError, after: Location, positions: &Positions) 
     } else {
         "syntax error"
     };
-    SqlError::new(SqlState::SYNTAX_ERROR, format!("{what} at or near \"{trimmed}\""))
+    error!(SYNTAX_ERROR, "{what} at or near \"{trimmed}\"")
         .at(Some(positions.character_of_byte(start)))
 }
 
@@ -165,10 +165,8 @@ fn fold_word(word: &mut Word, span: Span, positions: &Positions) -> Result<()> {
     if word.quote_style.is_none() {
         word.value.make_ascii_lowercase();
     } else if word.value.is_empty() {
-        let message = "zero-length delimited identifier at or near \"\"\"\"";
-        return Err(
-            SqlError::new(SqlState::SYNTAX_ERROR, message).at(positions.character(span.start))
-        );
+        return Err(error!(SYNTAX_ERROR, "zero-length delimited identifier at or near \"\"\"\"")
+            .at(positions.character(span.start)));
     }
     if word.value.len() > NAME_BYTES_MAX {
         let end = word.value.floor_char_boundary(NAME_BYTES_MAX);

@@ -4,7 +4,7 @@
 //! Cloning, dropping and binding that tree do recurse. This module therefore computes an upper bound for the depth:
 //! every token that may be an operator counts, until a separator ends the expression.
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, Word};
 
@@ -249,13 +249,13 @@ pub(super) fn separates_expressions(keyword: Keyword) -> bool {
 
 /// The error for a statement that nests too deeply.
 pub(crate) fn too_complex(detail: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+    error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
         .with_detail(detail)
         .with_hint("Split the statement, or nest it less deeply.")
 }
 
 fn too_large(detail: String) -> SqlError {
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "statement is too large")
-        .with_detail(detail)
-        .with_hint("Send smaller statements, pass a long list as one array parameter, or load rows with COPY.")
+    error!(PROGRAM_LIMIT_EXCEEDED, "statement is too large").with_detail(detail).with_hint(
+        "Send smaller statements, pass a long list as one array parameter, or load rows with COPY.",
+    )
 }

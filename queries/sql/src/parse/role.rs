@@ -1,6 +1,6 @@
 //! Parses statements about roles and privileges.
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, bail, error};
 use sqlparser::tokenizer::Token;
 
 use super::setting::{default_value, setting_name};
@@ -104,15 +104,11 @@ fn defaults(
 
 fn check_name(name: &str, position: Option<usize>) -> Result<()> {
     if name == "public" || name == "none" {
-        let message = format!("role name \"{name}\" is reserved");
-        return Err(SqlError::new(SqlState::RESERVED_NAME, message).at(position));
+        return Err(error!(RESERVED_NAME, "role name \"{name}\" is reserved").at(position));
     }
     if name.starts_with("pg_") {
-        return Err(SqlError::new(
-            SqlState::RESERVED_NAME,
-            format!("role name \"{name}\" is reserved"),
-        )
-        .with_detail("Role names starting with \"pg_\" are reserved."));
+        return Err(error!(RESERVED_NAME, "role name \"{name}\" is reserved")
+            .with_detail("Role names starting with \"pg_\" are reserved."));
     }
     Ok(())
 }
@@ -142,8 +138,7 @@ fn role_options(
         let position = cursor.position();
         let again = role_option(cursor, options, create)?;
         if again {
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "conflicting or redundant options")
-                .at(position));
+            return Err(error!(SYNTAX_ERROR, "conflicting or redundant options").at(position));
         }
     }
     Ok(())
@@ -211,8 +206,7 @@ fn valued_role_option(
     } else {
         return Err(match cursor.word() {
             Some(word) => {
-                let message = format!("unrecognized role option \"{word}\"");
-                SqlError::new(SqlState::SYNTAX_ERROR, message).at(cursor.position())
+                error!(SYNTAX_ERROR, "unrecognized role option \"{word}\"").at(cursor.position())
             }
             None => cursor.error(),
         });
@@ -315,10 +309,7 @@ fn privilege(cursor: &mut TokenCursor<'_>) -> Result<Privilege> {
         "connect" => Privilege::Connect,
         "temporary" | "temp" => Privilege::Temporary,
         "execute" => Privilege::Execute,
-        _ => {
-            let message = format!("unrecognized privilege type \"{word}\"");
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
+        _ => bail!(SYNTAX_ERROR, "unrecognized privilege type \"{word}\""),
     };
     cursor.advance();
     if cursor.peek() == Some(&Token::LParen) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_executor::budget::PlanningBudget;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use sqlparser::ast::{Ident, ObjectName};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
@@ -254,11 +254,11 @@ fn is_reserved(word: &Word) -> bool {
 /// Returns the error `syntax error at or near "x"`.
 pub(crate) fn syntax_error_at(token: &TokenWithSpan, positions: &Positions) -> SqlError {
     let text = positions.slice(token.span);
-    SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{text}\""))
+    error!(SYNTAX_ERROR, "syntax error at or near \"{text}\"")
         .at(positions.character(token.span.start))
 }
 
 /// Returns the error `syntax error at end of input`.
 pub(crate) fn syntax_error_at_end(positions: &Positions) -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at end of input").at(Some(positions.end()))
+    error!(SYNTAX_ERROR, "syntax error at end of input").at(Some(positions.end()))
 }

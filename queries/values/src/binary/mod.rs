@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::text::{bytes, tid_lsn};
 use super::{Datum, Interval, PgType, json, jsonpath, network};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail, error};
 use reader::Reader;
 
 pub(crate) use number::{read_numeric, write_numeric};
@@ -33,7 +33,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
 }
 
 fn out_of_range(ty: PgType) -> SqlError {
-    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, format!("{ty} out of range"))
+    error!(DATETIME_FIELD_OVERFLOW, "{ty} out of range")
 }
 
 fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
@@ -67,26 +67,18 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
         }
         PgType::Jsonb => match reader.u8()? {
             1 => Datum::Jsonb(Arc::new(json::read(reader.text()?)?)),
-            version => {
-                return Err(SqlError::internal(format!(
-                    "unsupported jsonb version number {version}"
-                )));
-            }
+            version => bail!(INTERNAL_ERROR, "unsupported jsonb version number {version}"),
         },
         PgType::Jsonpath => match reader.u8()? {
             1 => Datum::from(jsonpath::read(reader.text()?)?),
-            version => {
-                return Err(SqlError::internal(format!(
-                    "unsupported jsonpath version number: {version}"
-                )));
-            }
+            version => bail!(INTERNAL_ERROR, "unsupported jsonpath version number: {version}"),
         },
         PgType::Int2Vector | PgType::OidVector => nested::read_array(ty, reader)?,
         PgType::Record => nested::read_record(reader)?,
         PgType::Name => {
             let text = reader.text()?;
             if text.len() > crate::text::NAME_BYTES_MAX {
-                let error = SqlError::new(SqlState::INVALID_NAME, "identifier too long");
+                let error = error!(INVALID_NAME, "identifier too long");
                 return Err(error.with_detail("Identifier must be less than 64 characters."));
             }
             Datum::text(text)
@@ -102,10 +94,7 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
             let offset = reader.i16()?.cast_unsigned();
             Datum::Int8(tid_lsn::tid(block, offset))
         }
-        _ => {
-            let message = format!("no binary input function available for type {ty}");
-            return Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, message));
-        }
+        _ => bail!(UNDEFINED_FUNCTION, "no binary input function available for type {ty}"),
     })
 }
 
@@ -120,8 +109,7 @@ impl Datum {
             Self::Date(it) => DATE.contains(it) || *it == i32::MIN || *it == i32::MAX,
             Self::Time(it) => TIME.contains(it),
             Self::TimeTz(time, zone) if TIME.contains(time) && !ZONE.contains(zone) => {
-                let message = "time zone displacement out of range";
-                return Err(SqlError::new(SqlState::INVALID_TIME_ZONE_DISPLACEMENT_VALUE, message));
+                bail!(INVALID_TIME_ZONE_DISPLACEMENT_VALUE, "time zone displacement out of range");
             }
             Self::TimeTz(time, _) => TIME.contains(time),
             Self::Timestamp(it) | Self::TimestampTz(it) => {
@@ -133,11 +121,9 @@ impl Datum {
             return Ok(self);
         }
         Err(match ty {
-            PgType::Time | PgType::TimeTz => {
-                SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "time out of range")
-            }
+            PgType::Time | PgType::TimeTz => error!(DATETIME_FIELD_OVERFLOW, "time out of range"),
             PgType::Date => out_of_range(ty),
-            _ => SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "timestamp out of range"),
+            _ => error!(DATETIME_FIELD_OVERFLOW, "timestamp out of range"),
         })
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::reader::Reader;
 use super::{invalid, read_value, write};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail};
 use crate::text::{DIMENSIONS_MAX, ELEMENTS_MAX, check_bounds, too_large, too_many_dimensions};
 use crate::{ArrayValue, Datum, PgType};
 
@@ -27,14 +27,12 @@ pub(super) fn read_array(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
     }
     let sent = reader.u32()?;
     if sent != element.oid() {
-        return Err(SqlError::new(
-            SqlState::DATATYPE_MISMATCH,
-            format!(
-                "binary data has array element type {sent} ({}) instead of expected {} ({element})",
-                PgType::from_oid(sent).map_or("???", PgType::name),
-                element.oid()
-            ),
-        ));
+        bail!(
+            DATATYPE_MISMATCH,
+            "binary data has array element type {sent} ({}) instead of expected {} ({element})",
+            PgType::from_oid(sent).map_or("???", PgType::name),
+            element.oid()
+        );
     }
     let mut dimensions = Vec::with_capacity(count);
     let mut elements_count: usize = 1;
@@ -124,7 +122,7 @@ fn read_record_at(reader: &mut Reader<'_>, depth: usize) -> Result<Datum> {
     let count =
         usize::try_from(count).map_err(|_| invalid(format!("wrong number of columns: {count}")))?;
     if depth > DEPTH_MAX {
-        return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
+        bail!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded");
     }
     let mut fields = Vec::with_capacity(count.min(reader.len() / 8));
     for _ in 0..count {

@@ -1,6 +1,6 @@
 //! Bounds-checked reading of binary values from clients.
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// A cursor over the unread bytes of a value.
 #[derive(Debug)]
@@ -23,8 +23,7 @@ impl<'a> Reader<'a> {
 
     /// Consumes `count` bytes, or fails with 08P01 if fewer remain.
     pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8]> {
-        let missing =
-            || SqlError::new(SqlState::PROTOCOL_VIOLATION, "insufficient data left in message");
+        let missing = || error!(PROTOCOL_VIOLATION, "insufficient data left in message");
         let (taken, rest) = self.bytes.split_at_checked(count).ok_or_else(missing)?;
         self.bytes = rest;
         Ok(taken)

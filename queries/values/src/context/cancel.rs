@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail};
 
 /// Flag: cancellation was requested.
 const CANCELLED: u8 = 1;
@@ -65,10 +65,7 @@ impl Cancel {
     #[inline]
     pub fn check(&self) -> Result<()> {
         if self.0.flags.load(Ordering::Relaxed) != 0 && self.must_stop() {
-            return Err(SqlError::new(
-                SqlState::QUERY_CANCELED,
-                "canceling statement due to user request",
-            ));
+            bail!(QUERY_CANCELED, "canceling statement due to user request");
         }
         Ok(())
     }

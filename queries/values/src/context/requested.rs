@@ -1,7 +1,7 @@
 //! Passes the setting changes of `set_config` from a running statement to its session.
 
 use super::requests::Requests;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// The maximum number of setting changes per statement.
 pub const REQUESTED_SETTINGS_MAX: usize = 1000;
@@ -11,10 +11,9 @@ pub const SETTINGS_BYTES_MAX: usize = 128 << 10;
 
 /// Returns the error for exceeding [`SETTINGS_BYTES_MAX`].
 pub fn settings_too_long() -> SqlError {
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the session's settings are too large")
-        .with_detail(format!(
-            "Setting names and values can total at most {SETTINGS_BYTES_MAX} bytes."
-        ))
+    error!(PROGRAM_LIMIT_EXCEEDED, "the session's settings are too large").with_detail(format!(
+        "Setting names and values can total at most {SETTINGS_BYTES_MAX} bytes."
+    ))
 }
 
 /// A setting change requested by a statement.

@@ -11,20 +11,16 @@ use super::{
     TIMESTAMP_RANGE, interval, zone,
 };
 use crate::Interval;
-use crate::error::{Result, SqlError, SqlState};
-
-fn overflow(message: &str) -> SqlError {
-    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
-}
+use crate::error::{Result, SqlError, bail, error};
 
 /// Returns the "timestamp out of range" error.
 pub(crate) fn timestamp_out_of_range() -> SqlError {
-    overflow("timestamp out of range")
+    error!(DATETIME_FIELD_OVERFLOW, "timestamp out of range")
 }
 
 /// Returns the "date out of range" error.
 pub(crate) fn date_out_of_range() -> SqlError {
-    overflow("date out of range")
+    error!(DATETIME_FIELD_OVERFLOW, "date out of range")
 }
 
 /// Whether a timestamp is not infinite.
@@ -50,7 +46,7 @@ pub(crate) fn date_to_timestamp(date: i32) -> Result<i64> {
         _ => i64::from(date)
             .checked_mul(DAY)
             .filter(|it| TIMESTAMP_RANGE.contains(it))
-            .ok_or_else(|| overflow("date out of range for timestamp")),
+            .ok_or_else(|| error!(DATETIME_FIELD_OVERFLOW, "date out of range for timestamp")),
     }
 }
 
@@ -123,7 +119,7 @@ pub fn add_with_zone(timestamp: i64, interval: Interval, zone: &TimeZone) -> Res
 /// Returns `left - right` as an interval of days and time.
 pub(crate) fn difference(left: i64, right: i64) -> Result<Interval> {
     if !is_finite(left) || !is_finite(right) {
-        return Err(overflow("cannot subtract infinite timestamps"));
+        bail!(DATETIME_FIELD_OVERFLOW, "cannot subtract infinite timestamps");
     }
     let microseconds = left.checked_sub(right).ok_or_else(interval::out_of_range)?;
     justify_hours(Interval { months: 0, days: 0, microseconds })
@@ -298,7 +294,7 @@ pub(crate) fn bin(stride: Interval, timestamp: i64, origin: i64) -> Result<i64> 
         return Ok(timestamp);
     }
     if !is_finite(origin) {
-        return Err(overflow("origin out of range"));
+        bail!(DATETIME_FIELD_OVERFLOW, "origin out of range");
     }
     if stride.months != 0 {
         return Err(SqlError::unsupported(
@@ -310,7 +306,7 @@ pub(crate) fn bin(stride: Interval, timestamp: i64, origin: i64) -> Result<i64> 
         .and_then(|days| days.checked_add(stride.microseconds))
         .ok_or_else(interval::out_of_range)?;
     if width <= 0 {
-        return Err(overflow("stride must be greater than zero"));
+        bail!(DATETIME_FIELD_OVERFLOW, "stride must be greater than zero");
     }
     let difference = timestamp.checked_sub(origin).ok_or_else(interval::out_of_range)?;
     checked(timestamp.checked_sub(difference.rem_euclid(width)))

@@ -10,7 +10,7 @@ use super::style::IntervalStyle;
 use super::token::{Unit, unit};
 use super::{DAY, HOUR, MINUTE, SECOND};
 use crate::Interval;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 use crate::typmod::IntervalFields;
 
 type ParseResult<T = ()> = std::result::Result<T, ParseError>;
@@ -41,7 +41,7 @@ pub fn read(text: &str, fields: IntervalFields, style: IntervalStyle) -> Result<
 
 /// Returns the "interval out of range" error.
 pub(crate) fn out_of_range() -> SqlError {
-    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range")
+    error!(DATETIME_FIELD_OVERFLOW, "interval out of range")
 }
 
 fn is_signed_once(parts: &[DateField]) -> bool {

@@ -7,7 +7,7 @@ use super::{
     DATE_INFINITY, DATE_MINUS_INFINITY, DAY, SECOND, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY,
     interval,
 };
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 use crate::text::ReadContext;
 use crate::typmod::IntervalFields;
 use crate::{Datum, PgType};
@@ -96,12 +96,7 @@ fn timestamp(decoded: &Decoded, with_zone: bool, text: &str) -> Result<i64> {
     let moment = local
         .and_then(|it| it.checked_sub(offset * SECOND))
         .filter(|it| TIMESTAMP_RANGE.contains(it));
-    moment.ok_or_else(|| {
-        SqlError::new(
-            SqlState::DATETIME_FIELD_OVERFLOW,
-            format!("timestamp out of range: \"{text}\""),
-        )
-    })
+    moment.ok_or_else(|| error!(DATETIME_FIELD_OVERFLOW, "timestamp out of range: \"{text}\""))
 }
 
 #[cfg(test)]

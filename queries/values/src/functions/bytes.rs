@@ -7,7 +7,7 @@ use super::define::f;
 use super::strings::{count, part};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail, error};
 use crate::text::bytes;
 use crate::{Datum, Encoding};
 
@@ -41,10 +41,7 @@ fn position(value: &[u8], wanted: &[u8]) -> Datum {
 
 fn overlay(value: &[u8], replacement: &[u8], start: i32, length: i32) -> Result<Datum> {
     if start <= 0 {
-        return Err(SqlError::new(
-            SqlState::SUBSTRING_ERROR,
-            "negative substring length not allowed",
-        ));
+        bail!(SUBSTRING_ERROR, "negative substring length not allowed");
     }
     let after = start.checked_add(length).ok_or_else(|| super::integers::out_of_range(Int4))?;
     let (head, _) = part(start, None)?;
@@ -71,10 +68,7 @@ fn index(value: &[u8], place: i64, length: usize) -> Result<usize> {
         let last = i64::try_from(value.len()).unwrap_or(0)
             * i64::try_from(length / value.len().max(1)).unwrap_or(0)
             - 1;
-        SqlError::new(
-            SqlState::ARRAY_SUBSCRIPT_ERROR,
-            format!("index {place} out of valid range, 0..{last}"),
-        )
+        error!(ARRAY_SUBSCRIPT_ERROR, "index {place} out of valid range, 0..{last}")
     })
 }
 
@@ -215,17 +209,14 @@ fn decode(text: &str, encoding: &str) -> Result<Datum> {
 
 /// Looks up the source encoding that `convert_from` names.
 fn encoding(name: &str) -> Result<Encoding> {
-    Encoding::find(name).ok_or_else(|| {
-        let message = format!("invalid source encoding name \"{name}\"");
-        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-    })
+    Encoding::find(name)
+        .ok_or_else(|| error!(INVALID_PARAMETER_VALUE, "invalid source encoding name \"{name}\""))
 }
 
 /// Converts text to bytes in the named encoding.
 fn convert_to(text: &str, name: &str) -> Result<Datum> {
     let encoding = Encoding::find(name).ok_or_else(|| {
-        let message = format!("invalid destination encoding name \"{name}\"");
-        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+        error!(INVALID_PARAMETER_VALUE, "invalid destination encoding name \"{name}\"")
     })?;
     let mut out = Vec::new();
     encoding.encode(text, &mut out)?;

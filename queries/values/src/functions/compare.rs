@@ -10,7 +10,7 @@ use crate::compare::{
 };
 use crate::context::EvalContext;
 use crate::datetime::{DAY, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY, zone};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 use crate::{ArrayValue, Datum};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -48,8 +48,7 @@ fn mixed(context: &EvalContext, arguments: &[Datum], test: fn(Ordering) -> bool)
 
 /// Returns the error for a type that lacks an equality operator or a comparison function.
 pub(crate) fn no_operator(ty: PgType, what: &str) -> SqlError {
-    let message = format!("could not identify {what} for type {ty}");
-    SqlError::new(SqlState::UNDEFINED_FUNCTION, message)
+    error!(UNDEFINED_FUNCTION, "could not identify {what} for type {ty}")
 }
 
 /// Fails if the type lacks the equality or ordering that `test` needs.

@@ -5,7 +5,7 @@ use super::integers::{division_by_zero, out_of_range};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::{self, *};
 use crate::compare::float8s;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail};
 use crate::{Datum, Numeric};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -163,8 +163,7 @@ fn power(a: f64, b: f64) -> Result<f64> {
 
 fn sqrt(a: f64) -> Result<f64> {
     if a < 0.0 {
-        let message = "cannot take square root of a negative number";
-        return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
+        bail!(INVALID_ARGUMENT_FOR_POWER_FUNCTION, "cannot take square root of a negative number");
     }
     Ok(a.sqrt())
 }

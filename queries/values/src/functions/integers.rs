@@ -4,20 +4,20 @@ use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::{self, *};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 /// Returns the error for a result that does not fit in `ty`.
 #[cold]
 pub(crate) fn out_of_range(ty: PgType) -> SqlError {
-    SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{ty} out of range"))
+    error!(NUMERIC_VALUE_OUT_OF_RANGE, "{ty} out of range")
 }
 
 /// Returns the "division by zero" error.
 #[cold]
 pub(crate) fn division_by_zero() -> SqlError {
-    SqlError::new(SqlState::DIVISION_BY_ZERO, "division by zero")
+    error!(DIVISION_BY_ZERO, "division by zero")
 }
 
 #[inline]
@@ -88,7 +88,7 @@ fn low2(value: i32) -> i16 {
 fn oid_of(value: i64) -> Result<Datum> {
     u32::try_from(value)
         .map(Datum::Oid)
-        .map_err(|_| SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "OID out of range"))
+        .map_err(|_| error!(NUMERIC_VALUE_OUT_OF_RANGE, "OID out of range"))
 }
 
 fn to_hex(mut value: u64) -> Datum {

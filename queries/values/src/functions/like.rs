@@ -5,16 +5,13 @@ use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
 use crate::context::Cancel;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail, error};
 use crate::text::case::lower;
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 fn ends_with_escape() -> SqlError {
-    SqlError::new(
-        SqlState::INVALID_ESCAPE_SEQUENCE,
-        "LIKE pattern must not end with escape character",
-    )
+    error!(INVALID_ESCAPE_SEQUENCE, "LIKE pattern must not end with escape character")
 }
 
 /// Returns the byte length of the UTF-8 character at `at`, or 1 when matching bytes.
@@ -96,7 +93,7 @@ fn escape_character(escape: &str) -> Result<Option<char>> {
     let mut characters = escape.chars();
     let first = characters.next();
     if characters.next().is_some() {
-        return Err(SqlError::new(SqlState::INVALID_ESCAPE_SEQUENCE, "invalid escape string")
+        return Err(error!(INVALID_ESCAPE_SEQUENCE, "invalid escape string")
             .with_hint("Escape string must be empty or one character."));
     }
     Ok(first)
@@ -140,10 +137,10 @@ pub(super) fn similar(pattern: &str, escape: Option<&str>) -> Result<Datum> {
                     0 => out.push_str("){1,1}?("),
                     1 => out.push_str("){1,1}(?:"),
                     _ => {
-                        return Err(SqlError::new(
-                            SqlState::INVALID_USE_OF_ESCAPE_CHARACTER,
-                            "SQL regular expression may not contain more than two escape-double-quote separators",
-                        ));
+                        bail!(
+                            INVALID_USE_OF_ESCAPE_CHARACTER,
+                            "SQL regular expression may not contain more than two escape-double-quote separators"
+                        );
                     }
                 }
                 quotes += 1;

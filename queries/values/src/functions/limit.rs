@@ -4,7 +4,7 @@
 //! that concatenate many parts therefore check the limit as they go, and every function result is checked.
 
 use crate::Datum;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 use crate::size::heap_bytes;
 
 /// The maximum size of a value in bytes (`MaxAllocSize`).
@@ -16,7 +16,7 @@ pub(crate) const TEMPLATE_BYTES_MAX: usize = 1 << 20;
 
 /// Returns the error for a value that would exceed the size limit.
 pub fn too_long() -> SqlError {
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "requested length too large")
+    error!(PROGRAM_LIMIT_EXCEEDED, "requested length too large")
 }
 
 /// Rejects a template that is longer than `TEMPLATE_BYTES_MAX`.

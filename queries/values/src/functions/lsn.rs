@@ -3,7 +3,7 @@
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail, error};
 use crate::{Datum, Numeric as Number};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -24,19 +24,19 @@ fn distance(arguments: &[Datum]) -> Result<Datum> {
 /// Adds `bytes` to an LSN, or subtracts them if `back` is set.
 fn moved(place: u64, bytes: &Number, back: bool) -> Result<Datum> {
     if bytes.is_nan() {
-        let message = format!(
+        bail!(
+            FEATURE_NOT_SUPPORTED,
             "cannot {} NaN {} pg_lsn",
             if back { "subtract" } else { "add" },
             if back { "from" } else { "to" }
         );
-        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     let bytes = if back { bytes.neg() } else { bytes.clone() };
     of(&Number::new(i128::from(place), 0).add(&bytes)?)
 }
 
 fn of(number: &Number) -> Result<Datum> {
-    let out_of_range = || SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "pg_lsn out of range");
+    let out_of_range = || error!(INVALID_PARAMETER_VALUE, "pg_lsn out of range");
     let text = number.round(0).to_string();
     text.parse::<u64>().map(|it| Datum::Int8(it.cast_signed())).map_err(|_| out_of_range())
 }

@@ -6,7 +6,7 @@ use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail, error};
 use crate::network::{Network, abbreviated, address};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -30,10 +30,9 @@ fn extreme(arguments: &[Datum], wanted: Ordering) -> Result<Datum> {
 /// Sets an address's prefix length. -1 means the full address width.
 fn with_bits(network: Network, bits: i32) -> Result<Network> {
     let found = if bits == -1 { Some(network.width()) } else { u8::try_from(bits).ok() };
-    let bits = found.filter(|bits| *bits <= network.width()).ok_or_else(|| {
-        let message = format!("invalid mask length: {bits}");
-        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-    })?;
+    let bits = found
+        .filter(|bits| *bits <= network.width())
+        .ok_or_else(|| error!(INVALID_PARAMETER_VALUE, "invalid mask length: {bits}"))?;
     Ok(Network { bits, ..network })
 }
 
@@ -41,15 +40,14 @@ fn with_bits(network: Network, bits: i32) -> Result<Network> {
 fn combined(arguments: &[Datum], name: &str, of: fn(u128, u128) -> u128) -> Result<Datum> {
     let (left, right) = pair(arguments)?;
     if left.is_six != right.is_six {
-        let message = format!("cannot {name} inet values of different sizes");
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "cannot {name} inet values of different sizes");
     }
     let (address, bits) = (of(left.address, right.address), left.bits.max(right.bits));
     Ok(Network { address, bits, ..left }.datum())
 }
 
 fn out_of_range() -> SqlError {
-    SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "result is out of range")
+    error!(NUMERIC_VALUE_OUT_OF_RANGE, "result is out of range")
 }
 
 fn moved(network: Network, by: i128) -> Result<Datum> {
@@ -60,8 +58,7 @@ fn moved(network: Network, by: i128) -> Result<Datum> {
 fn distance(arguments: &[Datum]) -> Result<Datum> {
     let (left, right) = pair(arguments)?;
     if left.is_six != right.is_six {
-        let message = "cannot subtract inet values of different sizes";
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "cannot subtract inet values of different sizes");
     }
     let between =
         i64::try_from(left.address.abs_diff(right.address)).map_err(|_| out_of_range())?;
@@ -72,8 +69,7 @@ fn distance(arguments: &[Datum]) -> Result<Datum> {
 fn merged(arguments: &[Datum]) -> Result<Datum> {
     let (left, right) = pair(arguments)?;
     if left.is_six != right.is_six {
-        let message = "cannot merge addresses from different families";
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "cannot merge addresses from different families");
     }
     let unused = 128 - u32::from(left.width());
     let common = (left.address ^ right.address).leading_zeros() - unused;

@@ -7,7 +7,7 @@ use super::define::f;
 use super::integers::{division_by_zero, out_of_range};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 use crate::numeric::{SCALE_MAX, compare, factorial, power_of_ten};
 use crate::typmod::precision_and_scale;
 use crate::{Datum, Numeric};
@@ -18,8 +18,7 @@ pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 pub(super) fn fit(value: &Numeric, typmod: i32) -> Result<Numeric> {
     let Some((precision, scale)) = precision_and_scale(typmod) else { return Ok(value.clone()) };
     let overflow = |detail: String| {
-        Err(SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "numeric field overflow")
-            .with_detail(detail))
+        Err(error!(NUMERIC_VALUE_OUT_OF_RANGE, "numeric field overflow").with_detail(detail))
     };
     match value {
         Numeric::NaN => return Ok(Numeric::NaN),

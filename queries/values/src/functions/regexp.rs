@@ -7,7 +7,7 @@ use super::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 use crate::Datum;
 use crate::PgType::*;
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail, error};
 use crate::regex::{Match, Options, Pattern, compile};
 use crate::text::{ELEMENTS_MAX, too_large};
 
@@ -33,8 +33,8 @@ fn no_global(options: Options, function: &str) -> Result<Options> {
     if !options.global {
         return Ok(options);
     }
-    let message = format!("{function}() does not support the \"global\" option");
-    let error = SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
+    let error =
+        error!(INVALID_PARAMETER_VALUE, "{function}() does not support the \"global\" option");
     Err(if function == "regexp_match" {
         error.with_hint("Use the regexp_matches function instead.")
     } else {
@@ -74,8 +74,7 @@ fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     let mut rows = Vec::new();
     pattern.each(c, text, 0, |found| {
         if rows.len() == MATCHES_MAX {
-            let message = "too many regular expression matches";
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+            bail!(PROGRAM_LIMIT_EXCEEDED, "too many regular expression matches");
         }
         rows.push(groups(text, &pattern, found));
         Ok(options.global)
@@ -154,8 +153,7 @@ fn replace(
 fn positive(a: &[Datum], place: usize, name: &str, least: i32) -> Result<usize> {
     let value = a.int4(place)?;
     if value < least {
-        let message = format!("invalid value for parameter \"{name}\": {value}");
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "invalid value for parameter \"{name}\": {value}");
     }
     Ok(usize::try_from(value).unwrap_or(0))
 }
@@ -269,8 +267,7 @@ fn place(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let at_end = a.len() > 4 && {
         let option = a.int4(4)?;
         if option != 0 && option != 1 {
-            let message = format!("invalid value for parameter \"endoption\": {option}");
-            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+            bail!(INVALID_PARAMETER_VALUE, "invalid value for parameter \"endoption\": {option}");
         }
         option == 1
     };

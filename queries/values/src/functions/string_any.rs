@@ -6,7 +6,7 @@ use super::{Arguments, FunctionTable, ScalarFunction, limit};
 use crate::Datum;
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 use crate::text::{self, to_string};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -112,9 +112,9 @@ impl Formatter<'_> {
             self.rest.next();
             let digit = i32::try_from(digit).unwrap_or(0);
             let next = value.unwrap_or(0).checked_mul(10).and_then(|it| it.checked_add(digit));
-            value = Some(next.ok_or_else(|| {
-                SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "number is out of range")
-            })?);
+            value = Some(
+                next.ok_or_else(|| error!(NUMERIC_VALUE_OUT_OF_RANGE, "number is out of range"))?,
+            );
         }
         Ok(value.and_then(|it| usize::try_from(it).ok()))
     }
@@ -220,9 +220,9 @@ fn width_of(value: &Datum) -> Result<i64> {
 fn converted(context: &EvalContext, kind: char, ty: PgType, value: &Datum) -> Result<String> {
     if value.is_null() {
         return match kind {
-            'I' => Err(SqlError::new(
-                SqlState::NULL_VALUE_NOT_ALLOWED,
-                "null values cannot be formatted as an SQL identifier",
+            'I' => Err(error!(
+                NULL_VALUE_NOT_ALLOWED,
+                "null values cannot be formatted as an SQL identifier"
             )),
             'L' => Ok("NULL".to_owned()),
             _ => Ok(String::new()),

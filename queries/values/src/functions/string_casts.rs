@@ -4,7 +4,7 @@ use super::define::f;
 use super::limit::{VALUE_BYTES_MAX, too_long};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail, error};
 use crate::text::{clip_name, read_char, write_char};
 use crate::{Datum, typmod};
 
@@ -15,8 +15,7 @@ fn cut<'a>(text: &'a str, length: usize, explicit: bool, name: &str) -> Result<&
     let Some((end, _)) = text.char_indices().nth(length) else { return Ok(text) };
     let (kept, lost) = text.split_at(end);
     if !explicit && lost.bytes().any(|byte| byte != b' ') {
-        let message = format!("value too long for type {name}({length})");
-        return Err(SqlError::new(SqlState::STRING_DATA_RIGHT_TRUNCATION, message));
+        bail!(STRING_DATA_RIGHT_TRUNCATION, "value too long for type {name}({length})");
     }
     Ok(kept)
 }
@@ -52,7 +51,7 @@ fn of_char(value: u8) -> Datum {
 fn char_of_integer(value: i32) -> Result<Datum> {
     i8::try_from(value)
         .map(|it| Datum::Char(it.cast_unsigned()))
-        .map_err(|_| SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "\"char\" out of range"))
+        .map_err(|_| error!(NUMERIC_VALUE_OUT_OF_RANGE, "\"char\" out of range"))
 }
 
 #[rustfmt::skip]

@@ -9,7 +9,7 @@ use super::limit::{VALUE_BYTES_MAX, too_long};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail, error};
 use crate::text::case::{lower, upper};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -77,12 +77,7 @@ pub(crate) fn part(start: i32, length: Option<i32>) -> Result<(usize, usize)> {
     let first = i64::from(start) - 1;
     let end = match length {
         None => i64::from(i32::MAX) * 2,
-        Some(..0) => {
-            return Err(SqlError::new(
-                SqlState::SUBSTRING_ERROR,
-                "negative substring length not allowed",
-            ));
-        }
+        Some(..0) => bail!(SUBSTRING_ERROR, "negative substring length not allowed"),
         Some(length) => first + i64::from(length),
     };
     let place = |value: i64| usize::try_from(value).unwrap_or(0);
@@ -178,10 +173,7 @@ fn count_argument(arguments: &[Datum], place: usize) -> Result<usize> {
 
 fn split_part(text: &str, delimiter: &str, field: i32) -> Result<Datum> {
     if field == 0 {
-        return Err(SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            "field position must not be zero",
-        ));
+        bail!(INVALID_PARAMETER_VALUE, "field position must not be zero");
     }
     if delimiter.is_empty() {
         return Ok(Datum::text(if matches!(field, 1 | -1) { text } else { "" }));
@@ -205,10 +197,7 @@ fn repeat(text: &str, times: i32) -> Result<Datum> {
 
 fn overlay(text: &str, replacement: &str, start: i32, length: i32) -> Result<Datum> {
     if start <= 0 {
-        return Err(SqlError::new(
-            SqlState::SUBSTRING_ERROR,
-            "negative substring length not allowed",
-        ));
+        bail!(SUBSTRING_ERROR, "negative substring length not allowed");
     }
     let after = start.checked_add(length).ok_or_else(|| super::integers::out_of_range(Int4))?;
     let (Datum::Text(head), Datum::Text(tail)) =
@@ -231,10 +220,7 @@ fn translate(text: &str, from: &str, to: &str) -> Datum {
 fn chr(code: i32) -> Result<Datum> {
     let limit = |message: String| Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     match u32::try_from(code) {
-        Err(_) => Err(SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            "character number must be positive",
-        )),
+        Err(_) => Err(error!(INVALID_PARAMETER_VALUE, "character number must be positive")),
         Ok(0) => limit("null character not permitted".to_owned()),
         Ok(0x11_0000..) => limit(format!("requested character too large for encoding: {code}")),
         Ok(code) => match char::from_u32(code) {

@@ -10,7 +10,7 @@ use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, error};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -29,10 +29,7 @@ fn collation(a: &[Datum]) -> Result<Datum> {
     let ty = typed(a)?.types.first().copied().unwrap_or(Text);
     match ty.row().collation {
         0 if ty == Unknown => Ok(Datum::text("\"default\"")),
-        0 => {
-            let message = format!("collations are not supported by type {ty}");
-            Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message))
-        }
+        0 => Err(error!(DATATYPE_MISMATCH, "collations are not supported by type {ty}")),
         950 => Ok(Datum::text("\"C\"")),
         _ => Ok(Datum::text("\"default\"")),
     }

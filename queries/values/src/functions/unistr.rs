@@ -4,7 +4,7 @@ use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail, error};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -40,10 +40,7 @@ fn unistr(text: &str) -> Result<String> {
             (Some(_), _) | (None, 0xdc00..=0xdfff) => return Err(pair()),
             (None, _) => match char::from_u32(code).filter(|it| *it != '\0') {
                 Some(it) => out.push(it),
-                None => {
-                    let message = format!("invalid Unicode code point: {code:04X}");
-                    return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
-                }
+                None => bail!(INVALID_PARAMETER_VALUE, "invalid Unicode code point: {code:04X}"),
             },
         }
     }
@@ -55,7 +52,7 @@ fn unistr(text: &str) -> Result<String> {
 }
 
 fn pair() -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode surrogate pair")
+    error!(SYNTAX_ERROR, "invalid Unicode surrogate pair")
 }
 
 /// Parses one escape. Returns its code point and the remaining input.
@@ -69,6 +66,6 @@ fn code_point(escape: &str) -> Result<(u32, &str)> {
             return Ok((code, &body[digits..]));
         }
     }
-    Err(SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode escape")
+    Err(error!(SYNTAX_ERROR, "invalid Unicode escape")
         .with_hint("Unicode escapes must be \\XXXX, \\+XXXXXX, \\uXXXX, or \\UXXXXXXXX."))
 }

@@ -3,13 +3,13 @@
 use super::{DEPTH_MAX, number, object, read, write as write_jsonb, write_string};
 use crate::context::Settings;
 use crate::datetime::write_iso;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail, error};
 use crate::functions::row_fields::keyed_fields;
 use crate::text::{self, number::read_float8};
 use crate::{ArrayValue, Datum, Jsonb, PgType, numeric};
 
 fn too_deep() -> SqlError {
-    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+    error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
 }
 
 /// Writes a value as JSON text.
@@ -176,8 +176,7 @@ fn level_to_jsonb<'a>(
 /// Converts a scalar value to an object key.
 pub(crate) fn key(value: &Datum, ty: PgType, settings: &Settings) -> Result<String> {
     if matches!(value, Datum::Array(_) | Datum::Record(_) | Datum::Json(_) | Datum::Jsonb(_)) {
-        let message = "key value must be scalar, not array, composite, or json";
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "key value must be scalar, not array, composite, or json");
     }
     if matches!(
         value,

@@ -1,6 +1,6 @@
 //! The JSON lexer, with the error messages of PostgreSQL's `jsonapi.c`.
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token {
@@ -257,10 +257,7 @@ impl<'a> Lexer<'a> {
 
     /// Returns a syntax error at the current token.
     pub(super) fn error(&self, detail: impl Into<String>) -> SqlError {
-        let error = SqlError::new(
-            SqlState::INVALID_TEXT_REPRESENTATION,
-            "invalid input syntax for type json",
-        );
+        let error = error!(INVALID_TEXT_REPRESENTATION, "invalid input syntax for type json");
         SqlError { context: Some(self.context()), ..error.with_detail(detail) }
     }
 

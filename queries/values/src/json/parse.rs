@@ -2,7 +2,7 @@
 
 use super::lex::{Lexer, Token};
 use super::{DEPTH_MAX, Number, number, object};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 use crate::functions::limit::too_long;
 use crate::{Jsonb, numeric};
 
@@ -116,7 +116,7 @@ impl Parser<'_> {
         if self.depth <= DEPTH_MAX {
             return Ok(());
         }
-        Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+        Err(error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
             .with_detail(format!("JSON may be nested {DEPTH_MAX} levels deep.")))
     }
 

@@ -1,6 +1,6 @@
 //! The `jsonpath` lexer.
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// A token of a path.
 #[derive(Clone, Debug, PartialEq)]
@@ -198,8 +198,7 @@ impl Lexer<'_> {
     fn character(&self, code: u32) -> Result<char> {
         let found = char::from_u32(code).filter(|it| *it != '\0');
         found.ok_or_else(|| {
-            let message = "unsupported Unicode escape sequence";
-            let error = SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, message);
+            let error = error!(UNTRANSLATABLE_CHARACTER, "unsupported Unicode escape sequence");
             error.with_detail("\\u0000 cannot be converted to text.")
         })
     }

@@ -6,7 +6,7 @@ use num_traits::{Signed, ToPrimitive, Zero};
 
 use super::{SCALE_MAX, checked, digits_of, power_of_ten, small, small_power};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 
 /// The minimum number of significant digits in a quotient (`NUMERIC_MIN_SIG_DIGITS`).
 const SIGNIFICANT_DIGITS_MIN: i64 = 16;
@@ -16,7 +16,7 @@ pub(crate) const DISPLAY_SCALE_MAX: i64 = 1000;
 
 /// Returns the "division by zero" error.
 pub(crate) fn division_by_zero() -> SqlError {
-    SqlError::new(SqlState::DIVISION_BY_ZERO, "division by zero")
+    error!(DIVISION_BY_ZERO, "division by zero")
 }
 
 /// Rescales a coefficient to a larger or equal scale.

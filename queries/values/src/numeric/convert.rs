@@ -2,7 +2,7 @@
 
 use num_traits::ToPrimitive;
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail, error};
 use crate::{Numeric, PgType};
 
 impl Numeric {
@@ -10,19 +10,14 @@ impl Numeric {
     pub fn to_integer(&self, ty: PgType) -> Result<i64> {
         let Self::Finite { coefficient, .. } = self.round(0) else {
             let what = if self.is_nan() { "NaN" } else { "infinity" };
-            return Err(SqlError::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                format!("cannot convert {what} to {ty}"),
-            ));
+            bail!(FEATURE_NOT_SUPPORTED, "cannot convert {what} to {ty}");
         };
         let value = coefficient.to_i64().filter(|value| match ty {
             PgType::Int2 => i16::try_from(*value).is_ok(),
             PgType::Int4 => i32::try_from(*value).is_ok(),
             _ => true,
         });
-        value.ok_or_else(|| {
-            SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{ty} out of range"))
-        })
+        value.ok_or_else(|| error!(NUMERIC_VALUE_OUT_OF_RANGE, "{ty} out of range"))
     }
 
     /// Converts to the nearest `float8`, or fails if the value is out of range.

@@ -17,7 +17,7 @@ pub use transcendental::factorial;
 use super::text::number::write_u64;
 use super::text::{invalid_syntax, is_space, trim};
 use super::{Datum, Numeric, PgType};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 
 /// The maximum number of decimal places (`NUMERIC_DSCALE_MAX`).
 pub const SCALE_MAX: u32 = 16_383;
@@ -125,7 +125,7 @@ pub(crate) fn digits_of(coefficient: &BigInt) -> u64 {
 
 /// Returns the "value overflows numeric format" error.
 pub(crate) fn overflow() -> SqlError {
-    SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format")
+    error!(NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format")
 }
 
 /// Builds a value, or fails if it exceeds the limits of `numeric`.

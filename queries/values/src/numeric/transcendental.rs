@@ -8,7 +8,7 @@ use num_traits::{One, Signed, ToPrimitive, Zero};
 use super::arithmetic::{DISPLAY_SCALE_MAX, divide_rounded, division_by_zero};
 use super::{checked, digits_of, overflow, power_of_ten};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail};
 
 /// The minimum number of significant digits in a result.
 const SIGNIFICANT_DIGITS_MIN: i64 = 16;
@@ -447,10 +447,7 @@ pub fn factorial(n: i64) -> Result<Numeric> {
     /// The largest argument that PostgreSQL accepts.
     const LARGEST: i64 = 32_177;
     if n < 0 {
-        return Err(SqlError::new(
-            SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
-            "factorial of a negative number is undefined",
-        ));
+        bail!(NUMERIC_VALUE_OUT_OF_RANGE, "factorial of a negative number is undefined");
     }
     if n > LARGEST {
         return Err(overflow());

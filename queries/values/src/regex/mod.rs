@@ -22,7 +22,7 @@ use std::rc::Rc;
 use regex::{Regex, RegexBuilder};
 
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail};
 use captures::{Division, Groups};
 use parse::{Ast, invalid};
 use program::{Search, StateBudget};
@@ -97,18 +97,9 @@ impl Options {
             'x' => self.expanded = true,
             't' => self.expanded = false,
             'q' => self.literal = true,
-            'b' => {
-                return Err(SqlError::unsupported("basic regular expressions are not supported"));
-            }
-            'e' => {
-                return Err(SqlError::unsupported(
-                    "extended regular expressions are not supported",
-                ));
-            }
-            _ => {
-                let message = format!("invalid regular expression option: \"{letter}\"");
-                return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
-            }
+            'b' => bail!(FEATURE_NOT_SUPPORTED, "basic regular expressions are not supported"),
+            'e' => bail!(FEATURE_NOT_SUPPORTED, "extended regular expressions are not supported"),
+            _ => bail!(INVALID_PARAMETER_VALUE, "invalid regular expression option: \"{letter}\""),
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::str::Chars;
 
 use super::Options;
 use super::class::{Class, Set};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// The maximum nesting depth of parentheses.
 const DEPTH_MAX: usize = 100;
@@ -15,10 +15,7 @@ const COUNT_MAX: u32 = 255;
 
 /// Returns an "invalid regular expression" error (2201B).
 pub(super) fn invalid(reason: &str) -> SqlError {
-    SqlError::new(
-        SqlState::INVALID_REGULAR_EXPRESSION,
-        format!("invalid regular expression: {reason}"),
-    )
+    error!(INVALID_REGULAR_EXPRESSION, "invalid regular expression: {reason}")
 }
 
 /// A zero-width assertion.

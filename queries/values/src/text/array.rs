@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{ReadContext, is_space, number, read as read_value, write as write_value};
 use crate::context::Settings;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail, error};
 use crate::functions::limit::VALUE_BYTES_MAX;
 use crate::{ArrayValue, Datum, PgType};
 
@@ -42,11 +42,7 @@ pub(super) fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<
 }
 
 fn malformed(text: &str, detail: &str) -> SqlError {
-    SqlError::new(
-        SqlState::INVALID_TEXT_REPRESENTATION,
-        format!("malformed array literal: \"{text}\""),
-    )
-    .with_detail(detail)
+    error!(INVALID_TEXT_REPRESENTATION, "malformed array literal: \"{text}\"").with_detail(detail)
 }
 
 #[derive(Default)]
@@ -117,8 +113,7 @@ impl Reader<'_> {
             }
             self.at += 1;
             if upper < lower {
-                let message = "upper bound cannot be less than lower bound";
-                return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
+                bail!(ARRAY_SUBSCRIPT_ERROR, "upper bound cannot be less than lower bound");
             }
             found.push((lower, upper));
         }
@@ -300,23 +295,21 @@ pub(crate) fn check_bounds(dimensions: &[(usize, i32)]) -> Result<()> {
     let ends = |length: usize, lower: i32| lower.checked_add(i32::try_from(length).ok()?);
     let too_large = dimensions.iter().find(|(length, lower)| ends(*length, *lower).is_none());
     too_large.map_or(Ok(()), |(_, lower)| {
-        let message = format!("array lower bound is too large: {lower}");
-        Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message))
+        Err(error!(PROGRAM_LIMIT_EXCEEDED, "array lower bound is too large: {lower}"))
     })
 }
 
 /// Returns the error for an array with too many dimensions.
 pub(crate) fn too_many_dimensions(count: usize) -> SqlError {
-    let message = format!(
+    error!(
+        PROGRAM_LIMIT_EXCEEDED,
         "number of array dimensions ({count}) exceeds the maximum allowed ({DIMENSIONS_MAX})"
-    );
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+    )
 }
 
 /// Returns the error for an array with too many elements.
 pub fn too_large() -> SqlError {
-    let message = format!("array size exceeds the maximum allowed ({ELEMENTS_MAX})");
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+    error!(PROGRAM_LIMIT_EXCEEDED, "array size exceeds the maximum allowed ({ELEMENTS_MAX})")
 }
 
 /// Writes an array.

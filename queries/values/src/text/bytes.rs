@@ -1,7 +1,7 @@
 //! The text formats of `bytea`: hex and the older escape format.
 
 use super::simple::hex;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// Parses either format. The prefix `\x` selects hex.
 pub(crate) fn read(text: &str) -> Result<Vec<u8>> {
@@ -66,7 +66,7 @@ pub(crate) fn read_escape(text: &str) -> Result<Vec<u8>> {
 }
 
 fn invalid_escape() -> SqlError {
-    SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "invalid input syntax for type bytea")
+    error!(INVALID_TEXT_REPRESENTATION, "invalid input syntax for type bytea")
 }
 
 /// Writes the escape form or the hex form.

@@ -6,14 +6,12 @@ use num_bigint::BigUint;
 
 use super::{invalid_syntax, is_space, trim};
 use crate::PgType;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 
 /// Parses an integer with an optional sign and surrounding whitespace. `ty` names the type in errors.
 pub(crate) fn read_int<T: TryFrom<i64>>(text: &str, ty: PgType) -> Result<T> {
-    let out_of_range = || {
-        let message = format!("value \"{text}\" is out of range for type {ty}");
-        SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message)
-    };
+    let out_of_range =
+        || error!(NUMERIC_VALUE_OUT_OF_RANGE, "value \"{text}\" is out of range for type {ty}");
     let mut bytes = text.as_bytes().trim_ascii_start();
     while let [first, rest @ ..] = bytes
         && is_space(*first)
@@ -54,8 +52,7 @@ pub(crate) fn read_oid(text: &str, ty: PgType) -> Result<u32> {
     let narrow =
         |it: i64| u32::try_from(it).ok().or_else(|| i32::try_from(it).ok().map(i32::cast_unsigned));
     value.and_then(narrow).ok_or_else(|| {
-        let message = format!("value \"{text}\" is out of range for type {ty}");
-        SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message)
+        error!(NUMERIC_VALUE_OUT_OF_RANGE, "value \"{text}\" is out of range for type {ty}")
     })
 }
 
@@ -154,10 +151,7 @@ fn has_digit_but_zero(text: &str) -> bool {
 }
 
 fn float_out_of_range(text: &str, ty: PgType) -> SqlError {
-    SqlError::new(
-        SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
-        format!("\"{text}\" is out of range for type {ty}"),
-    )
+    error!(NUMERIC_VALUE_OUT_OF_RANGE, "\"{text}\" is out of range for type {ty}")
 }
 
 fn is_infinity_word(text: &str) -> bool {

@@ -1,12 +1,11 @@
 //! Helpers shared by the text parsers: whitespace handling and the syntax error.
 
 use crate::PgType;
-use crate::error::{SqlError, SqlState};
+use crate::error::{SqlError, error};
 
 /// Returns the "invalid input syntax" error (22P02) for a type.
 pub(crate) fn invalid_syntax(ty: PgType, text: &str) -> SqlError {
-    let message = format!("invalid input syntax for type {ty}: \"{text}\"");
-    SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
+    error!(INVALID_TEXT_REPRESENTATION, "invalid input syntax for type {ty}: \"{text}\"")
 }
 
 /// Whether a byte is whitespace according to C's `isspace`.

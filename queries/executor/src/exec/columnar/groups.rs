@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hashbrown::HashTable;
 use rotabase_projection::column::{Column, ColumnKind, NO_ROW, Values, code_text, index};
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use uuid::Uuid;
 
 use super::flow::FlowColumn;
@@ -334,9 +334,8 @@ impl<const K: usize> Groups<K> {
         if let Some(number) = self.known(key, hash) {
             return Ok(number);
         }
-        let number = u32::try_from(self.keys.len()).map_err(|_| {
-            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many groups in one statement")
-        })?;
+        let number = u32::try_from(self.keys.len())
+            .map_err(|_| error!(PROGRAM_LIMIT_EXCEEDED, "too many groups in one statement"))?;
         self.table.insert_unique(spread(hash), (hash, number), |(hash, _)| spread(*hash));
         self.keys.push(*key);
         self.first.push(first);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::text::{ELEMENTS_MAX, too_large};
 use rotabase_values::{ArrayValue, Datum, PgType};
 
@@ -71,9 +71,9 @@ pub(crate) fn nest(element: PgType, values: Vec<Datum>) -> Result<Datum> {
 }
 
 fn mismatched_dimensions() -> SqlError {
-    SqlError::new(
-        SqlState::ARRAY_SUBSCRIPT_ERROR,
-        "multidimensional arrays must have array expressions with matching dimensions",
+    error!(
+        ARRAY_SUBSCRIPT_ERROR,
+        "multidimensional arrays must have array expressions with matching dimensions"
     )
 }
 

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, bail, error};
 use rotabase_values::functions::{ScalarFunction, Volatility, registry};
 use rotabase_values::{Datum, PgType};
 
@@ -93,9 +93,7 @@ pub(crate) fn compile(expr: &Expr, host: &mut dyn Host, depth: usize) -> Result<
             Compiled::Let { operands: all(operands, host, depth)?, body: boxed(body, host)? }
         }
         Expr::Operand(number, _) => Compiled::Operand(*number),
-        Expr::Grouping(_) => {
-            return Err(SqlError::internal("GROUPING was not resolved before execution"));
-        }
+        Expr::Grouping(_) => bail!(INTERNAL_ERROR, "GROUPING was not resolved before execution"),
     })
 }
 
@@ -116,7 +114,7 @@ pub(crate) fn comparable(expr: &Expr) -> Cow<'_, Expr> {
 
 /// Returns the error for nesting too deep for [`crate::exec::EXEC_STACK_BYTES`].
 pub(crate) fn too_complex() -> SqlError {
-    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+    error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
         .with_hint("Nest expressions and subqueries less deeply.")
 }
 

@@ -17,7 +17,7 @@ use std::borrow::Cow;
 use comparison::Comparison;
 pub(crate) use compile::{Host, comparable, compile, too_complex};
 use repeated_array::RepeatedArray;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::ScalarFunction;
 use rotabase_values::{Datum, PgType};
 use smallvec::SmallVec;
@@ -482,5 +482,5 @@ fn parameter<'a>(env: &Env<'a>, number: usize) -> Result<&'a Datum> {
 }
 
 fn missing_parameter(number: usize) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter ${}", number + 1))
+    error!(UNDEFINED_PARAMETER, "there is no parameter ${}", number + 1)
 }

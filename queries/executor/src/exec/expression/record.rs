@@ -1,6 +1,6 @@
 //! Row constructors.
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::size::heap_bytes;
 use rotabase_values::{Datum, PgType};
 
@@ -26,7 +26,7 @@ pub(super) fn construct(
     let is_nested = values.iter().any(|(_, it)| matches!(it, Datum::Record(_) | Datum::Array(_)));
     let record = Datum::Record(values.into());
     if is_nested && bytes_left(&record, 1, TEXT_BYTES_MAX).is_none() {
-        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "record is too large")
+        return Err(error!(PROGRAM_LIMIT_EXCEEDED, "record is too large")
             .with_detail(format!("Its text form would take more than {TEXT_BYTES_MAX} bytes."))
             .with_hint("Nest records less deeply, or build jsonb instead."));
     }

@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use rotabase_projection::memory::Reservation;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, bail};
 use rotabase_values::functions::ScalarFunction;
 use rotabase_values::size::bytes_of;
 use rotabase_values::{Datum, PgType};
@@ -278,10 +278,10 @@ impl SubqueryState {
 fn scalar(operator: &mut BoxOperator, env: &Env<'_>) -> Result<Datum> {
     let Some(batch) = operator.next(env.with_row_hint(2))? else { return Ok(Datum::Null) };
     if batch.rows > 1 || operator.next(env.with_row_hint(1))?.is_some() {
-        return Err(SqlError::new(
-            SqlState::CARDINALITY_VIOLATION,
-            "more than one row returned by a subquery used as an expression",
-        ));
+        bail!(
+            CARDINALITY_VIOLATION,
+            "more than one row returned by a subquery used as an expression"
+        );
     }
     Ok(batch.values.into_iter().next().unwrap_or(Datum::Null))
 }

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use rotabase_projection::column::index;
 use rotabase_projection::memory::Reservation;
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::size::bytes_of;
 
 use crate::exec::environment::{Env, Statement};
@@ -140,7 +140,7 @@ impl SortBuffer {
             return Ok(());
         }
         self.memory.grow(bytes_of(row)).and_then(|()| {
-            Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
+            Err(error!(OUT_OF_MEMORY, "out of memory")
                 .with_detail("A sort needs more memory than the statement may hold."))
         })
     }
@@ -179,9 +179,8 @@ impl SortBuffer {
 
     /// Returns the row numbers in sorted order. The sort is stable.
     pub(crate) fn sorted(&self, order: &RowOrder) -> Result<Vec<u32>> {
-        let count = u32::try_from(self.rows).map_err(|_| {
-            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many rows to sort in memory")
-        })?;
+        let count = u32::try_from(self.rows)
+            .map_err(|_| error!(PROGRAM_LIMIT_EXCEEDED, "too many rows to sort in memory"))?;
         if order.directions.is_empty() || count < 2 {
             return Ok((0..count).collect());
         }

@@ -3,18 +3,15 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::position::{Position, Positions, ShardId};
-use rotabase_values::error::{SqlError, SqlState};
+use rotabase_values::error::{SqlError, error};
 
 use crate::subscription::token::{PositionRange, PositionToken};
 
 /// Returns the error for a starting position that covers a transaction only in part. The feed never returns one.
 pub(super) fn split_transaction() -> SqlError {
-    SqlError::new(
-        SqlState::INVALID_PARAMETER_VALUE,
-        "cannot resume the leg feed in the middle of a transaction",
-    )
-    .with_detail("The position covers some events of a transaction, but not all.")
-    .with_hint("Use the position of a commit or heartbeat row, or start WITH SNAPSHOT.")
+    error!(INVALID_PARAMETER_VALUE, "cannot resume the leg feed in the middle of a transaction")
+        .with_detail("The position covers some events of a transaction, but not all.")
+        .with_hint("Use the position of a commit or heartbeat row, or start WITH SNAPSHOT.")
 }
 
 /// A prefix of each shard's log, and the ranges that were delivered ahead of it.

@@ -6,7 +6,7 @@ use rotabase_executor::plan::walk::{
 };
 use rotabase_executor::plan::{AggregateCall, Expr, SortKey};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::resolve::signature;
 use rotabase_values::functions::{AggregateFunction, Callee, Functions};
 use sqlparser::ast::{self, DuplicateTreatment, Expr as Ast, FunctionArgumentClause};
@@ -61,8 +61,8 @@ impl Binder<'_> {
         }
         let resolved = self.resolve_call(name, &arguments)?;
         let Callee::Aggregate(function) = resolved.callee else {
-            let message = format!("{} is not an aggregate function", name.name);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position));
+            return Err(error!(WRONG_OBJECT_TYPE, "{} is not an aggregate function", name.name)
+                .at(name.position));
         };
         Self::check_aggregate_form(name, function, &arguments, within_group, list)?;
         let distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);

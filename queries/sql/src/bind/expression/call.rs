@@ -7,7 +7,7 @@ use rotabase_executor::plan::equality::same_set_call;
 use rotabase_executor::plan::references::{column_at, is_repeatable, uses_row};
 use rotabase_executor::plan::walk::visit;
 use rotabase_executor::plan::{Call, Expr, SetCall};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::resolve::signature;
 use rotabase_values::functions::{Callee, Functions, ResolvedFunction, resolve_function};
 use rotabase_values::{Datum, PgType};
@@ -211,8 +211,8 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
         }
         if arguments.len() > 31 {
-            let message = "GROUPING must have fewer than 32 arguments";
-            return Err(SqlError::new(SqlState::TOO_MANY_ARGUMENTS, message).at(position));
+            return Err(error!(TOO_MANY_ARGUMENTS, "GROUPING must have fewer than 32 arguments")
+                .at(position));
         }
         let uses = self.scopes.level().uses.len();
         let positions = arguments.iter().map(|it| self.text.at_expr(it)).collect();
@@ -266,11 +266,10 @@ impl Binder<'_> {
         if let Some(clause) = list.clauses.first() {
             return Err(match clause {
                 FunctionArgumentClause::OrderBy(_) => {
-                    let message = format!(
-                        "ORDER BY specified, but {} is not an aggregate function",
-                        name.name
-                    );
-                    SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+                    error!(
+                        WRONG_OBJECT_TYPE,
+                        "ORDER BY specified, but {} is not an aggregate function", name.name
+                    )
                 }
                 other => unsupported(format!("{other} in a call")),
             }
@@ -532,8 +531,7 @@ fn plain_arguments<'e>(
 
 /// Returns the error for calling a procedure as a function (SQLSTATE 42809).
 pub(crate) fn is_procedure(name: &CallName<'_>, types: &[PgType]) -> SqlError {
-    let message = format!("{} is a procedure", signature(name.schema, name.name, types));
-    SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+    error!(WRONG_OBJECT_TYPE, "{} is a procedure", signature(name.schema, name.name, types))
         .with_hint("To call a procedure, use CALL.")
         .at(name.position)
 }

@@ -2,7 +2,7 @@
 
 use rotabase_executor::plan::{Call, Expr, size};
 use rotabase_values::datetime::interval;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{
     CoercionContext, CoercionStep, ScalarFunction, common_type, length_coercion, resolve_cast,
@@ -76,8 +76,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let from = expr.ty();
         self.try_coerce(expr, to, CoercionContext::Implicit, origin)?.ok_or_else(|| {
-            let message = format!("cannot cast type {from} to {to}");
-            SqlError::new(SqlState::CANNOT_COERCE, message)
+            error!(CANNOT_COERCE, "cannot cast type {from} to {to}")
                 .at(origin.and_then(|it| self.text.at_expr(it)))
         })
     }
@@ -130,8 +129,8 @@ impl Binder<'_> {
         let from = expr.ty();
         let converted = self.try_coerce(expr, to, CoercionContext::Assignment, Some(origin))?;
         converted.ok_or_else(|| {
-            let message = format!("argument of {construct} must be type {to}, not type {from}");
-            SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(self.text.at_expr(origin))
+            error!(DATATYPE_MISMATCH, "argument of {construct} must be type {to}, not type {from}")
+                .at(self.text.at_expr(origin))
         })
     }
 
@@ -257,8 +256,7 @@ impl Binder<'_> {
             return self.read_interval(&text, typmod, origin);
         }
         let Some(converted) = self.try_coerce(expr, to, CoercionContext::Explicit, origin)? else {
-            let message = format!("cannot cast type {from} to {to}");
-            return Err(SqlError::new(SqlState::CANNOT_COERCE, message).at(at(self)));
+            return Err(error!(CANNOT_COERCE, "cannot cast type {from} to {to}").at(at(self)));
         };
         Ok(match length_coercion(to, typmod, CoercionContext::Explicit) {
             Some(step) => apply_step(converted, step),

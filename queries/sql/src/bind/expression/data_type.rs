@@ -1,7 +1,7 @@
 //! Resolves type names such as `varchar(3)`, `timestamp with time zone` and `pg_catalog.int4[]` to a type and a type
 //! modifier.
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::{PgType, typmod};
 use sqlparser::ast::{
     ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, IntervalFields, ObjectName,
@@ -101,11 +101,7 @@ impl Binder<'_> {
         let modifiers =
             modifiers.iter().map(|it| it.trim().parse::<i32>()).collect::<Result<Vec<_>, _>>();
         let modifiers = modifiers.map_err(|_| {
-            SqlError::new(
-                SqlState::SYNTAX_ERROR,
-                "type modifiers must be simple constants or identifiers",
-            )
-            .at(at)
+            error!(SYNTAX_ERROR, "type modifiers must be simple constants or identifiers").at(at)
         })?;
         match (ty, modifiers.as_slice()) {
             (_, []) => Ok((ty, NONE)),
@@ -136,7 +132,7 @@ pub(crate) fn type_column_name(ty: PgType) -> &'static str {
 }
 
 fn no_such_type(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist"))
+    error!(UNDEFINED_OBJECT, "type \"{name}\" does not exist")
 }
 
 fn has_zone(zone: TimezoneInfo) -> bool {
@@ -195,7 +191,7 @@ fn interval_type(fields: Option<&IntervalFields>, precision: Option<u64>) -> Res
                 None => (written.as_str(), None),
             };
             typmod::IntervalFields::from_names(first, last)
-                .ok_or_else(|| SqlError::new(SqlState::SYNTAX_ERROR, "syntax error"))?
+                .ok_or_else(|| error!(SYNTAX_ERROR, "syntax error"))?
         }
     };
     let places = precision.map(|it| i32::try_from(it).unwrap_or(i32::MAX));

@@ -17,7 +17,7 @@ pub(crate) mod window;
 
 use operands::SharedOperands;
 use rotabase_executor::plan::{Expr, SubqueryKind};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_values::functions::common_type;
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{
@@ -385,8 +385,8 @@ impl Binder<'_> {
         let from = bound.ty();
         let context = rotabase_values::functions::CoercionContext::Assignment;
         self.try_coerce(bound, PgType::Int4, context, Some(index))?.ok_or_else(|| {
-            let message = format!("array subscript must have type integer, not {from}");
-            SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(self.text.at_expr(index))
+            error!(DATATYPE_MISMATCH, "array subscript must have type integer, not {from}")
+                .at(self.text.at_expr(index))
         })
     }
 
@@ -400,17 +400,13 @@ impl Binder<'_> {
         let mut elements = Vec::new();
         for subscript in subscripts {
             let Subscript::Index { index } = subscript else {
-                return Err(SqlError::new(
-                    SqlState::DATATYPE_MISMATCH,
-                    "jsonb subscript does not support slices",
-                ));
+                bail!(DATATYPE_MISMATCH, "jsonb subscript does not support slices");
             };
             let bound = self.bind_expr(index)?;
             let ty = bound.ty();
             if !matches!(ty, PgType::Int2 | PgType::Int4 | PgType::Unknown) && ty.category() != b'S'
             {
-                let message = format!("subscript type {ty} is not supported");
-                return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+                return Err(error!(DATATYPE_MISMATCH, "subscript type {ty} is not supported")
                     .with_hint("jsonb subscript must be coercible to either integer or text.")
                     .at(self.text.at_expr(index)));
             }
@@ -446,8 +442,7 @@ impl Binder<'_> {
             Some(element) if nested => element.array().unwrap_or(element),
             Some(element) => element,
             None if elements.is_empty() => {
-                let message = "cannot determine type of empty array";
-                return Err(SqlError::new(SqlState::INDETERMINATE_DATATYPE, message)
+                return Err(error!(INDETERMINATE_DATATYPE, "cannot determine type of empty array")
                     .with_hint(
                         "Explicitly cast to the desired type, for example ARRAY[]::integer[].",
                     )
@@ -472,8 +467,8 @@ impl Binder<'_> {
             element
         } else {
             element.array().ok_or_else(|| {
-                let message = format!("could not find array type for data type {element}");
-                SqlError::new(SqlState::UNDEFINED_OBJECT, message).at(self.text.at_expr(whole))
+                error!(UNDEFINED_OBJECT, "could not find array type for data type {element}")
+                    .at(self.text.at_expr(whole))
             })?
         };
         Ok(Expr::Array { elements: converted, ty })

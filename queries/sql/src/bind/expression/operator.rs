@@ -2,7 +2,7 @@
 
 use rotabase_executor::plan::{Call, Expr};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::{ScalarFunction, common_type, resolve_operator};
 use sqlparser::ast::{BinaryOperator, Expr as Ast};
 
@@ -164,11 +164,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         if left.len() != right.len() {
             let at = self.at_binary(name, left_ast);
-            return Err(SqlError::new(
-                SqlState::SYNTAX_ERROR,
-                "unequal number of entries in row expressions",
-            )
-            .at(at));
+            return Err(error!(SYNTAX_ERROR, "unequal number of entries in row expressions").at(at));
         }
         if left.is_empty() {
             let at = self.at_binary(name, left_ast);

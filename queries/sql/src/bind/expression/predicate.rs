@@ -2,7 +2,7 @@
 
 use rotabase_executor::plan::{Expr, SubqueryKind};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::{common_type, resolve_operator};
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast};
 
@@ -293,8 +293,7 @@ impl Binder<'_> {
         let element = match array.ty() {
             PgType::Unknown => PgType::Unknown,
             ty => ty.element().ok_or_else(|| {
-                let message = "op ANY/ALL (array) requires array on right side";
-                SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+                error!(WRONG_OBJECT_TYPE, "op ANY/ALL (array) requires array on right side")
                     .at(self.at_binary(name, left_ast))
             })?,
         };
@@ -308,8 +307,8 @@ impl Binder<'_> {
         let [left_type, element_type] = [resolved.arguments[0], resolved.arguments[1]];
         let left = self.coerce(left, left_type, Some(left_ast))?;
         let array_type = element_type.array().ok_or_else(|| {
-            let message = format!("could not find array type for data type {element_type}");
-            SqlError::new(SqlState::UNDEFINED_OBJECT, message).at(self.at_binary(name, left_ast))
+            error!(UNDEFINED_OBJECT, "could not find array type for data type {element_type}")
+                .at(self.at_binary(name, left_ast))
         })?;
         // An `oidvector` or `int2vector` is already an array of its elements and needs no cast.
         let array = if array.ty().is_vector() && array.ty().element() == Some(element_type) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::{Call, Expr};
 use rotabase_executor::relation::{Relation, RelationSchema};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::ScalarFunction;
 use rotabase_values::functions::row_fields::{
     ATTACH_FIELD_NAMES, DECLARE_FIELDS, FIELDS_MAX, RowField, RowFields, carries_field_names,
@@ -317,7 +317,7 @@ fn annotate(function: &'static ScalarFunction, value: Expr, fields: &RowFields) 
         return Ok(value);
     }
     if !fields.is_within_limit() {
-        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "record has too many fields")
+        return Err(error!(PROGRAM_LIMIT_EXCEEDED, "record has too many fields")
             .with_detail(format!("A record may have {FIELDS_MAX} fields, nested ones included."))
             .with_hint("Select individual columns instead of whole rows."));
     }

@@ -5,7 +5,7 @@ use rotabase_executor::plan::{
     Expr, Frame, FrameBound, FrameExclusion, FrameUnit, SortKey, WindowCall, WindowCallee,
 };
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::resolve::can_coerce;
 use rotabase_values::functions::{Callee, CoercionContext};
 use sqlparser::ast::{
@@ -127,10 +127,8 @@ impl Binder<'_> {
             .find(|it| it.name == name.value)
             .map(|it| it.spec.clone());
         let Some(spec) = found else {
-            let message = format!("window \"{}\" does not exist", name.value);
-            return Err(
-                SqlError::new(SqlState::UNDEFINED_OBJECT, message).at(self.text.at_ident(name))
-            );
+            return Err(error!(UNDEFINED_OBJECT, "window \"{}\" does not exist", name.value)
+                .at(self.text.at_ident(name)));
         };
         self.bind_window_spec(&spec)
     }

@@ -10,7 +10,7 @@ use rotabase_executor::instant::Instant;
 use rotabase_executor::plan::references::remove_lateral_level;
 use rotabase_executor::plan::{JoinKind, OutputColumn, Plan, PlanNode, ScanAccess};
 use rotabase_executor::relation::Relation;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail};
 use rotabase_values::functions::row_fields::RowFields;
 use sqlparser::ast::{
     self, Join, JoinConstraint, JoinOperator, Spanned, TableAlias, TableFactor, TableWithJoins,
@@ -432,11 +432,11 @@ impl Binder<'_> {
         }
         let (available, given) = (relation.columns.len(), alias.columns.len());
         if given > available {
-            let message = format!(
+            bail!(
+                INVALID_COLUMN_REFERENCE,
                 "table \"{}\" has {available} columns available but {given} columns specified",
                 relation.name
             );
-            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
         }
         for (column, given) in relation.columns.iter_mut().zip(&alias.columns) {
             if given.data_type.is_some() {
@@ -531,8 +531,7 @@ fn check_names(left: &Namespace, right: &Namespace) -> Result<()> {
             other.name == relation.name && !different_tables
         });
         if conflict {
-            let message = format!("table name \"{}\" specified more than once", relation.name);
-            return Err(SqlError::new(SqlState::DUPLICATE_ALIAS, message));
+            bail!(DUPLICATE_ALIAS, "table name \"{}\" specified more than once", relation.name);
         }
     }
     Ok(())

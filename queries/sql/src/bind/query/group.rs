@@ -13,7 +13,7 @@ use rotabase_executor::plan::{
     AggregateCall, Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, WindowCall,
 };
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use sqlparser::ast::{self, Expr as Ast};
 
 use super::check_comparable;
@@ -149,8 +149,7 @@ impl Binder<'_> {
             }
             Ast::Cube(parts) => {
                 if parts.len() > 12 {
-                    let message = "CUBE is limited to 12 elements";
-                    return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message)
+                    return Err(error!(TOO_MANY_COLUMNS, "CUBE is limited to 12 elements")
                         .at(self.text.at_expr(item)));
                 }
                 let parts = self.bind_group_parts(parts, targets, groups)?;
@@ -327,16 +326,14 @@ fn check_group_calls(key: &Expr, sets: &[SetCall]) -> Result<()> {
     let (mut pending, mut seen) = (vec![key], BTreeSet::new());
     while let Some(expr) = pending.pop() {
         if has_placeholder(expr, WINDOWS..SETS) {
-            let message = "window functions are not allowed in GROUP BY";
-            return Err(SqlError::new(SqlState::WINDOWING_ERROR, message));
+            bail!(WINDOWING_ERROR, "window functions are not allowed in GROUP BY");
         }
         let mut has_grouping = false;
         visit(expr, 0, &mut |it, level| {
             has_grouping |= level == 0 && matches!(it, Expr::Grouping(_));
         });
         if has_grouping || has_placeholder(expr, AGGREGATES..WINDOWS) {
-            let message = "aggregate functions are not allowed in GROUP BY";
-            return Err(SqlError::new(SqlState::GROUPING_ERROR, message));
+            bail!(GROUPING_ERROR, "aggregate functions are not allowed in GROUP BY");
         }
         let calls = references::columns(expr).split_off(&SETS);
         let unseen = calls.into_iter().filter(|call| seen.insert(*call));
@@ -346,8 +343,7 @@ fn check_group_calls(key: &Expr, sets: &[SetCall]) -> Result<()> {
 }
 
 fn too_many_sets() -> SqlError {
-    let message = format!("too many grouping sets present (maximum {GROUPING_SETS_MAX})");
-    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, message)
+    error!(STATEMENT_TOO_COMPLEX, "too many grouping sets present (maximum {GROUPING_SETS_MAX})")
 }
 
 /// Adds the `Aggregate` node above `plan`, and rewrites the targets, `HAVING`, window calls and set-returning calls to

@@ -1,7 +1,7 @@
 //! Binds `JOIN .. USING` and `NATURAL JOIN`, which merge the columns that have the same name on both sides.
 
 use rotabase_executor::plan::{Expr, JoinKind};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::common_type;
 use sqlparser::ast;
 
@@ -99,19 +99,13 @@ fn only_column(side: &Namespace, name: &ast::Ident, which: &str) -> Result<Named
     let mut found = side.columns.iter().filter(|column| column.name == name.value);
     match (found.next(), found.next()) {
         (Some(column), None) => Ok(column.clone()),
-        (Some(_), Some(_)) => {
-            let message = format!(
-                "common column name \"{}\" appears more than once in {which} table",
-                name.value
-            );
-            Err(SqlError::new(SqlState::AMBIGUOUS_COLUMN, message))
-        }
-        (None, _) => {
-            let message = format!(
-                "column \"{}\" specified in USING clause does not exist in {which} table",
-                name.value
-            );
-            Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message))
-        }
+        (Some(_), Some(_)) => Err(error!(
+            AMBIGUOUS_COLUMN,
+            "common column name \"{}\" appears more than once in {which} table", name.value
+        )),
+        (None, _) => Err(error!(
+            UNDEFINED_COLUMN,
+            "column \"{}\" specified in USING clause does not exist in {which} table", name.value
+        )),
     }
 }

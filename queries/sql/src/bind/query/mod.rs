@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::references::uses_row;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SortKey};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::common_type;
 use rotabase_values::functions::row_fields::RowFields;
 use rotabase_values::{Datum, PgType};
@@ -442,8 +442,7 @@ pub(crate) fn check_comparable(ty: PgType, what: &str) -> Result<()> {
     if !unordered || (base == PgType::AclItem && what == "equality") {
         return Ok(());
     }
-    let message = format!("could not identify an {what} operator for type {ty}");
-    let error = SqlError::new(SqlState::UNDEFINED_FUNCTION, message);
+    let error = error!(UNDEFINED_FUNCTION, "could not identify an {what} operator for type {ty}");
     Err(if what == "ordering" {
         error.with_hint("Use an explicit ordering operator or modify the query.")
     } else {

@@ -10,7 +10,7 @@ use rotabase_executor::plan::references::renumber;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, walk};
 use rotabase_executor::tables::Target;
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError};
+use rotabase_values::error::{Result, SqlError, error};
 use sqlparser::ast::{self, Ident, LockClause, LockType, SetExpr, TableFactor, TableWithJoins};
 
 use crate::catalog::PUBLIC;
@@ -75,8 +75,7 @@ impl LockedTable {
     /// Returns `None` for a null-extended row.
     pub fn row(&self, row: &[Datum]) -> Result<Option<(AggregateId, u128)>> {
         let values = &row[self.first..];
-        let strange =
-            || SqlError::internal(format!("a key of {}: {values:?}", self.target.table()));
+        let strange = || error!(INTERNAL_ERROR, "a key of {}: {values:?}", self.target.table());
         let text = |at: usize| match &values[at] {
             Datum::Text(text) => Ok(text.trim_end()),
             _ => Err(strange()),

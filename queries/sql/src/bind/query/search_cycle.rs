@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, bail};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, Cte, Expr as Ast, Ident, SelectItem, SetExpr, TableFactor};
@@ -240,8 +240,7 @@ fn split_columns<'q, const N: usize>(
             return Err(syntax(format!("{kind} column \"{name}\" not in WITH query column list")));
         };
         if listed[..number].contains(name) {
-            let message = format!("{kind} column \"{name}\" specified more than once");
-            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+            bail!(DUPLICATE_COLUMN, "{kind} column \"{name}\" specified more than once");
         }
         let (ty, fields) = (columns[place].ty, fields.get(place).cloned().unwrap_or_default());
         keys.push(Expr::Column(place, ty));

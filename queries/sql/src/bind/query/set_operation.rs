@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SetOperationKind};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::common_type;
 use sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
 
@@ -177,9 +177,7 @@ fn operation(op: SetOperator) -> Result<SetOperationKind> {
         SetOperator::Union => Ok(SetOperationKind::Union),
         SetOperator::Intersect => Ok(SetOperationKind::Intersect),
         SetOperator::Except => Ok(SetOperationKind::Except),
-        SetOperator::Minus => {
-            Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"MINUS\""))
-        }
+        SetOperator::Minus => Err(error!(SYNTAX_ERROR, "syntax error at or near \"MINUS\"")),
     }
 }
 

@@ -3,7 +3,7 @@
 
 use rotabase_executor::plan::{Expr, OutputColumn, size};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
 use sqlparser::ast::{self, Expr as Ast, SelectItem, SetExpr, WildcardAdditionalOptions};
 
@@ -23,8 +23,7 @@ pub(crate) fn check_count(targets: usize) -> Result<()> {
     if targets <= TARGETS_MAX {
         return Ok(());
     }
-    let message = format!("target lists can have at most {TARGETS_MAX} entries");
-    Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message))
+    Err(error!(TOO_MANY_COLUMNS, "target lists can have at most {TARGETS_MAX} entries"))
 }
 
 /// An entry of the select list during binding.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode};
 use rotabase_executor::relation::RelationSchema;
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use sqlparser::ast::{
     self, ConflictTarget, Expr as Ast, OnConflictAction, OnInsert, SelectItem, SetExpr, Spanned,
     TableObject,
@@ -255,8 +255,7 @@ impl Binder<'_> {
                 for ident in idents {
                     let place = schema.columns.iter().position(|column| column.name == ident.value);
                     places.push(place.ok_or_else(|| {
-                        let message = format!("column \"{}\" does not exist", ident.value);
-                        SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+                        error!(UNDEFINED_COLUMN, "column \"{}\" does not exist", ident.value)
                             .at(self.text.at_ident(ident))
                     })?);
                 }
@@ -278,12 +277,12 @@ impl Binder<'_> {
                     .iter()
                     .position(|index| index.unique && Some(index.name) == wanted);
                 found.ok_or_else(|| {
-                    let message = format!(
+                    error!(
+                        UNDEFINED_OBJECT,
                         "constraint \"{}\" for table \"{}\" does not exist",
                         wanted.unwrap_or_default(),
                         schema.name
-                    );
-                    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+                    )
                 })
             }
         }

@@ -6,7 +6,7 @@ use rotabase_executor::plan::Expr;
 use rotabase_executor::relation::{Relation, RelationKind, RelationSchema};
 use rotabase_executor::tables::Target;
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use sqlparser::ast;
 
 use crate::bind::binder::Binder;
@@ -91,8 +91,7 @@ impl Binder<'_> {
 
 /// Returns the error for writing to a read-only relation.
 fn cannot_write(verb: &str, name: &str) -> SqlError {
-    let message = format!("cannot {verb} view \"{name}\"");
-    let mut error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+    let mut error = error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "cannot {verb} view \"{name}\"")
         .with_detail(format!("Relation \"{name}\" is read-only."));
     error.hint = (name == "scenarios")
         .then(|| "Use CALL create_scenario() and CALL drop_scenario().".to_owned());
@@ -114,7 +113,6 @@ pub(crate) fn check_insertable(schema: &RelationSchema, place: usize) -> Result<
         return Ok(());
     }
     let name = schema.columns[place].name;
-    let message = format!("cannot insert a non-DEFAULT value into column \"{name}\"");
-    Err(SqlError::new(SqlState::GENERATED_ALWAYS, message)
+    Err(error!(GENERATED_ALWAYS, "cannot insert a non-DEFAULT value into column \"{name}\"")
         .with_detail(format!("Column \"{name}\" is a generated column.")))
 }

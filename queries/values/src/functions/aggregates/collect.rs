@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail};
 use crate::functions::define::aggregate;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 use crate::json::{self, build};
@@ -118,10 +118,7 @@ struct Arrays {
 impl Accumulator for Arrays {
     fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
         if arguments.null(0) {
-            return Err(SqlError::new(
-                SqlState::NULL_VALUE_NOT_ALLOWED,
-                "cannot accumulate null arrays",
-            ));
+            bail!(NULL_VALUE_NOT_ALLOWED, "cannot accumulate null arrays");
         }
         let array = arguments.array(0)?;
         let invalid = |message: &str| SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message);
@@ -245,10 +242,7 @@ impl Accumulator for JsonObject {
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
         self.text.extend_from_slice(if self.text.is_empty() { b"{ " } else { b", " });
         if arguments.null(0) {
-            return Err(SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                "field name must not be null",
-            ));
+            bail!(INVALID_PARAMETER_VALUE, "field name must not be null");
         }
         let settings = &context.settings;
         let key = build::key(&arguments[0], self.types[0], settings)?;
@@ -284,10 +278,7 @@ struct JsonbObject {
 impl Accumulator for JsonbObject {
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
         if arguments.null(0) {
-            return Err(SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                "field name must not be null",
-            ));
+            bail!(INVALID_PARAMETER_VALUE, "field name must not be null");
         }
         let settings = &context.settings;
         let key = build::key(&arguments[0], self.types[0], settings)?;

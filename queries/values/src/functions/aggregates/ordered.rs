@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::PgType::{self, AnyArray, AnyElement, Float8, Float8Array};
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::{negate, scale, sum};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail};
 use crate::functions::define::aggregate;
 use crate::functions::floats::from_int8;
 use crate::functions::{Accumulator, AggregateFunction, CompareFn, WindowKind};
@@ -35,11 +35,11 @@ impl Percentile {
         if fraction.is_nan() || !(0.0..=1.0).contains(&fraction) {
             let mut shown = Vec::new();
             crate::text::number::write_general(fraction, 6, &mut shown);
-            let message = format!(
+            bail!(
+                NUMERIC_VALUE_OUT_OF_RANGE,
                 "percentile value {} is not between 0 and 1",
                 String::from_utf8_lossy(&shown)
             );
-            return Err(SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message));
         }
         let count = from_int8(i64::try_from(self.values.len()).unwrap_or(0));
         if !self.continuous {

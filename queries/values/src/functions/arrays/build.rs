@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{flat, flat_from, subscripts};
 use crate::PgType::{self, *};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail, error};
 use crate::functions::arguments::{Typed, typed};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction, limit};
@@ -20,10 +20,7 @@ fn with_element(array: &Datum, element: &Datum, ty: PgType, front: bool) -> Resu
     let lower = match array.dimensions.as_slice() {
         [] => 1,
         [(_, lower)] => *lower,
-        _ => {
-            let message = "argument must be empty or one-dimensional array";
-            return Err(SqlError::new(SqlState::DATA_EXCEPTION, message));
-        }
+        _ => bail!(DATA_EXCEPTION, "argument must be empty or one-dimensional array"),
     };
     let mut elements = Vec::with_capacity(array.elements.len() + 1);
     if front {
@@ -110,10 +107,7 @@ fn integers(array: &ArrayValue, what: &str) -> Result<Vec<i32>> {
         .iter()
         .map(|it| match it {
             Datum::Int4(it) => Ok(*it),
-            _ => Err(SqlError::new(
-                SqlState::NULL_VALUE_NOT_ALLOWED,
-                "dimension values cannot be null",
-            )),
+            _ => Err(error!(NULL_VALUE_NOT_ALLOWED, "dimension values cannot be null")),
         })
         .collect()
 }
@@ -128,8 +122,7 @@ fn filled_bytes(a: &[Datum]) -> Result<usize> {
 fn fill(a: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(a)?;
     if values[1..].iter().any(Datum::is_null) {
-        let message = "dimension array or low bound array cannot be null";
-        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        bail!(NULL_VALUE_NOT_ALLOWED, "dimension array or low bound array cannot be null");
     }
     let lengths = integers(values.array(1)?, "Dimension")?;
     let lowers = if values.len() > 2 {

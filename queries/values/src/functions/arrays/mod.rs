@@ -7,7 +7,7 @@ pub(super) mod strings;
 
 use std::sync::Arc;
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail};
 use crate::{ArrayValue, Datum, PgType};
 
 /// Builds a one-dimensional array with lower bound 1, or an empty array.
@@ -29,9 +29,7 @@ fn subscripts(message: impl Into<String>) -> SqlError {
 /// Rejects a multidimensional array. `what` names the operation in the message.
 fn one_dimension(array: &ArrayValue, what: &str) -> Result<()> {
     if array.dimensions.len() > 1 {
-        return Err(SqlError::unsupported(format!(
-            "{what} multidimensional arrays is not supported"
-        )));
+        bail!(FEATURE_NOT_SUPPORTED, "{what} multidimensional arrays is not supported");
     }
     Ok(())
 }

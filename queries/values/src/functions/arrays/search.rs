@@ -2,7 +2,7 @@
 
 use super::{flat, flat_from, one_dimension, subscripts};
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail};
 use crate::functions::compare::no_operator;
 use crate::functions::define::f;
 use crate::functions::{Arguments, CompareFn, FunctionTable, ScalarFunction};
@@ -42,8 +42,7 @@ fn position(a: &[Datum]) -> Result<Datum> {
     }
     let start = if a.len() > 2 {
         if a.null(2) {
-            let message = "initial position must not be null";
-            return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+            bail!(NULL_VALUE_NOT_ALLOWED, "initial position must not be null");
         }
         a.int4(2)?
     } else {
@@ -123,8 +122,7 @@ fn width_bucket(a: &[Datum]) -> Result<Datum> {
         return Err(subscripts("thresholds must be one-dimensional array"));
     }
     if thresholds.elements.iter().any(Datum::is_null) {
-        let message = "thresholds array must not contain NULLs";
-        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        bail!(NULL_VALUE_NOT_ALLOWED, "thresholds array must not contain NULLs");
     }
     let order = compare(thresholds.element);
     let bucket = thresholds.elements.partition_point(|it| order(it, &a[0]).is_le());

@@ -8,7 +8,7 @@ use crate::datetime::arithmetic::{
     checked, date_to_timestamp, day_of, is_finite, local_to_utc, round_to, utc_to_local,
 };
 use crate::datetime::{DAY, zone};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::typmod::{IntervalFields, places_of_interval};
@@ -43,8 +43,7 @@ fn timestamp_to(timestamp: i64, places: i32) -> Result<i64> {
         return Ok(timestamp);
     }
     if !(0..=6).contains(&places) {
-        let message = format!("timestamp({places}) precision must be between 0 and 6");
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "timestamp({places}) precision must be between 0 and 6");
     }
     Ok(round_to(timestamp, places))
 }

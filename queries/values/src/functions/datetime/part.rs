@@ -9,7 +9,7 @@ use crate::datetime::arithmetic::{is_finite, is_finite_date};
 use crate::datetime::calendar::{self, Civil, EPOCH_JULIAN, UNIX_DAYS};
 use crate::datetime::token::{self, Unit};
 use crate::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 use crate::functions::define::f;
 use crate::functions::floats::from_int8;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -84,8 +84,7 @@ pub(super) fn unsupported(name: &str, ty: PgType) -> SqlError {
 
 /// Returns the error for an unknown unit name.
 pub(super) fn unrecognized(name: &str, ty: PgType) -> SqlError {
-    let message = format!("unit \"{name}\" not recognized for type {ty}");
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+    error!(INVALID_PARAMETER_VALUE, "unit \"{name}\" not recognized for type {ty}")
 }
 
 /// Looks up a unit by its name in any letter case.

@@ -11,7 +11,7 @@ use crate::context::EvalContext;
 use crate::datetime::abbreviation::{self, Abbreviation};
 use crate::datetime::arithmetic::{checked, is_finite};
 use crate::datetime::{DAY, SECOND, zone};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail, error};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
@@ -67,12 +67,9 @@ fn look_up(name: &str) -> Result<NamedZone> {
         }
         None => {}
     }
-    zone::find(name).map(NamedZone::Zone).ok_or_else(|| {
-        SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            format!("time zone \"{name}\" not recognized"),
-        )
-    })
+    zone::find(name)
+        .map(NamedZone::Zone)
+        .ok_or_else(|| error!(INVALID_PARAMETER_VALUE, "time zone \"{name}\" not recognized"))
 }
 
 /// A zone given as an interval east of UTC.
@@ -80,11 +77,11 @@ fn zone_of_interval(it: Interval) -> Result<NamedZone> {
     if it.months != 0 || it.days != 0 {
         let mut text = Vec::new();
         crate::datetime::write_interval(it, &mut text);
-        let message = format!(
+        bail!(
+            INVALID_PARAMETER_VALUE,
             "interval time zone \"{}\" must not include months or days",
             String::from_utf8_lossy(&text)
         );
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
     Ok(NamedZone::Fixed(it.microseconds / SECOND))
 }

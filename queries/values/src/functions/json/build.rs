@@ -2,7 +2,7 @@
 
 use crate::PgType::{self, *};
 use crate::context::{EvalContext, Settings};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 use crate::functions::arguments::{Typed, typed};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -185,12 +185,7 @@ fn text_pairs(
     };
     flat.iter()
         .map(|(key, value)| {
-            let null = || {
-                SqlError::new(
-                    SqlState::NULL_VALUE_NOT_ALLOWED,
-                    "null value not allowed for object key",
-                )
-            };
+            let null = || error!(NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key");
             Ok((text(key).ok_or_else(null)?, text(value)))
         })
         .collect()

@@ -3,7 +3,7 @@
 
 use super::place;
 use crate::PgType::{Bool, Int4, Json, Jsonb as JsonbType, Text, TextArray};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 use crate::functions::define::f;
 use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -79,7 +79,7 @@ fn check_flat(array: &ArrayValue) -> Result<()> {
     if array.dimensions.len() <= 1 {
         return Ok(());
     }
-    Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, "wrong number of array subscripts"))
+    Err(error!(ARRAY_SUBSCRIPT_ERROR, "wrong number of array subscripts"))
 }
 
 fn steps(array: &ArrayValue) -> Result<Vec<&str>> {
@@ -230,7 +230,7 @@ fn set_lax(a: &[Datum]) -> Result<Datum> {
     let treatment = if a.len() > 4 { a.text(4)? } else { "use_json_null" };
     match treatment {
         "raise_exception" => {
-            Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "JSON value must not be null").with_detail(
+            Err(error!(NULL_VALUE_NOT_ALLOWED, "JSON value must not be null").with_detail(
                 "Exception was raised because null_value_treatment is \"raise_exception\".",
             ).with_hint("To avoid, either change the null_value_treatment argument or ensure that an SQL NULL is not passed."))
         }

@@ -2,7 +2,7 @@
 
 use crate::PgType::{Bool, Jsonb as JsonbType, Jsonpath};
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, error};
 use crate::functions::define::{RowIterator, f, rows};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 use crate::jsonpath::eval::{Failure, query};
@@ -34,8 +34,7 @@ fn walk_with(c: &EvalContext, a: &[Datum], silent: bool, first_only: bool) -> Re
     let none = json::object(Vec::new());
     let variables: &Jsonb = if a.len() > 2 { a.jsonb(2)? } else { &none };
     if !variables.is_object() {
-        let error =
-            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "\"vars\" argument is not an object");
+        let error = error!(INVALID_PARAMETER_VALUE, "\"vars\" argument is not an object");
         return Err(error.with_detail(
             "Jsonpath parameters should be encoded as key-value pairs of \"vars\" object.",
         ));
@@ -58,10 +57,7 @@ fn matched(walked: &PathResult) -> Result<Datum> {
         [Jsonb::Bool(it)] => Ok(Datum::Bool(*it)),
         [Jsonb::Null] => Ok(Datum::Null),
         _ if walked.silent => Ok(Datum::Null),
-        _ => Err(SqlError::new(
-            SqlState::SINGLETON_SQL_JSON_ITEM_REQUIRED,
-            "single boolean result is expected",
-        )),
+        _ => Err(error!(SINGLETON_SQL_JSON_ITEM_REQUIRED, "single boolean result is expected")),
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{children, unquoted, unquoted_jsonb};
 use crate::PgType::{self, Bool, Json, Jsonb as JsonbType, Record};
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, bail, error};
 use crate::functions::define::{RowIterator, rows};
 use crate::functions::{CoercionContext, FunctionTable, SetFunction, apply, length_coercion};
 use crate::text::{ReadContext, read};
@@ -26,10 +26,6 @@ struct Column {
     name: String,
     ty: PgType,
     typmod: i32,
-}
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 /// Splits the arguments into the ordinary ones and the trailing column definitions.
@@ -148,7 +144,7 @@ fn array(
         first = elements.first().copied();
     }
     let expected = |place: &[usize]| {
-        let error = SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "expected JSON array");
+        let error = error!(INVALID_TEXT_REPRESENTATION, "expected JSON array");
         let shown: Vec<String> = place.iter().map(|it| format!("[{it}]")).collect();
         error.with_hint(if place.is_empty() {
             format!("See the value of key \"{key}\".")
@@ -171,11 +167,7 @@ fn array(
         let elements = part.elements()?.ok_or_else(|| expected(&place))?;
         let length = lengths[place.len()].get_or_insert(elements.len());
         if *length != elements.len() {
-            return Err(SqlError::new(
-                SqlState::INVALID_TEXT_REPRESENTATION,
-                "malformed JSON array",
-            )
-            .with_detail(
+            return Err(error!(INVALID_TEXT_REPRESENTATION, "malformed JSON array").with_detail(
                 "Multidimensional arrays must have sub-arrays with matching dimensions.",
             ));
         }
@@ -222,9 +214,9 @@ fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<RowIterator> {
     let found = match found {
         Some(found) => found,
         None if part.is_array()? => {
-            return Err(invalid("cannot call populate_composite on an array"));
+            bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on an array");
         }
-        None => return Err(invalid("cannot call populate_composite on a scalar")),
+        None => bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on a scalar"),
     };
     Ok(Box::new(std::iter::once(Ok(found))))
 }
@@ -241,12 +233,12 @@ fn several(c: &EvalContext, a: &[Datum], place: usize, function: &str) -> Result
             JsonPart::Json(_) if part.fields()?.is_some() => "an object",
             JsonPart::Json(_) => "a scalar",
         };
-        return Err(invalid(format!("cannot call {function} on {what}")));
+        bail!(INVALID_PARAMETER_VALUE, "cannot call {function} on {what}");
     };
     let mut found = Vec::with_capacity(elements.len());
     for element in elements {
         found.push(row(c, element, &columns)?.ok_or_else(|| {
-            invalid(format!("argument of {function} must be an array of objects"))
+            error!(INVALID_PARAMETER_VALUE, "argument of {function} must be an array of objects")
         })?);
     }
     Ok(Box::new(found.into_iter().map(Ok)))

@@ -4,7 +4,7 @@
 
 use super::coerce::{CoercionContext, can_coerce};
 use crate::PgType;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail, error};
 
 /// Returns the common type, or the two types that cannot be matched. If all types are `unknown`, returns `text`.
 pub fn select_common_type(types: &[PgType]) -> Result<PgType, (PgType, PgType)> {
@@ -31,14 +31,12 @@ pub fn select_common_type(types: &[PgType]) -> Result<PgType, (PgType, PgType)> 
 /// names the construct in errors, for example `UNION`, `CASE` or `COALESCE`.
 pub fn common_type(types: &[PgType], construct: &str) -> Result<PgType> {
     let mismatch = |(left, right): (PgType, PgType)| {
-        let message = format!("{construct} types {left} and {right} cannot be matched");
-        SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+        error!(DATATYPE_MISMATCH, "{construct} types {left} and {right} cannot be matched")
     };
     let chosen = select_common_type(types).map_err(mismatch)?;
     for ty in types {
         if !can_coerce(&[*ty], &[chosen], CoercionContext::Implicit) {
-            let message = format!("{construct} could not convert type {ty} to {chosen}");
-            return Err(SqlError::new(SqlState::CANNOT_COERCE, message));
+            bail!(CANNOT_COERCE, "{construct} could not convert type {ty} to {chosen}");
         }
     }
     Ok(chosen)

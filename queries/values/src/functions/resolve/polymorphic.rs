@@ -5,7 +5,7 @@
 use super::coerce::{CoercionContext, can_coerce};
 use super::common::select_common_type;
 use crate::PgType;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// The concrete types that a call's arguments assign to the polymorphic types.
 #[derive(Clone, Copy, Debug, Default)]
@@ -117,10 +117,7 @@ impl Unified {
         };
         let array_of = |element: PgType| {
             element.array().ok_or_else(|| {
-                SqlError::new(
-                    SqlState::UNDEFINED_OBJECT,
-                    format!("could not find array type for data type {element}"),
-                )
+                error!(UNDEFINED_OBJECT, "could not find array type for data type {element}")
             })
         };
         match declared {

@@ -15,7 +15,7 @@ use crate::context::EvalContext;
 use crate::datetime::arithmetic::is_finite;
 use crate::datetime::calendar::{self, EPOCH_JULIAN};
 use crate::datetime::{DAY, HOUR, MINUTE, Resolution, SECOND, zone};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, error};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
@@ -140,8 +140,7 @@ impl<'a> MomentParts<'a> {
     /// Returns the days since 2000-01-01, or an error for an interval, which has no calendar date.
     fn calendar_days(&self) -> Result<i64> {
         self.days.ok_or_else(|| {
-            let message = "invalid format specification for an interval value";
-            SqlError::new(SqlState::INVALID_DATETIME_FORMAT, message)
+            error!(INVALID_DATETIME_FORMAT, "invalid format specification for an interval value")
                 .with_hint("Intervals are not tied to specific calendar dates.")
         })
     }

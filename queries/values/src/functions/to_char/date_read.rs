@@ -2,7 +2,7 @@
 
 use super::date::{DAYS, MONTHS, ROMAN};
 use super::keyword::{Field, Node, is_separator, is_space};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, error};
 
 /// The fields parsed from the input. An absent field is 0, which is indistinguishable from an explicit 0.
 #[derive(Clone, Debug, Default)]
@@ -414,12 +414,8 @@ fn words_only(field: Field) -> bool {
 }
 
 fn out_of_range(name: &str) -> SqlError {
-    let message = format!("value for \"{name}\" in source string is out of range");
-    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message).with_detail(format!(
-        "Value must be in the range {} to {}.",
-        i32::MIN,
-        i32::MAX
-    ))
+    error!(DATETIME_FIELD_OVERFLOW, "value for \"{name}\" in source string is out of range")
+        .with_detail(format!("Value must be in the range {} to {}.", i32::MIN, i32::MAX))
 }
 
 /// Scales a fraction of `length` digits to `places` digits.

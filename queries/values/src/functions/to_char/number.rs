@@ -4,7 +4,7 @@ use super::date::ending;
 use super::keyword::Ordinal;
 use super::number_template::{NumberKeyword, NumberTemplate, PictureElement, SignPlace};
 use crate::PgType::{Float4, Float8, Int4, Int8, Numeric as NumericType, Text};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, bail};
 use crate::functions::define::f;
 use crate::functions::integers::out_of_range;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -415,8 +415,7 @@ impl<'a> Writer<'a> {
         }
         let shown = String::from_utf8_lossy(text);
         if !shown.ends_with(|it: char| it.is_ascii_digit()) {
-            let message = format!("\"{shown}\" is not a number");
-            return Err(SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message));
+            bail!(INVALID_TEXT_REPRESENTATION, "\"{shown}\" is not a number");
         }
         let ordinal = if lower { Ordinal::Lower } else { Ordinal::Upper };
         self.out.extend_from_slice(ending(&shown, ordinal).as_bytes());

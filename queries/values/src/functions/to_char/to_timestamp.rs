@@ -8,7 +8,7 @@ use crate::context::EvalContext;
 use crate::datetime::arithmetic::{checked, round_to};
 use crate::datetime::calendar::{self, Civil, EPOCH_JULIAN};
 use crate::datetime::{DATE_RANGE, DAY, HOUR, MINUTE, SECOND, zone};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, SqlState, bail, error};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 
@@ -29,8 +29,7 @@ struct ParsedTimestamp {
 }
 
 fn overflow(text: &str) -> SqlError {
-    let message = format!("date/time field value out of range: \"{text}\"");
-    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
+    error!(DATETIME_FIELD_OVERFLOW, "date/time field value out of range: \"{text}\"")
 }
 
 fn moment(fields: &Fields, text: &str) -> Result<ParsedTimestamp> {
@@ -151,8 +150,7 @@ fn day(fields: &Fields, text: &str) -> Result<Civil> {
     }
     if day_of_year != 0 && (civil.month <= 1 || civil.day <= 1) {
         if civil.year == 0 && fields.before_christ == 0 {
-            let message = "cannot calculate day of year without year information";
-            return Err(SqlError::new(SqlState::INVALID_DATETIME_FORMAT, message));
+            bail!(INVALID_DATETIME_FORMAT, "cannot calculate day of year without year information");
         }
         if iso {
             let first = calendar::iso_week_start(civil.year, 1);
@@ -200,10 +198,10 @@ impl ParsedTimestamp {
     fn date(&self, text: &str) -> Result<Datum> {
         let days = self.days();
         let fits = DATE_RANGE.contains(&days);
-        let days = i32::try_from(days).ok().filter(|_| fits).ok_or_else(|| {
-            let message = format!("date out of range: \"{text}\"");
-            SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
-        })?;
+        let days = i32::try_from(days)
+            .ok()
+            .filter(|_| fits)
+            .ok_or_else(|| error!(DATETIME_FIELD_OVERFLOW, "date out of range: \"{text}\""))?;
         Ok(Datum::Date(days))
     }
 

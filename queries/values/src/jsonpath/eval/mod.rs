@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 use super::{Accessor, Binary, Method, Node, Path};
 use crate::context::EvalContext;
-use crate::error::{SqlError, SqlState};
+use crate::error::{SqlError, SqlState, error};
 use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::json::{number, object, to_numeric};
 use crate::size::json_bytes;
@@ -149,8 +149,7 @@ impl<'a> Scope<'a> {
     fn variable(&self, name: &str) -> Outcome<&'a Jsonb> {
         let found = self.variables.as_object().and_then(|fields| fields.get(name));
         found.ok_or_else(|| {
-            let message = format!("could not find jsonpath variable \"{name}\"");
-            Failure::Hard(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
+            Failure::Hard(error!(UNDEFINED_OBJECT, "could not find jsonpath variable \"{name}\""))
         })
     }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use rotabase_projection::column::{NO_ROW, index};
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, bail};
 use rotabase_values::size::bytes_of;
 
 use crate::exec::Batch;
@@ -154,7 +154,7 @@ impl JoinTable {
     /// Adds the rows of a batch. Returns the number of bytes that the table has grown by.
     pub(crate) fn add(&mut self, mut batch: Batch, env: &Env<'_>) -> Result<usize> {
         if self.rows + batch.rows >= index(NO_ROW) {
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many rows in a join"));
+            bail!(PROGRAM_LIMIT_EXCEEDED, "too many rows in a join");
         }
         let several = self.indexes.len() > 1;
         let overhead: usize =

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use rotabase_projection::memory::Reservation;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::functions::{AggregateFunction, WindowKind};
 use rotabase_values::size::heap_bytes;
 use rotabase_values::{Datum, PgType};
@@ -95,9 +95,9 @@ impl Call {
         };
         let buckets =
             usize::try_from(buckets).ok().filter(|buckets| *buckets > 0).ok_or_else(|| {
-                SqlError::new(
-                    SqlState::INVALID_ARGUMENT_FOR_NTILE_FUNCTION,
-                    "argument of ntile must be greater than zero",
+                error!(
+                    INVALID_ARGUMENT_FOR_NTILE_FUNCTION,
+                    "argument of ntile must be greater than zero"
                 )
             })?;
         let (small, larger) = (partition.len() / buckets, partition.len() % buckets);
@@ -162,9 +162,9 @@ impl Call {
                     .ok()
                     .and_then(|number| number.checked_sub(1))
                     .ok_or_else(|| {
-                        SqlError::new(
-                            SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
-                            "argument of nth_value must be greater than zero",
+                        error!(
+                            INVALID_ARGUMENT_FOR_NTH_VALUE,
+                            "argument of nth_value must be greater than zero"
                         )
                     })?;
                 rows.nth(number)

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, bail, error};
 use smallvec::SmallVec;
 
 use crate::exec::builder::Builder;
@@ -107,8 +107,7 @@ impl CompiledFrame {
         };
         let offset = offset.eval(&[], env)?;
         if offset.is_null() {
-            let message = format!("frame {which} offset must not be null");
-            return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+            bail!(NULL_VALUE_NOT_ALLOWED, "frame {which} offset must not be null");
         }
         if self.unit == FrameUnit::Range {
             let offset = RangeOffset::new(offset)?;
@@ -121,8 +120,7 @@ impl CompiledFrame {
             _ => return Err(SqlError::internal("a frame offset is not of type bigint")),
         };
         let count = usize::try_from(count).map_err(|_| {
-            let message = format!("frame {which} offset must not be negative");
-            SqlError::new(SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE, message)
+            error!(INVALID_PRECEDING_OR_FOLLOWING_SIZE, "frame {which} offset must not be negative")
         })?;
         Ok(Bound::Steps { count, following })
     }

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 
 use jiff::tz::TimeZone;
 use rotabase_values::datetime::{add, add_with_zone, negate};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, bail, error};
 use rotabase_values::{Datum, Interval, Numeric};
 
 use crate::exec::environment::Env;
@@ -47,10 +47,10 @@ impl<'a> RangeOffset<'a> {
             _ => false,
         };
         if negative {
-            return Err(SqlError::new(
-                SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE,
-                "invalid preceding or following size in window function",
-            ));
+            bail!(
+                INVALID_PRECEDING_OR_FOLLOWING_SIZE,
+                "invalid preceding or following size in window function"
+            );
         }
         Ok(Self { value })
     }
@@ -69,10 +69,7 @@ impl<'a> RangeOffset<'a> {
         match (key, &*self.value) {
             (Datum::Date(_), Datum::Interval(offset)) => {
                 let midnight = i64::try_from(position(key)).map_err(|_| {
-                    SqlError::new(
-                        SqlState::DATETIME_FIELD_OVERFLOW,
-                        "date out of range for timestamp",
-                    )
+                    error!(DATETIME_FIELD_OVERFLOW, "date out of range for timestamp")
                 })?;
                 Ok(Limit::Integer(i128::from(move_timestamp(midnight, *offset, up, None))))
             }
