@@ -13,3 +13,4 @@ mod random_select;
 mod rewrites;
 mod select;
 mod spilling;
+mod streaming_windows;

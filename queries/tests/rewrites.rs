@@ -393,3 +393,30 @@ fn a_scan_suits_all_values_only_if_they_cannot_change_its_plan() {
         assert_eq!(suits_all_values(&plan), expected, "{query}");
     }
 }
+
+#[test]
+fn comparisons_with_null_become_false_filters() {
+    let catalog = catalog();
+    for (query, count) in [
+        ("SELECT * FROM items WHERE value = NULL ORDER BY id LIMIT 3", 0),
+        ("SELECT * FROM (SELECT * FROM items WHERE value > 3) i WHERE NOT NULL::int < parent", 0),
+        ("SELECT count(*) FROM items i JOIN kinds k ON k.kind = i.kind AND k.name <> NULL", 1),
+        ("SELECT * FROM items LEFT JOIN kinds k USING (kind) WHERE k.name = NULL", 0),
+        ("SELECT * FROM kinds k LEFT JOIN items i ON k.kind = i.kind AND i.id = NULL", 8),
+    ] {
+        let (rows, shown) = compare(&catalog, query, &common::context());
+        assert!(shown.contains("Filter: false") && !shown.contains("NULL"), "{query}\n{shown}");
+        assert_eq!(rows, count, "{query}");
+    }
+    let full = "SELECT * FROM kinds k FULL JOIN items i ON k.kind = i.kind AND i.id = NULL";
+    check(&[(full, &["Hash Full Join"])]);
+}
+
+#[test]
+fn an_empty_scan_takes_the_direct_path() {
+    let plan = common::plan(&catalog(), "SELECT * FROM items WHERE id = NULL").unwrap();
+    let direct = rotabase_queries::exec::direct(&optimize(plan)).unwrap();
+    let mut batch = rotabase_queries::exec::Batch::default();
+    assert!(direct.run(common::context(), &mut batch).unwrap().0);
+    assert_eq!(batch.rows, 0);
+}

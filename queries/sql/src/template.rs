@@ -172,7 +172,7 @@ fn has_optional_filter(plan: &Plan) -> bool {
     walk::each_plan(plan, &mut |plan| {
         if let PlanNode::Join { on: Some(condition), .. }
         | PlanNode::Filter { predicate: condition, .. } = &plan.node
-            && has_join(plan)
+            && walk::any_node(plan, |it| matches!(it, PlanNode::Join { .. }))
         {
             found |= walk::conjuncts_of(condition)
                 .into_iter()
@@ -183,9 +183,7 @@ fn has_optional_filter(plan: &Plan) -> bool {
 }
 
 fn has_parameter(expr: &Expr) -> bool {
-    let mut found = false;
-    walk::visit(expr, 0, &mut |expr, _| found |= matches!(expr, Expr::Parameter(..)));
-    found
+    walk::any_expression(expr, |it| matches!(it, Expr::Parameter(..)))
 }
 
 /// Returns whether parameters decide if reading rows in order pays off: they set the limit of a join, grouping or window,
@@ -210,20 +208,8 @@ fn order_depends_on_values(bound: &Plan, optimised: &Plan) -> bool {
         node => has_choice |= has_subquery(node),
     });
     has_limit
-        && ((has_switch && has_sort(optimised))
+        && ((has_switch && walk::any_node(optimised, |it| matches!(it, PlanNode::Sort { .. })))
             || (has_count && has_choice && !suits_all_values(optimised)))
-}
-
-fn has_join(plan: &Plan) -> bool {
-    let mut found = false;
-    walk::each_plan(plan, &mut |it| found |= matches!(it.node, PlanNode::Join { .. }));
-    found
-}
-
-fn has_sort(plan: &Plan) -> bool {
-    let mut found = false;
-    walk::each_plan(plan, &mut |it| found |= matches!(it.node, PlanNode::Sort { .. }));
-    found
 }
 
 fn has_subquery(node: &PlanNode) -> bool {
@@ -233,11 +219,7 @@ fn has_subquery(node: &PlanNode) -> bool {
 }
 
 fn has_grouping(plan: &Plan) -> bool {
-    let mut found = false;
-    walk::each_plan(plan, &mut |it| {
-        found |= matches!(&it.node, PlanNode::Aggregate { group, .. } if !group.is_empty());
-    });
-    found
+    walk::any_node(plan, |it| matches!(it, PlanNode::Aggregate { group, .. } if !group.is_empty()))
 }
 
 /// Returns whether a plan reads one table, and only compares values with columns that start no index. The optimiser

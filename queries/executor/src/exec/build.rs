@@ -51,7 +51,9 @@ fn row_operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
         PlanNode::Aggregate { input, group, grouping_sets, aggregates } => {
             aggregate::build(builder, input, group, grouping_sets, aggregates)
         }
-        PlanNode::Window { input, calls } => window::build(builder, input, calls),
+        PlanNode::Window { input, calls, sorted_keys } => {
+            window::build(builder, input, calls, *sorted_keys)
+        }
         PlanNode::Sort { input, keys } => sort::build(builder, input, keys),
         PlanNode::Limit { input, limit, offset, ties } => {
             limit::build(builder, input, limit.as_ref(), offset.as_ref(), ties.as_deref())

@@ -74,6 +74,10 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
                 projections.push(expressions.collect::<Result<_>>().ok()?);
                 node = &input.node;
             }
+            PlanNode::Scan { filter: Some(filter), .. } if filter.is_never_true() => {
+                let rows = DirectRows::Literal(Vec::new());
+                return Some(DirectPlan { rows, projections, limit, offset, width });
+            }
             PlanNode::Scan { relation, columns, access, filter, .. } => {
                 if matches!(access, ScanAccess::Full) || relation.is_expensive() {
                     return None;

@@ -7,30 +7,28 @@
 //!   rows of each value.
 //! - A window under `ORDER BY .. LIMIT` on its partition keys reads up to the end of the last needed partition.
 //! - `DISTINCT` under `ORDER BY .. LIMIT` reads up to its last row. Without an order, it first tries a few rows.
-//! - A window without partitions under a `LIMIT` in its own order reads those rows, with their peers and the rows that
-//!   `lead` or a frame looks ahead to.
-//! - A window under an upper bound on `row_number` or `rank` reads that number of rows, with the peers of the last one.
+//! - A window without partitions streams its input in its own order, if it is under a `LIMIT` in that order or under an
+//!   upper bound on `row_number` or `rank`. The operator determines how far its calls look ahead.
 //!
 //! The original operators, sorts and filters stay in the plan and run on the reduced input.
 
 use std::sync::Arc;
 
-use rotabase_values::functions::bounds::{End, ROWS_CONSUMED};
-use rotabase_values::functions::{WindowKind, registry};
+use rotabase_values::functions::WindowKind;
+use rotabase_values::functions::bounds::End;
 use rotabase_values::{Datum, PgType};
 
 use super::estimate::{self, Estimate, OuterRows, values};
 use super::lateral::LOOKUP_NODES_MAX;
 use super::limits::ConsumedRows;
-use super::predicate::{Compared, bounded, call, cast, compare, ends, is_temporal};
-use super::reach::Reach;
-use super::{ordered_join, pushdown, shape, simplify};
+use super::predicate::{Compared, cast, compare, ends};
+use super::{ordered_join, pushdown, shape};
 use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::Comparison;
 use crate::exec::search::Search;
 use crate::plan::equality::same;
 use crate::plan::{
-    Expr, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, WindowCall, WindowCallee,
+    Expr, FrameBound, FrameUnit, JoinKind, Plan, PlanNode, SetOperationKind, SortKey, WindowCall,
     references, size, walk,
 };
 
@@ -99,7 +97,7 @@ fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p m
     let ConsumedRows { count, estimate: wanted } = ConsumedRows::of(limit, offset.as_ref())?;
     let first = FirstRows { keys, count, wanted };
     let replacement = match &operator.node {
-        PlanNode::Window { .. } => first.of_running_window(operator, ignores_ties, budget),
+        PlanNode::Window { .. } => first.streamed(operator, budget),
         PlanNode::Distinct { input, .. } if ignores_ties => first.of_distinct(input, budget),
         _ => None,
     };
@@ -109,9 +107,9 @@ fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p m
     let first = FirstRows { keys: keys_of_input(operator, &first.keys), ..first };
     match &mut operator.node {
         _ if first.keys.is_empty() => None,
-        PlanNode::Window { input, .. } => {
-            first.with_ties(input, budget).map(|reduced| (&mut **input, reduced))
-        }
+        PlanNode::Window { input, .. } => first
+            .ordered(input, budget)
+            .map(|it| (&mut **input, first.limit(it, first.keys.clone()))),
         PlanNode::Aggregate { input, .. } | PlanNode::Distinct { input, .. } => {
             first.of_groups(input, budget).map(|reduced| (&mut **input, reduced))
         }
@@ -145,7 +143,7 @@ fn keys_of_input(operator: &Plan, keys: &[SortKey]) -> Vec<SortKey> {
     keys.into_iter().take_while(can_look_up).collect()
 }
 
-/// If `plan` filters a window by an upper bound on a rank, returns the input of the window and its replacement.
+/// If `plan` filters a window by an upper bound on a rank, returns the window and its replacement.
 fn below_rank_bound<'p>(
     plan: &'p mut Plan,
     budget: &PlanningBudget,
@@ -157,11 +155,7 @@ fn below_rank_bound<'p>(
     {
         return None;
     }
-    let PlanNode::Window { input, calls } = &mut window.node else { return None };
-    let keys = calls.first()?.order.clone();
-    if keys.is_empty() || !have_order(calls, &keys) || !Reach::of(calls)?.is_zero() {
-        return None;
-    }
+    let PlanNode::Window { input, calls, .. } = &window.node else { return None };
     let comparisons = walk::conjuncts_of(predicate).into_iter().filter_map(Compared::of);
     let bound = comparisons.flat_map(Compared::both_ways).find(|it| {
         is_rank(it.left, input, calls)
@@ -171,22 +165,30 @@ fn below_rank_bound<'p>(
     // No rank satisfies a null or negative bound. `LIMIT` would ignore the former and reject the latter.
     let inputs = vec![cast(bound.right.clone(), PgType::Int8)?, shape::bigint(0)];
     let count = Expr::Extreme { inputs, greatest: true, ty: PgType::Int8 };
+    let keys = vec![ascending(bound.left.clone())];
     let first = FirstRows { keys, count, wanted: estimate::row_count(bound.right) };
-    first.with_ties(input, budget).map(|reduced| (&mut **input, reduced))
+    first.streamed(window, budget).map(|streamed| (&mut **window, streamed))
 }
 
 /// Whether an expression over the rows of a window is the result of `row_number` or `rank`.
 fn is_rank(expr: &Expr, input: &Plan, calls: &[WindowCall]) -> bool {
     let call = column(expr).and_then(|it| calls.get(it.checked_sub(input.columns.len())?));
-    matches!(call.map(|it| it.function), Some(WindowCallee::Window(function))
-        if matches!(function.kind, WindowKind::RowNumber | WindowKind::Rank))
+    matches!(call.and_then(|it| it.function.kind()), Some(WindowKind::RowNumber | WindowKind::Rank))
 }
 
-/// Whether all calls have exactly the order of `keys`.
-fn have_order(calls: &[WindowCall], keys: &[SortKey]) -> bool {
-    calls
-        .iter()
-        .all(|it| it.order.len() == keys.len() && shared_keys(&it.order, keys) == keys.len())
+/// Whether a call has no partitions, and can return its first result before it has seen the last row.
+fn can_stream(call: &WindowCall) -> bool {
+    use WindowKind::{CumeDist, FirstValue, LastValue, NthValue, Ntile, PercentRank};
+    call.partition.is_empty()
+        && match call.function.kind() {
+            Some(PercentRank | CumeDist | Ntile) => false,
+            // Without an order, all rows are peers.
+            Some(FirstValue | LastValue | NthValue) | None => {
+                !matches!(call.frame.end, FrameBound::UnboundedFollowing)
+                    && (call.frame.unit == FrameUnit::Rows || !call.order.is_empty())
+            }
+            Some(_) => true,
+        }
 }
 
 /// Returns the number of leading keys that two orders have in common.
@@ -209,82 +211,40 @@ fn is_integer(expr: &Expr) -> bool {
 }
 
 impl FirstRows {
-    /// Returns a replacement for a window without partitions, if the keys agree with its order.
-    fn of_running_window(
-        &self,
-        window: &Plan,
-        ignores_ties: bool,
-        budget: &PlanningBudget,
-    ) -> Option<Plan> {
-        let PlanNode::Window { input, calls } = &window.node else { return None };
-        let order = &calls.first()?.order;
-        let order = &order[..calls.iter().map(|it| shared_keys(&it.order, order)).min()?];
-        let reach = Reach::of(calls)?;
-        // The numbers of leading keys of the sort and of the window that define the same order.
-        let (of_sort, of_window) = match self.keys.first() {
-            None => (0, order.len()),
-            Some(key) if !key.descending && is_rank(&key.expression, input, calls) => {
-                (1, order.len())
-            }
-            Some(_) => (shared_keys(&self.keys, order), shared_keys(&self.keys, order)),
+    /// Returns a window that streams its input and stops after the first rows, if the keys agree with its order.
+    fn streamed(&self, window: &Plan, budget: &PlanningBudget) -> Option<Plan> {
+        let PlanNode::Window { input, calls, sorted_keys: None } = &window.node else {
+            return None;
         };
-        let counts_rows = ignores_ties
-            && of_sort == self.keys.len()
-            && have_order(calls, order)
-            && reach.groups == 0
-            && reach.ranges.is_empty();
-        // A peer group has at least one row.
-        let ahead = reach.rows.max(reach.groups);
-        let count = call(&ROWS_CONSUMED, vec![self.count.clone(), shape::bigint(ahead)]);
-        let reduced = if order.is_empty() {
-            counts_rows.then(|| shape::limit((**input).clone(), count))?
+        let order = &calls.first().filter(|_| calls.iter().all(can_stream))?.order;
+        let order = &order[..calls.iter().map(|it| shared_keys(&it.order, order)).min()?];
+        let follows_window = self
+            .keys
+            .first()
+            .is_none_or(|it| !it.descending && is_rank(&it.expression, input, calls));
+        let (input, sorted_keys, ties) = if calls.iter().all(|it| it.order.is_empty()) {
+            let rank = self.keys.iter().take(1).cloned();
+            follows_window.then(|| ((**input).clone(), 0, rank.collect()))?
         } else {
-            let wanted = self.wanted + estimate::row_count(&shape::bigint(ahead));
+            let usable = if follows_window { order.len() } else { shared_keys(&self.keys, order) };
             // In a join, one scan may supply only the leading keys.
-            (1..=of_window.min(WINDOW_KEYS_MAX)).rev().find_map(|keys| {
-                let first = Self { keys: order[..keys].to_vec(), count: count.clone(), wanted };
-                if counts_rows || reach.is_zero() {
-                    first.with_ties(input, budget)
-                } else if !first.keys.iter().all(|key| is_never_null(input, &key.expression)) {
-                    None
-                } else if reach.ranges.is_empty() {
-                    first.of_groups(input, budget)
-                } else {
-                    (ahead == 0).then(|| first.with_ranges(input, &reach.ranges, budget))?
-                }
+            (1..=usable.min(WINDOW_KEYS_MAX)).rev().find_map(|keys| {
+                let first =
+                    Self { keys: order[..keys].to_vec(), count: self.count.clone(), ..*self };
+                Some((first.ordered(input, budget)?, keys, first.keys))
             })?
         };
-        let node = PlanNode::Window { input: Box::new(reduced), calls: calls.clone() };
+        let (input, sorted_keys) = (Box::new(input), Some(sorted_keys));
+        let node = PlanNode::Window { input, calls: calls.clone(), sorted_keys };
         let window = Plan { node, columns: Arc::clone(&window.columns) };
-        // The rows that are only looked ahead to have wrong results. The window returns them last, but they may tie with
-        // earlier rows unless they are whole groups.
-        Some(if counts_rows && ahead > 0 {
-            shape::limit(window, self.count.clone())
-        } else {
-            window
-        })
+        // A sort or a filter above the window would read all its rows.
+        Some(if self.keys.is_empty() { window } else { self.limit(window, ties) })
     }
 
-    /// Returns the first rows of `input` and those within any of `ranges` after them. The only key must never be null.
-    fn with_ranges(self, input: &Plan, ranges: &[&Expr], budget: &PlanningBudget) -> Option<Plan> {
-        let [key] = &*self.keys.clone() else { return None };
-        let (end, symbol) = if key.descending { (End::Lower, "-") } else { (End::Upper, "+") };
-        let types = [key.expression.ty(), PgType::Interval];
-        let mut operators = registry::operators_named(symbol).iter().map(|it| it.function);
-        let shift = operators.find(|it| it.arguments == types && is_temporal(it.result))?;
-        let shifted = |range: &&Expr| call(shift, vec![key.expression.clone(), (*range).clone()]);
-        let (inputs, ty) = (ranges.iter().map(shifted).collect(), shift.result);
-        let frame_end = Expr::Extreme { inputs, greatest: !key.descending, ty };
-        let ends =
-            shape::project(self.with_ties(input, budget)?, vec![frame_end], shape::unnamed([ty]));
-        // Across a clock change, the frame of the last row need not end last.
-        let keys = vec![SortKey { descending: !key.descending, ..ascending(Expr::Column(0, ty)) }];
-        let last = shape::limit(
-            shape::wrap(ends, |input| PlanNode::Sort { input, keys }),
-            shape::bigint(1),
-        );
-        let within = bounded(key.expression.clone(), end, Expr::Outer { depth: 1, column: 0, ty })?;
-        Some(looked_up(last, lookup(input, simplify::conjuncts(within), budget)))
+    /// Limits a plan that is sorted by `ties` to the first rows, and those that tie with the last one.
+    fn limit(&self, plan: Plan, ties: Vec<SortKey>) -> Plan {
+        let (limit, ties) = (Some(self.count.clone()), Some(ties));
+        shape::wrap(plan, |input| PlanNode::Limit { input, limit, offset: None, ties })
     }
 
     /// Returns a plan that starts with the first distinct rows of `input`, if those are found among few rows.
@@ -318,8 +278,8 @@ impl FirstRows {
         Some(shape::limit(distinct(ordered, Some(columns)), self.count.clone()))
     }
 
-    /// Returns the first rows of `input` and the rows that tie with the last one, if those are few.
-    fn with_ties(self, input: &Plan, budget: &PlanningBudget) -> Option<Plan> {
+    /// Returns `input` in the order of the keys, if the first rows and their ties are few.
+    fn ordered(&self, input: &Plan, budget: &PlanningBudget) -> Option<Plan> {
         if !may_reorder(input, budget) {
             return None;
         }
@@ -328,9 +288,7 @@ impl FirstRows {
         if rows * REDUCTION_MIN > all.rows {
             return None;
         }
-        let ordered = in_order(input, &self.keys, rows, budget)?;
-        let (limit, ties) = (Some(self.count), Some(self.keys));
-        Some(shape::wrap(ordered, |input| PlanNode::Limit { input, limit, offset: None, ties }))
+        in_order(input, &self.keys, rows, budget)
     }
 
     /// Returns the rows of `input` that have one of the first distinct values of the keys, if those rows are few and
@@ -354,7 +312,9 @@ impl FirstRows {
         let ordered = in_order(input, &self.keys, rows, budget)?;
         let distinct = shape::wrap(ordered, |input| PlanNode::Distinct { input, on });
         let first = shape::limit(distinct, self.count);
-        let lookup = lookup(input, conditions, budget);
+        let mut lookup = input.clone();
+        references::add_levels(&mut lookup, 1);
+        let lookup = pushdown::push(lookup, conditions, budget);
         let of_keys = estimate::of(&first, OuterRows::NONE);
         let each = estimate::of(&lookup, of_keys.as_outer());
         // Unlike `rows`, the estimate of a lookup accounts for skewed keys.
@@ -363,7 +323,9 @@ impl FirstRows {
         {
             return None;
         }
-        Some(looked_up(first, lookup))
+        let join = shape::join(first, lookup, JoinKind::Inner, None, true);
+        let found = shape::columns_of(&join).split_off(input.columns.len());
+        Some(shape::project(join, found, Arc::clone(&input.columns)))
     }
 
     fn expressions(&self) -> Vec<Expr> {
@@ -374,21 +336,6 @@ impl FirstRows {
     fn groups(&self, all: &Estimate) -> Estimate {
         estimate::distinct_values(all.clone(), &self.expressions())
     }
-}
-
-/// Returns the rows of `input` that satisfy `conditions`, as the right input of a lateral join.
-fn lookup(input: &Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
-    let mut lookup = input.clone();
-    references::add_levels(&mut lookup, 1);
-    pushdown::push(lookup, conditions, budget)
-}
-
-/// Returns the rows that a [`lookup`] finds for all rows of `keys`.
-fn looked_up(keys: Plan, lookup: Plan) -> Plan {
-    let (width, columns) = (keys.columns.len(), Arc::clone(&lookup.columns));
-    let join = shape::join(keys, lookup, JoinKind::Inner, None, true);
-    let found = shape::columns_of(&join).split_off(width);
-    shape::project(join, found, columns)
 }
 
 /// Whether a plan is small enough to be copied, reads cached columns, and reads neither a CTE nor a past state. The

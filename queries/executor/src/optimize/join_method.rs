@@ -39,7 +39,9 @@ fn wanted_of_input(node: &PlanNode, wanted: Option<f64>) -> Option<f64> {
         PlanNode::Limit { limit: Some(limit), offset, .. } => {
             Some(estimate::row_count(limit) + offset.as_ref().map_or(0.0, estimate::row_count))
         }
-        PlanNode::Project { .. } | PlanNode::Join { kind: JoinKind::Left, .. } => wanted,
+        PlanNode::Project { .. }
+        | PlanNode::Join { kind: JoinKind::Left, .. }
+        | PlanNode::Window { sorted_keys: Some(_), .. } => wanted,
         PlanNode::Distinct { input, on: Some(keys) } => wanted.map(|wanted| {
             let all = estimate::of(input, OuterRows::NONE);
             wanted * all.rows / estimate::distinct_values(all, keys).rows

@@ -204,10 +204,11 @@ impl Graph {
         self.conditions.append(&mut derived);
     }
 
-    /// Joins all inputs. Also returns the volatile predicates, which must stay above the joins.
+    /// Joins all inputs. Also returns the volatile and the false predicates, which must stay above the joins.
     fn join(mut self, budget: &PlanningBudget) -> (Joined, Vec<Expr>) {
-        let (movable, rest): (Vec<Expr>, Vec<Expr>) =
-            std::mem::take(&mut self.conditions).into_iter().partition(references::is_repeatable);
+        let (movable, rest): (Vec<Expr>, Vec<Expr>) = std::mem::take(&mut self.conditions)
+            .into_iter()
+            .partition(|it| references::is_repeatable(it) && !it.is_never_true());
         let mut own: Vec<(Vec<Expr>, Vec<usize>)> = vec![Default::default(); self.inputs.len()];
         let mut search = Search { inputs: Vec::new(), conditions: Vec::new(), columns: Vec::new() };
         for condition in movable {

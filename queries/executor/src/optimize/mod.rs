@@ -41,7 +41,6 @@ mod ordered_join;
 mod predicate;
 mod prune;
 mod pushdown;
-mod reach;
 mod relations;
 mod sargable;
 mod shape;

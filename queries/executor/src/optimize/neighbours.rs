@@ -149,7 +149,8 @@ impl<'p> NeighbourLookup<'p> {
             arguments.iter().map(|it| self.call(&inputs, *it)).collect::<Option<_>>()?;
         let results = shape::unnamed(calls.iter().map(|call| call.ty));
         let columns: Vec<_> = scan.columns.iter().chain(&*results).cloned().collect();
-        let window = Plan::new(PlanNode::Window { input: Box::new(scan), calls }, columns);
+        let node = PlanNode::Window { input: Box::new(scan), calls, sorted_keys: None };
+        let window = Plan::new(node, columns);
         let mut neighbours = shape::columns_of(&window).split_off(inputs.len());
         if kind == JoinKind::Inner {
             conditions.extend(neighbours.pop().map(|it| Expr::IsNotNull(Box::new(it))));

@@ -280,7 +280,7 @@ fn window(
     columns: &Arc<[OutputColumn]>,
     wanted: &BTreeSet<usize>,
 ) -> (Plan, PrunedColumns) {
-    let PlanNode::Window { input, calls } = node else {
+    let PlanNode::Window { input, calls, sorted_keys } = node else {
         return (Plan { node, columns: Arc::clone(columns) }, identity(columns.len()));
     };
     let width = input.columns.len();
@@ -295,7 +295,7 @@ fn window(
         places.resize(columns.len(), None);
         return (input, places);
     }
-    let node = PlanNode::Window { input: Box::new(shape::nothing()), calls };
+    let node = PlanNode::Window { input: Box::new(shape::nothing()), calls, sorted_keys };
     let (plan, mut places) = with_input(node, *input, needed, Arc::clone(columns));
     let PlanNode::Window { input, .. } = &plan.node else { unreachable!("constructed above") };
     let before = input.columns.len();

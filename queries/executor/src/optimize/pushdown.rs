@@ -21,9 +21,11 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
     if budget.is_interrupted() {
         return filter(plan, conditions);
     }
-    // Volatile predicates must be evaluated at their original position.
-    let (movable, fixed): (Vec<Expr>, Vec<Expr>) =
-        conditions.into_iter().partition(references::is_repeatable);
+    // Volatile predicates must be evaluated at their original position. A false one above a join skips both inputs.
+    let is_join = matches!(plan.node, PlanNode::Join { .. });
+    let (movable, fixed): (Vec<Expr>, Vec<Expr>) = conditions
+        .into_iter()
+        .partition(|it| references::is_repeatable(it) && !(is_join && it.is_never_true()));
     let Plan { node, columns } = plan;
     let pushed = match node {
         PlanNode::Filter { input, predicate } => {
@@ -34,15 +36,9 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
         PlanNode::Scan { relation, columns: read, access, filter, alias } => {
             let mut conditions = filter.map(walk::conjuncts).unwrap_or_default();
             conditions.extend(movable);
-            let conditions = sargable::complete(conditions, budget);
+            let filter = walk::conjunction(sargable::complete(conditions, budget));
             Plan {
-                node: PlanNode::Scan {
-                    relation,
-                    columns: read,
-                    access,
-                    filter: walk::conjunction(conditions),
-                    alias,
-                },
+                node: PlanNode::Scan { relation, columns: read, access, filter, alias },
                 columns,
             }
         }

@@ -126,8 +126,8 @@ fn opposite(comparison: Comparison) -> Comparison {
     }
 }
 
-/// Adds a call. Comparisons of constants are folded, because clients that interpolate their parameters send optional
-/// filters such as `'' = '' OR carrier = ''` and `carrier = coalesce('LH', carrier)`.
+/// Adds a call. Comparisons of constants and with null are folded, because clients that interpolate their parameters
+/// send optional filters such as `'' = '' OR carrier = ''` and `carrier = coalesce('LH', carrier)`.
 fn comparison(mut it: Call, out: &mut Vec<Expr>) {
     for argument in &mut it.arguments {
         if let Expr::Coalesce(inputs, ty) = argument
@@ -139,12 +139,14 @@ fn comparison(mut it: Call, out: &mut Vec<Expr>) {
     }
     let condition = with_one_type(it);
     let may_fold = matches!(&condition, Expr::Call(it)
-        if matches!(&*it.arguments, [Expr::Literal(..), _] | [_, Expr::Literal(Datum::Bool(_), _)]));
+        if matches!(&*it.arguments, [Expr::Literal(..), _] | [_, Expr::Literal(Datum::Bool(_) | Datum::Null, _)]));
     let compared = may_fold.then(|| Compared::of(&condition)).flatten();
     match compared.map(|it| (it.left, it.comparison, it.right)) {
+        Some((Expr::Literal(Datum::Null, _), ..) | (.., Expr::Literal(Datum::Null, _))) => {
+            out.push(truth(false))
+        }
         Some((Expr::Literal(left, _), comparison, Expr::Literal(right, _))) => {
-            let is_known = !left.is_null() && !right.is_null();
-            add(truth(is_known && comparison.holds(order_of(left, right))), out);
+            add(truth(comparison.holds(order_of(left, right))), out);
         }
         Some((left, Comparison::Equal, Expr::Literal(Datum::Bool(true), _))) => {
             add(left.clone(), out);
@@ -212,7 +214,6 @@ fn disjunction(inputs: Vec<Expr>, out: &mut Vec<Expr>) {
         let mut branch = conjuncts(input);
         match &mut *branch {
             [Expr::Literal(..)] => {}
-            all if all.iter().any(compares_with_null) => {}
             [Expr::Or(nested)] => branches.extend(nested.drain(..).map(walk::conjuncts)),
             _ => branches.push(branch),
         }
@@ -237,12 +238,6 @@ fn disjunction(inputs: Vec<Expr>, out: &mut Vec<Expr>) {
     let remainders: Option<Vec<Expr>> = remainders.collect();
     out.extend(common);
     out.extend(remainders.map(|it| in_list(&it).unwrap_or(Expr::Or(it))));
-}
-
-/// Whether a condition is a comparison with a null constant, which is never true.
-fn compares_with_null(condition: &Expr) -> bool {
-    let is_null = |it: &Expr| matches!(it, Expr::Literal(Datum::Null, _));
-    Compared::of(condition).is_some_and(|it| is_null(it.left) || is_null(it.right))
 }
 
 /// Rewrites `x = 1 OR x = 2` as `x IN (1, 2)`.

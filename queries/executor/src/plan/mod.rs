@@ -15,7 +15,9 @@ use std::sync::Arc;
 
 pub use backward::scans_backward;
 pub use references::may_wait;
-use rotabase_values::functions::{AggregateFunction, ScalarFunction, SetFunction, WindowFunction};
+use rotabase_values::functions::{
+    AggregateFunction, ScalarFunction, SetFunction, WindowFunction, WindowKind,
+};
 use rotabase_values::{Datum, PgType};
 pub use size::{is_quick_expression, is_quick_to_compute};
 
@@ -305,6 +307,10 @@ pub enum PlanNode {
         input: Box<Plan>,
         /// The calls.
         calls: Vec<WindowCall>,
+        /// If set, the window returns its first rows before it has read its whole input. No call may have partitions.
+        /// All calls share this number of leading `ORDER BY` keys, and the input is sorted by them. The number is 0
+        /// only if no call has an order.
+        sorted_keys: Option<usize>,
     },
     /// Sorts the input.
     Sort {
@@ -549,6 +555,16 @@ pub enum WindowCallee {
     Aggregate(&'static AggregateFunction),
 }
 
+impl WindowCallee {
+    /// Returns the kind of a window function, or `None` for an aggregate.
+    pub(crate) fn kind(self) -> Option<WindowKind> {
+        match self {
+            Self::Window(function) => Some(function.kind),
+            Self::Aggregate(_) => None,
+        }
+    }
+}
+
 /// A window frame.
 #[derive(Clone, Debug)]
 pub struct Frame {
@@ -607,6 +623,11 @@ impl OutputColumn {
 }
 
 impl Expr {
+    /// Whether a condition is the constant false or null.
+    pub(crate) fn is_never_true(&self) -> bool {
+        matches!(self, Self::Literal(Datum::Bool(false) | Datum::Null, _))
+    }
+
     /// The type of the expression's value.
     pub fn ty(&self) -> PgType {
         match self {

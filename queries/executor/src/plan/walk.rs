@@ -5,173 +5,175 @@
 //! grows by one inside each subquery and each right side of a lateral join. At a level above 0, an [`Expr::Outer`]
 //! whose depth equals the level refers to the starting row. A greater depth refers to a query that encloses that row.
 
+use std::sync::Arc;
+
 use super::{
-    AggregateCall, Expr, FrameBound, Plan, PlanNode, ProjectSetItem, ScanAccess, SetCall, SortKey,
-    Subquery, SubqueryKind, WindowCall,
+    AggregateCall, Expr, FrameBound, Plan, PlanNode, ProjectSetItem, ScanAccess, Subquery,
+    SubqueryKind, WindowCall,
 };
+
+/// The body of [`parts`] and [`parts_mut`].
+macro_rules! each_part {
+    ($expr:ident, $f:ident, $iter:ident $(, $mut:tt)?) => {
+        match $expr {
+            Expr::Literal(..)
+            | Expr::Parameter(..)
+            | Expr::Column(..)
+            | Expr::Outer { .. }
+            | Expr::Operand(..)
+            | Expr::Grouping(_) => {}
+            Expr::Call(call) => call.arguments.$iter().for_each($f),
+            Expr::And(inputs)
+            | Expr::Or(inputs)
+            | Expr::Coalesce(inputs, _)
+            | Expr::Row(inputs)
+            | Expr::Extreme { inputs, .. }
+            | Expr::Array { elements: inputs, .. } => inputs.$iter().for_each($f),
+            Expr::Not(input)
+            | Expr::IsNull(input)
+            | Expr::IsNotNull(input)
+            | Expr::IsBool { input, .. }
+            | Expr::Field { record: input, .. } => $f(input),
+            Expr::IsDistinct { left, right, .. } | Expr::Quantified { left, array: right, .. } => {
+                $f(left);
+                $f(right);
+            }
+            Expr::Case { branches, otherwise, .. } => {
+                for (condition, result) in branches {
+                    $f(condition);
+                    $f(result);
+                }
+                $f(otherwise);
+            }
+            Expr::Subscript { array, indexes, .. } => {
+                $f(array);
+                indexes.$iter().for_each($f);
+            }
+            Expr::Slice { array, bounds, .. } => {
+                $f(array);
+                bounds.$iter().flat_map(|(lower, upper)| lower.$iter().chain(upper)).for_each($f);
+            }
+            Expr::InList { input, items, .. } => {
+                $f(input);
+                items.$iter().for_each($f);
+            }
+            Expr::Let { operands, body } => {
+                operands.$iter().for_each(&mut *$f);
+                $f(body);
+            }
+            Expr::Subquery(subquery) => {
+                if let SubqueryKind::Quantified { left, .. } = &$($mut)? subquery.kind {
+                    left.$iter().for_each($f);
+                }
+            }
+        }
+    };
+}
+
+/// The body of [`expressions`] and [`expressions_mut`]. `$aggregate` and `$window` visit one call.
+macro_rules! each_expression {
+    ($node:ident, $f:ident, $aggregate:ident, $window:ident, $iter:ident $(, $mut:tt)?) => {
+        match $node {
+            PlanNode::Scan { access, filter, .. } => {
+                match access {
+                    ScanAccess::Full | ScanAccess::Count => {}
+                    ScanAccess::Index { prefix, lower, upper, .. } => {
+                        prefix.$iter().for_each(&mut *$f);
+                        lower.$iter().chain(upper).for_each(|(bound, _)| $f(bound));
+                    }
+                    ScanAccess::IndexAny { keys, lower, upper, .. } => {
+                        $f(keys);
+                        lower.$iter().chain(upper).for_each(|(bound, _)| $f(bound));
+                    }
+                }
+                filter.$iter().for_each($f);
+            }
+            PlanNode::Values(rows) => rows.$iter().flatten().for_each($f),
+            PlanNode::Project { expressions, .. } => expressions.$iter().for_each($f),
+            PlanNode::ProjectSet { items, .. } => items.$iter().for_each(|item| match item {
+                ProjectSetItem::Expr(expr) => $f(expr),
+                ProjectSetItem::Set(call) => call.arguments.$iter().for_each(&mut *$f),
+            }),
+            PlanNode::Filter { predicate, .. } => $f(predicate),
+            PlanNode::Join { on, .. } => on.$iter().for_each($f),
+            PlanNode::Aggregate { group, aggregates, .. } => {
+                group.$iter().for_each(&mut *$f);
+                for call in aggregates {
+                    $aggregate(call, $f);
+                }
+            }
+            PlanNode::Window { calls, .. } => calls.$iter().for_each(|call| $window(call, $f)),
+            PlanNode::Sort { keys, .. } => keys.$iter().for_each(|key| $f(&$($mut)? key.expression)),
+            PlanNode::Limit { limit, offset, ties, .. } => {
+                limit.$iter().chain(offset).for_each(&mut *$f);
+                ties.$iter().flatten().for_each(|key| $f(&$($mut)? key.expression));
+            }
+            PlanNode::Distinct { on, .. } => on.$iter().flatten().for_each($f),
+            PlanNode::FunctionScan { calls, .. } => {
+                calls.$iter().flat_map(|call| call.arguments.$iter()).for_each($f);
+            }
+            PlanNode::SetOperation { .. }
+            | PlanNode::With { .. }
+            | PlanNode::CteScan { .. }
+            | PlanNode::RecursiveUnion { .. } => {}
+        }
+    };
+}
+
+/// The body of [`inputs`] and [`inputs_mut`]. `$cte` borrows the plan of a CTE.
+macro_rules! each_input {
+    ($node:ident, $f:ident, $cte:path) => {
+        match $node {
+            PlanNode::Scan { .. }
+            | PlanNode::Values(_)
+            | PlanNode::CteScan { .. }
+            | PlanNode::FunctionScan { .. } => {}
+            PlanNode::Project { input, .. }
+            | PlanNode::ProjectSet { input, .. }
+            | PlanNode::Filter { input, .. }
+            | PlanNode::Aggregate { input, .. }
+            | PlanNode::Window { input, .. }
+            | PlanNode::Sort { input, .. }
+            | PlanNode::Limit { input, .. }
+            | PlanNode::Distinct { input, .. } => $f(input, 0),
+            PlanNode::Join { left, right, lateral, .. } => {
+                $f(left, 0);
+                $f(right, usize::from(*lateral));
+            }
+            PlanNode::SetOperation { left, right, .. }
+            | PlanNode::RecursiveUnion { start: left, step: right, .. } => {
+                $f(left, 0);
+                $f(right, 0);
+            }
+            PlanNode::With { ctes, body } => {
+                for (_, plan) in ctes {
+                    $f($cte(plan), 0);
+                }
+                $f(body, 0);
+            }
+        }
+    };
+}
 
 /// Calls `f` for each direct child of an expression. For a subquery, visits only the left operands of `ANY` or `ALL`,
 /// not the plan.
 pub fn parts<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Expr)) {
-    match expr {
-        Expr::Literal(..)
-        | Expr::Parameter(..)
-        | Expr::Column(..)
-        | Expr::Outer { .. }
-        | Expr::Operand(..)
-        | Expr::Grouping(_) => {}
-        Expr::Call(call) => call.arguments.iter().for_each(f),
-        Expr::And(inputs)
-        | Expr::Or(inputs)
-        | Expr::Coalesce(inputs, _)
-        | Expr::Row(inputs)
-        | Expr::Extreme { inputs, .. }
-        | Expr::Array { elements: inputs, .. } => inputs.iter().for_each(f),
-        Expr::Not(input)
-        | Expr::IsNull(input)
-        | Expr::IsNotNull(input)
-        | Expr::IsBool { input, .. }
-        | Expr::Field { record: input, .. } => f(input),
-        Expr::IsDistinct { left, right, .. } | Expr::Quantified { left, array: right, .. } => {
-            f(left);
-            f(right);
-        }
-        Expr::Case { branches, otherwise, .. } => {
-            for (condition, result) in branches {
-                f(condition);
-                f(result);
-            }
-            f(otherwise);
-        }
-        Expr::Subscript { array, indexes, .. } => {
-            f(array);
-            indexes.iter().for_each(f);
-        }
-        Expr::Slice { array, bounds, .. } => {
-            f(array);
-            bounds.iter().flat_map(|(lower, upper)| lower.iter().chain(upper)).for_each(f);
-        }
-        Expr::InList { input, items, .. } => {
-            f(input);
-            items.iter().for_each(f);
-        }
-        Expr::Let { operands, body } => {
-            operands.iter().for_each(&mut *f);
-            f(body);
-        }
-        Expr::Subquery(subquery) => {
-            if let SubqueryKind::Quantified { left, .. } = &subquery.kind {
-                left.iter().for_each(f);
-            }
-        }
-    }
+    each_part!(expr, f, iter);
 }
 
 /// Like [`parts`], but with mutable access.
 pub fn parts_mut(expr: &mut Expr, f: &mut dyn FnMut(&mut Expr)) {
-    match expr {
-        Expr::Literal(..)
-        | Expr::Parameter(..)
-        | Expr::Column(..)
-        | Expr::Outer { .. }
-        | Expr::Operand(..)
-        | Expr::Grouping(_) => {}
-        Expr::Call(call) => call.arguments.iter_mut().for_each(f),
-        Expr::And(inputs)
-        | Expr::Or(inputs)
-        | Expr::Coalesce(inputs, _)
-        | Expr::Row(inputs)
-        | Expr::Extreme { inputs, .. }
-        | Expr::Array { elements: inputs, .. } => inputs.iter_mut().for_each(f),
-        Expr::Not(input)
-        | Expr::IsNull(input)
-        | Expr::IsNotNull(input)
-        | Expr::IsBool { input, .. }
-        | Expr::Field { record: input, .. } => f(input),
-        Expr::IsDistinct { left, right, .. } | Expr::Quantified { left, array: right, .. } => {
-            f(left);
-            f(right);
-        }
-        Expr::Case { branches, otherwise, .. } => {
-            for (condition, result) in branches {
-                f(condition);
-                f(result);
-            }
-            f(otherwise);
-        }
-        Expr::Subscript { array, indexes, .. } => {
-            f(array);
-            indexes.iter_mut().for_each(f);
-        }
-        Expr::Slice { array, bounds, .. } => {
-            f(array);
-            bounds.iter_mut().flat_map(|(lower, upper)| lower.iter_mut().chain(upper)).for_each(f);
-        }
-        Expr::InList { input, items, .. } => {
-            f(input);
-            items.iter_mut().for_each(f);
-        }
-        Expr::Let { operands, body } => {
-            operands.iter_mut().for_each(&mut *f);
-            f(body);
-        }
-        Expr::Subquery(subquery) => {
-            if let SubqueryKind::Quantified { left, .. } = &mut subquery.kind {
-                left.iter_mut().for_each(f);
-            }
-        }
-    }
+    each_part!(expr, f, iter_mut, mut);
 }
 
 /// Calls `f` for each top-level expression of a plan node, without visiting its inputs.
 pub fn expressions<'a>(node: &'a PlanNode, f: &mut dyn FnMut(&'a Expr)) {
-    match node {
-        PlanNode::Scan { access, filter, .. } => {
-            access_expressions(access, f);
-            filter.iter().for_each(f);
-        }
-        PlanNode::Values(rows) => rows.iter().flatten().for_each(f),
-        PlanNode::Project { expressions, .. } => expressions.iter().for_each(f),
-        PlanNode::ProjectSet { items, .. } => items.iter().for_each(|item| match item {
-            ProjectSetItem::Expr(expr) => f(expr),
-            ProjectSetItem::Set(call) => call.arguments.iter().for_each(&mut *f),
-        }),
-        PlanNode::Filter { predicate, .. } => f(predicate),
-        PlanNode::Join { on, .. } => on.iter().for_each(f),
-        PlanNode::Aggregate { group, aggregates, .. } => {
-            group.iter().for_each(&mut *f);
-            for call in aggregates {
-                aggregate_expressions(call, f);
-            }
-        }
-        PlanNode::Window { calls, .. } => calls.iter().for_each(|call| window_expressions(call, f)),
-        PlanNode::Sort { keys, .. } => keys.iter().for_each(|key| f(&key.expression)),
-        PlanNode::Limit { limit, offset, ties, .. } => {
-            limit.iter().chain(offset).for_each(&mut *f);
-            ties.iter().flatten().for_each(|key| f(&key.expression));
-        }
-        PlanNode::Distinct { on, .. } => on.iter().flatten().for_each(f),
-        PlanNode::FunctionScan { calls, .. } => {
-            calls.iter().flat_map(|call| &call.arguments).for_each(f);
-        }
-        PlanNode::SetOperation { .. }
-        | PlanNode::With { .. }
-        | PlanNode::CteScan { .. }
-        | PlanNode::RecursiveUnion { .. } => {}
-    }
+    each_expression!(node, f, aggregate_expressions, window_expressions, iter);
 }
 
-fn access_expressions<'a>(access: &'a ScanAccess, f: &mut dyn FnMut(&'a Expr)) {
-    match access {
-        ScanAccess::Full | ScanAccess::Count => {}
-        ScanAccess::Index { prefix, lower, upper, .. } => {
-            prefix.iter().chain(lower.iter().chain(upper).map(|(bound, _)| bound)).for_each(f);
-        }
-        ScanAccess::IndexAny { keys, lower, upper, .. } => {
-            f(keys);
-            lower.iter().chain(upper).for_each(|(bound, _)| f(bound));
-        }
-    }
+/// Like [`expressions`], but with mutable access.
+pub fn expressions_mut(node: &mut PlanNode, f: &mut dyn FnMut(&mut Expr)) {
+    each_expression!(node, f, aggregate_expressions_mut, window_expressions_mut, iter_mut, mut);
 }
 
 /// Calls `f` for each expression of an aggregate.
@@ -191,75 +193,6 @@ fn window_expressions<'a>(call: &'a WindowCall, f: &mut dyn FnMut(&'a Expr)) {
     for bound in [&call.frame.start, &call.frame.end] {
         if let FrameBound::Preceding(offset) | FrameBound::Following(offset) = bound {
             f(offset);
-        }
-    }
-}
-
-/// Like [`expressions`], but with mutable access.
-pub fn expressions_mut(node: &mut PlanNode, f: &mut dyn FnMut(&mut Expr)) {
-    let keys_mut = |keys: &mut [SortKey], f: &mut dyn FnMut(&mut Expr)| {
-        for key in keys {
-            f(&mut key.expression);
-        }
-    };
-    let calls_mut =
-        |call: &mut SetCall, f: &mut dyn FnMut(&mut Expr)| call.arguments.iter_mut().for_each(f);
-    match node {
-        PlanNode::Scan { access, filter, .. } => {
-            access_expressions_mut(access, f);
-            filter.iter_mut().for_each(f);
-        }
-        PlanNode::Values(rows) => rows.iter_mut().flatten().for_each(f),
-        PlanNode::Project { expressions, .. } => expressions.iter_mut().for_each(f),
-        PlanNode::ProjectSet { items, .. } => items.iter_mut().for_each(|item| match item {
-            ProjectSetItem::Expr(expr) => f(expr),
-            ProjectSetItem::Set(call) => calls_mut(call, f),
-        }),
-        PlanNode::Filter { predicate, .. } => f(predicate),
-        PlanNode::Join { on, .. } => on.iter_mut().for_each(f),
-        PlanNode::Aggregate { group, aggregates, .. } => {
-            group.iter_mut().for_each(&mut *f);
-            for call in aggregates {
-                aggregate_expressions_mut(call, f);
-            }
-        }
-        PlanNode::Window { calls, .. } => {
-            for call in calls {
-                window_expressions_mut(call, f);
-            }
-        }
-        PlanNode::Sort { keys, .. } => keys_mut(keys, f),
-        PlanNode::Limit { limit, offset, ties, .. } => {
-            limit.iter_mut().chain(offset).for_each(&mut *f);
-            if let Some(keys) = ties {
-                keys_mut(keys, f);
-            }
-        }
-        PlanNode::Distinct { on, .. } => on.iter_mut().flatten().for_each(f),
-        PlanNode::FunctionScan { calls, .. } => {
-            for call in calls {
-                calls_mut(call, f);
-            }
-        }
-        PlanNode::SetOperation { .. }
-        | PlanNode::With { .. }
-        | PlanNode::CteScan { .. }
-        | PlanNode::RecursiveUnion { .. } => {}
-    }
-}
-
-fn access_expressions_mut(access: &mut ScanAccess, f: &mut dyn FnMut(&mut Expr)) {
-    match access {
-        ScanAccess::Full | ScanAccess::Count => {}
-        ScanAccess::Index { prefix, lower, upper, .. } => {
-            prefix
-                .iter_mut()
-                .chain(lower.iter_mut().chain(upper).map(|(bound, _)| bound))
-                .for_each(f);
-        }
-        ScanAccess::IndexAny { keys, lower, upper, .. } => {
-            f(keys);
-            lower.iter_mut().chain(upper).for_each(|(bound, _)| f(bound));
         }
     }
 }
@@ -289,68 +222,12 @@ pub fn window_expressions_mut(call: &mut WindowCall, f: &mut dyn FnMut(&mut Expr
 /// Calls `f` for each input of a plan node and the number of levels that the input adds: 1 for the right side of a
 /// lateral join, otherwise 0.
 pub fn inputs<'a>(node: &'a PlanNode, f: &mut dyn FnMut(&'a Plan, usize)) {
-    match node {
-        PlanNode::Scan { .. }
-        | PlanNode::Values(_)
-        | PlanNode::CteScan { .. }
-        | PlanNode::FunctionScan { .. } => {}
-        PlanNode::Project { input, .. }
-        | PlanNode::ProjectSet { input, .. }
-        | PlanNode::Filter { input, .. }
-        | PlanNode::Aggregate { input, .. }
-        | PlanNode::Window { input, .. }
-        | PlanNode::Sort { input, .. }
-        | PlanNode::Limit { input, .. }
-        | PlanNode::Distinct { input, .. } => f(input, 0),
-        PlanNode::Join { left, right, lateral, .. } => {
-            f(left, 0);
-            f(right, usize::from(*lateral));
-        }
-        PlanNode::SetOperation { left, right, .. }
-        | PlanNode::RecursiveUnion { start: left, step: right, .. } => {
-            f(left, 0);
-            f(right, 0);
-        }
-        PlanNode::With { ctes, body } => {
-            for (_, plan) in ctes {
-                f(plan, 0);
-            }
-            f(body, 0);
-        }
-    }
+    each_input!(node, f, Arc::as_ref);
 }
 
 /// Like [`inputs`], but with mutable access. Shared CTE plans are cloned first.
 pub fn inputs_mut(node: &mut PlanNode, f: &mut dyn FnMut(&mut Plan, usize)) {
-    match node {
-        PlanNode::Scan { .. }
-        | PlanNode::Values(_)
-        | PlanNode::CteScan { .. }
-        | PlanNode::FunctionScan { .. } => {}
-        PlanNode::Project { input, .. }
-        | PlanNode::ProjectSet { input, .. }
-        | PlanNode::Filter { input, .. }
-        | PlanNode::Aggregate { input, .. }
-        | PlanNode::Window { input, .. }
-        | PlanNode::Sort { input, .. }
-        | PlanNode::Limit { input, .. }
-        | PlanNode::Distinct { input, .. } => f(input, 0),
-        PlanNode::Join { left, right, lateral, .. } => {
-            f(left, 0);
-            f(right, usize::from(*lateral));
-        }
-        PlanNode::SetOperation { left, right, .. }
-        | PlanNode::RecursiveUnion { start: left, step: right, .. } => {
-            f(left, 0);
-            f(right, 0);
-        }
-        PlanNode::With { ctes, body } => {
-            for (_, plan) in ctes {
-                f(std::sync::Arc::make_mut(plan), 0);
-            }
-            f(body, 0);
-        }
-    }
+    each_input!(node, f, Arc::make_mut);
 }
 
 /// Calls `f` with an expression, each of its descendants and their levels, in pre-order. Includes the plans of
@@ -391,6 +268,20 @@ pub fn each_plan<'a>(plan: &'a Plan, f: &mut dyn FnMut(&'a Plan)) {
     expressions(&plan.node, &mut |expr| {
         visit_subqueries(expr, &mut |subquery| each_plan(&subquery.plan, f));
     });
+}
+
+/// Returns whether `test` holds for a node that [`each_plan`] visits.
+pub fn any_node(plan: &Plan, test: impl Fn(&PlanNode) -> bool) -> bool {
+    let mut found = false;
+    each_plan(plan, &mut |it| found = found || test(&it.node));
+    found
+}
+
+/// Returns whether `test` holds for an expression that [`visit`] visits.
+pub fn any_expression(expr: &Expr, test: impl Fn(&Expr) -> bool) -> bool {
+    let mut found = false;
+    visit(expr, 0, &mut |it, _| found = found || test(it));
+    found
 }
 
 /// Calls `f` for each subquery of an expression, without entering subquery plans.
@@ -456,8 +347,11 @@ pub fn conjuncts_of(condition: &Expr) -> Vec<&Expr> {
     }
 }
 
-/// Combines conditions with `AND`. Returns `None` for an empty list.
+/// Combines conditions with `AND`. Returns `None` for an empty list. A false condition replaces all others.
 pub(crate) fn conjunction(mut conjuncts: Vec<Expr>) -> Option<Expr> {
+    if let Some(at) = conjuncts.iter().position(Expr::is_never_true) {
+        return Some(conjuncts.swap_remove(at));
+    }
     match conjuncts.len() {
         0 => None,
         1 => conjuncts.pop(),

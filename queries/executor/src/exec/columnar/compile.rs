@@ -15,7 +15,8 @@ impl Flow {
         }
         match &plan.node {
             PlanNode::Scan { .. } => scan::stage(builder, plan),
-            PlanNode::Filter { input, predicate } => {
+            // The row-based operator does not read the input of a false filter.
+            PlanNode::Filter { input, predicate } if !predicate.is_never_true() => {
                 let Some(input) = Self::input(builder, input)? else { return Ok(None) };
                 input.filtered(builder, Some(predicate))
             }
@@ -29,7 +30,9 @@ impl Flow {
                 }
                 join::stage(builder, left, right, *kind, on.as_ref())
             }
-            PlanNode::Window { input, calls } => window::stage(builder, input, calls),
+            PlanNode::Window { input, calls, sorted_keys: None } => {
+                window::stage(builder, input, calls)
+            }
             PlanNode::Aggregate { input, group, grouping_sets, aggregates } => {
                 aggregate::stage(builder, input, group, grouping_sets, aggregates)
             }

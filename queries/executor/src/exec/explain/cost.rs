@@ -90,8 +90,12 @@ fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
             let start = first.total + first.rows * OPERATOR;
             (start, start + rows * ROW)
         }
-        PlanNode::Window { calls, .. } => {
-            (sorted(first), sorted(first) + rows * (ROW + count(calls.len()) * OPERATOR))
+        PlanNode::Window { calls, sorted_keys, .. } => {
+            let (startup, read) = match sorted_keys {
+                Some(_) => (first.startup, first.total),
+                None => (sorted(first), sorted(first)),
+            };
+            (startup, read + rows * (ROW + count(calls.len()) * OPERATOR))
         }
         PlanNode::Sort { .. } => (sorted(first), sorted(first) + rows * OPERATOR),
         PlanNode::Limit { .. } => {

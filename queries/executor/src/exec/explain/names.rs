@@ -138,7 +138,7 @@ impl<'a> Names<'a> {
                 let calls = aggregates.iter().map(|call| aggregate_call(call, &names));
                 all(group, &names).into_iter().chain(calls).collect()
             }
-            PlanNode::Window { input, calls } => {
+            PlanNode::Window { input, calls, .. } => {
                 let mut names = Self::of(input, around);
                 let calls: Vec<String> = calls.iter().map(|it| window_call(it, &names)).collect();
                 names.columns.extend(calls);

@@ -40,9 +40,7 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
 
 /// Returns whether a predicate contains an equality anywhere.
 pub(crate) fn has_equality(condition: &Expr) -> bool {
-    let mut found = false;
-    walk::visit(condition, 0, &mut |expr, _| found |= Compared::equality(expr).is_some());
-    found
+    walk::any_expression(condition, |it| Compared::equality(it).is_some())
 }
 
 /// Estimates one execution of a plan.
@@ -108,6 +106,7 @@ pub(super) fn above(plan: &Plan, mut it: Estimate, outer: OuterRows<'_>) -> Esti
             it.rows = grouped(Estimate { columns, ..it }).rows.min(it.rows);
         }
         PlanNode::Sort { input, .. } if has_cached_columns(input) => {}
+        PlanNode::Window { sorted_keys: Some(_), .. } => it.cost += cost::sort(it.rows),
         PlanNode::Window { .. } | PlanNode::Sort { .. } => {
             it.cost += cost::sort(it.rows);
             it.startup = it.cost;

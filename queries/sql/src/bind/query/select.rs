@@ -404,7 +404,8 @@ fn windowed(
     }
     let added = windows.iter().map(|call| OutputColumn::computed(name_of(call), call.ty));
     let columns: Vec<OutputColumn> = plan.columns.iter().cloned().chain(added).collect();
-    Plan::new(PlanNode::Window { input: Box::new(plan), calls: windows }, columns)
+    let node = PlanNode::Window { input: Box::new(plan), calls: windows, sorted_keys: None };
+    Plan::new(node, columns)
 }
 
 fn name_of(call: &WindowCall) -> &'static str {

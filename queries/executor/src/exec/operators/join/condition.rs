@@ -2,7 +2,7 @@
 //!
 //! The same analysis serves correlated predicates. The outer rows then take the part of the left side.
 
-use rotabase_values::PgType;
+use rotabase_values::{Datum, PgType};
 
 use crate::exec::expression::comparable;
 use crate::exec::expression::comparison::{Comparison, comparison, datetime_comparison};
@@ -157,6 +157,11 @@ impl Sides {
                 Some((left, right)) => {
                     search.left_keys.push(comparable(left).into_owned());
                     search.right_keys.push(comparable(&self.of_right_row(right)).into_owned());
+                }
+                // Null keys find no candidates, whereas a filter would be tested on every pair.
+                None if conjunct.is_never_true() => {
+                    search.left_keys.push(Expr::Literal(Datum::Null, PgType::Bool));
+                    search.right_keys.push(Expr::Literal(Datum::Null, PgType::Bool));
                 }
                 None => rest.push((conjunct, Role::Filter)),
             }

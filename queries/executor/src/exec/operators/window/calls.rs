@@ -1,6 +1,7 @@
 //! Evaluates window functions, and aggregates used as window functions, over one partition.
 
 use std::borrow::Cow;
+use std::ops::Range;
 
 use rotabase_projection::memory::Reservation;
 use rotabase_values::error::{Result, error};
@@ -41,44 +42,83 @@ impl Call {
         })
     }
 
-    /// Evaluates the call for each row of a partition. `results` is indexed by input row number. Reserves the
-    /// memory of new values in `memory`.
+    /// Evaluates the call for the rows at `places`. `results` is indexed by input row number. Reserves the memory of
+    /// new values in `memory`.
     pub(super) fn run(
         &self,
         partition: &Partition<'_>,
+        places: Range<usize>,
         results: &mut [Datum],
         memory: &mut Reservation,
         env: &Env<'_>,
     ) -> Result<()> {
+        let fill = |value: &mut dyn FnMut(usize) -> Result<Datum>| {
+            for place in places {
+                results[partition.number(place)] = value(place)?;
+            }
+            Ok(())
+        };
         let kind = match self.callee {
             WindowCallee::Aggregate(function) => {
-                return self.aggregate(function, partition, results, memory, env);
+                let mut input_memory = memory.sibling();
+                let inputs = self.inputs(function, partition, &mut input_memory, env)?;
+                let frame = self.frame.start(partition, env)?;
+                let mut running = MovingAggregate::default();
+                return fill(&mut |place| running.value(frame.rows(place)?, &inputs, memory, env));
             }
             WindowCallee::Window(function) => function.kind,
         };
         match kind {
-            WindowKind::Ntile => self.ntile(partition, results, env),
+            WindowKind::Ntile => match self.buckets(partition, env)? {
+                Some(buckets) => fill(&mut |place| Ok(ntile(buckets, partition.len(), place))),
+                None => Ok(()),
+            },
             WindowKind::Lag | WindowKind::Lead => {
-                for place in 0..partition.len() {
-                    results[partition.number(place)] =
-                        retain(self.neighbour(kind, partition, place, env)?, memory)?;
-                }
-                Ok(())
+                fill(&mut |place| retain(self.neighbour(kind, partition, place, env)?, memory))
             }
             WindowKind::FirstValue | WindowKind::LastValue | WindowKind::NthValue => {
                 let frame = self.frame.start(partition, env)?;
-                for place in 0..partition.len() {
+                fill(&mut |place| {
                     let rows = frame.rows(place)?;
-                    results[partition.number(place)] =
-                        retain(self.framed_value(kind, partition, place, &rows, env)?, memory)?;
-                }
-                Ok(())
+                    retain(self.framed_value(kind, partition, place, &rows, env)?, memory)
+                })
             }
-            _ => {
-                for place in 0..partition.len() {
-                    results[partition.number(place)] = ranked(kind, partition, place);
+            _ => fill(&mut |place| Ok(ranked(kind, partition, place))),
+        }
+    }
+
+    /// Returns the first of `places` whose result depends on a row at or after the position `settled`, or else their
+    /// end.
+    pub(super) fn first_unsettled(
+        &self,
+        partition: &Partition<'_>,
+        places: Range<usize>,
+        settled: usize,
+        env: &Env<'_>,
+    ) -> Result<usize> {
+        use WindowKind::{
+            CumeDist, DenseRank, FirstValue, Lag, LastValue, Lead, NthValue, Ntile, PercentRank,
+            Rank, RowNumber,
+        };
+        let first = |is_unsettled: &dyn Fn(usize) -> Result<bool>| {
+            for place in places.clone() {
+                if is_unsettled(place)? {
+                    return Ok(place);
                 }
-                Ok(())
+            }
+            Ok(places.end)
+        };
+        match self.callee.kind() {
+            Some(RowNumber | Rank | DenseRank) => Ok(places.end),
+            Some(PercentRank | CumeDist | Ntile) => Ok(places.start),
+            Some(kind @ (Lag | Lead)) => first(&|place| {
+                let offset = self.offset(kind, partition.row(place), env)?;
+                let target = offset.and_then(|it| place.checked_add_signed(it));
+                Ok(target.is_some_and(|it| it >= settled))
+            }),
+            Some(FirstValue | LastValue | NthValue) | None => {
+                let frame = self.frame.start(partition, env)?;
+                first(&|place| Ok(frame.end(place)? > settled))
             }
         }
     }
@@ -88,31 +128,22 @@ impl Call {
         self.arguments.get(number).map(|argument| argument.eval(row, env)).transpose()
     }
 
-    fn ntile(&self, partition: &Partition<'_>, results: &mut [Datum], env: &Env<'_>) -> Result<()> {
-        let Some(buckets) = self.argument(0, partition.row(0), env)?.as_deref().and_then(integer)
-        else {
-            return Ok(());
-        };
-        let buckets =
-            usize::try_from(buckets).ok().filter(|buckets| *buckets > 0).ok_or_else(|| {
-                error!(
-                    INVALID_ARGUMENT_FOR_NTILE_FUNCTION,
-                    "argument of ntile must be greater than zero"
-                )
-            })?;
-        let (small, larger) = (partition.len() / buckets, partition.len() % buckets);
-        // The first buckets hold one row more, until the remainder is used up.
-        let behind_larger = larger * (small + 1);
-        for place in 0..partition.len() {
-            let bucket = if place < behind_larger {
-                place / (small + 1)
-            } else {
-                larger + (place - behind_larger) / small.max(1)
-            };
-            results[partition.number(place)] =
-                Datum::Int4(i32::try_from(bucket + 1).unwrap_or(i32::MAX));
+    /// Returns the number of buckets of `ntile`, or `None` if it is null.
+    fn buckets(&self, partition: &Partition<'_>, env: &Env<'_>) -> Result<Option<usize>> {
+        match self.argument(0, partition.row(0), env)?.as_deref().and_then(integer) {
+            Some(..=0) => Err(error!(
+                INVALID_ARGUMENT_FOR_NTILE_FUNCTION,
+                "argument of ntile must be greater than zero"
+            )),
+            buckets => Ok(buckets.and_then(|it| usize::try_from(it).ok())),
         }
-        Ok(())
+    }
+
+    /// Returns the signed distance from a row to the row that `lag` or `lead` reads, or `None` if it is null.
+    fn offset(&self, kind: WindowKind, row: &[Datum], env: &Env<'_>) -> Result<Option<isize>> {
+        let offset = self.argument(1, row, env)?.map_or(Some(1), |it| integer(&it));
+        let offset = offset.and_then(|it| isize::try_from(it).ok());
+        Ok(offset.map(|it| if kind == WindowKind::Lag { -it } else { it }))
     }
 
     fn neighbour<'a>(
@@ -123,19 +154,8 @@ impl Call {
         env: &Env<'a>,
     ) -> Result<Value<'a>> {
         let row = partition.row(place);
-        let offset = match self.argument(1, row, env)? {
-            None => 1,
-            Some(offset) => match integer(&offset) {
-                Some(offset) => offset,
-                None => return Ok(None),
-            },
-        };
-        let offset = if kind == WindowKind::Lag { -offset } else { offset };
-        let target = i64::try_from(place).ok().and_then(|place| place.checked_add(offset));
-        let target = target
-            .and_then(|target| usize::try_from(target).ok())
-            .filter(|target| *target < partition.len());
-        match target {
+        let Some(offset) = self.offset(kind, row, env)? else { return Ok(None) };
+        match place.checked_add_signed(offset).filter(|target| *target < partition.len()) {
             Some(target) => self.argument(0, partition.row(target), env),
             None => self.argument(2, row, env),
         }
@@ -173,25 +193,6 @@ impl Call {
         target.map_or(Ok(None), |target| self.argument(0, partition.row(target), env))
     }
 
-    fn aggregate(
-        &self,
-        function: &'static AggregateFunction,
-        partition: &Partition<'_>,
-        results: &mut [Datum],
-        memory: &mut Reservation,
-        env: &Env<'_>,
-    ) -> Result<()> {
-        let mut input_memory = memory.sibling();
-        let inputs = self.inputs(function, partition, &mut input_memory, env)?;
-        let frame = self.frame.start(partition, env)?;
-        let mut running = MovingAggregate::default();
-        for place in 0..partition.len() {
-            let rows = frame.rows(place)?;
-            results[partition.number(place)] = running.value(rows, &inputs, memory, env)?;
-        }
-        Ok(())
-    }
-
     /// Evaluates the aggregate's arguments for each row of the partition. The aggregate skips the rows that fail
     /// `FILTER`, and those with a null argument if it is strict.
     fn inputs(
@@ -226,6 +227,19 @@ fn retain(value: Value<'_>, memory: &mut Reservation) -> Result<Datum> {
         memory.grow(heap_bytes(computed))?;
     }
     Ok(value.map(Cow::into_owned).unwrap_or_default())
+}
+
+/// Returns the bucket of the row at a position, in a partition of `rows` rows.
+fn ntile(buckets: usize, rows: usize, place: usize) -> Datum {
+    let (small, larger) = (rows / buckets, rows % buckets);
+    // The first buckets hold one row more, until the remainder is used up.
+    let behind_larger = larger * (small + 1);
+    let bucket = if place < behind_larger {
+        place / (small + 1)
+    } else {
+        larger + (place - behind_larger) / small.max(1)
+    };
+    Datum::Int4(i32::try_from(bucket + 1).unwrap_or(i32::MAX))
 }
 
 /// Evaluates the ranking functions, which depend only on a row's position and peer group.

@@ -147,7 +147,7 @@ impl PartitionBuffer {
             Partition::new(&self.rows, &order, &self.keys, &self.order, window.partition);
         for (_, call) in &window.calls {
             let mut result = vec![Datum::Null; self.rows.count];
-            call.run(&partition, &mut result, &mut self.memory, env)?;
+            call.run(&partition, 0..order.len(), &mut result, &mut self.memory, env)?;
             results.push(result);
         }
         let mut row = Vec::with_capacity(self.rows.width + results.len());

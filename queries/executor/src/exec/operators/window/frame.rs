@@ -130,7 +130,7 @@ impl PartitionFrame<'_> {
     /// Returns the frame of the row at a position.
     pub(super) fn rows(&self, place: usize) -> Result<FrameRows> {
         let start = self.edge(&self.start, place, false)?;
-        let end = self.edge(&self.end, place, true)?;
+        let end = self.end(place)?;
         let peers = self.partition.peers(place);
         let mut rows = FrameRows::default();
         let holes: [Range<usize>; 2] = match self.exclusion {
@@ -146,6 +146,11 @@ impl PartitionFrame<'_> {
         }
         rows.push(from..end);
         Ok(rows)
+    }
+
+    /// Returns the position after the frame of the row at a position.
+    pub(super) fn end(&self, place: usize) -> Result<usize> {
+        self.edge(&self.end, place, true)
     }
 
     /// Resolves a frame bound to a position, which is inclusive for the start and exclusive for the end.

@@ -1,12 +1,13 @@
 //! The row-based window operator. It materialises its input, sorts it once per distinct `PARTITION BY` and `ORDER BY`,
 //! and returns the rows in the order of the last sort. Input that does not fit in memory is processed on disk
-//! ([`external`]).
+//! ([`external`]). Input that is already sorted can be read incrementally ([`streaming`]).
 
 mod calls;
 mod external;
 mod frame;
 mod moving;
 mod range;
+mod streaming;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -18,6 +19,7 @@ use rotabase_projection::memory::Reservation;
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlState};
 use rotabase_values::size::bytes_of;
+use streaming::StreamingWindow;
 
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
@@ -58,6 +60,15 @@ struct SharedWindow {
     calls: Vec<(usize, Call)>,
 }
 
+/// The input rows in the order of one window.
+struct SortedRows {
+    /// The input row numbers, in sort order.
+    numbers: Vec<u32>,
+    /// The sort keys, indexed by input row number.
+    keys: SortBuffer,
+    order: RowOrder,
+}
+
 struct Finished {
     order: Vec<u32>,
     /// The results of each call, indexed by input row number.
@@ -88,6 +99,7 @@ pub(crate) fn build(
     builder: &mut Builder<'_>,
     input: &Plan,
     calls: &[WindowCall],
+    sorted_keys: Option<usize>,
 ) -> Result<BoxOperator> {
     let width = input.columns.len();
     let input = builder.operator(input)?;
@@ -107,16 +119,12 @@ pub(crate) fn build(
     }
     let memory = builder.statement().reservation();
     let rows = WindowInput { width, ..WindowInput::default() };
-    Ok(Box::new(Window {
-        input,
-        width,
-        windows,
-        calls: calls.len(),
-        rows,
-        memory,
-        output: None,
-        stored: None,
-    }))
+    let calls = calls.len();
+    let window = Window { input, width, windows, calls, rows, memory, output: None, stored: None };
+    Ok(match sorted_keys {
+        Some(keys) => Box::new(StreamingWindow::new(window, keys)),
+        None => Box::new(window),
+    })
 }
 
 impl WindowInput {
@@ -142,14 +150,7 @@ impl SharedWindow {
         Ok(Self { by: RowOrder::new(keys, directions), partition, calls: Vec::new() })
     }
 
-    /// Sorts the rows and computes this window's calls into `results`. Returns the row numbers in sort order.
-    fn run(
-        &self,
-        rows: &WindowInput,
-        results: &mut [Vec<Datum>],
-        memory: &mut Reservation,
-        env: &Env<'_>,
-    ) -> Result<Vec<u32>> {
+    fn sort(&self, rows: &WindowInput, env: &Env<'_>) -> Result<SortedRows> {
         let directions = self.by.directions().to_vec();
         let mut keys = SortBuffer::new(directions.len(), env.statement);
         keys.reserve(rows.count);
@@ -161,7 +162,18 @@ impl SharedWindow {
             keys.force(&key, &order, env)?;
         }
         env.check()?;
-        let sorted = keys.sorted(&order)?;
+        Ok(SortedRows { numbers: keys.sorted(&order)?, keys, order })
+    }
+
+    /// Sorts the rows and computes this window's calls into `results`. Returns the row numbers in sort order.
+    fn run(
+        &self,
+        rows: &WindowInput,
+        results: &mut [Vec<Datum>],
+        memory: &mut Reservation,
+        env: &Env<'_>,
+    ) -> Result<Vec<u32>> {
+        let SortedRows { numbers: sorted, keys, order } = self.sort(rows, env)?;
         let mut start = 0;
         while start < sorted.len() {
             env.check()?;
@@ -177,7 +189,7 @@ impl SharedWindow {
             let partition =
                 Partition::new(rows, &sorted[start..end], &keys, &order, self.partition);
             for (place, call) in &self.calls {
-                call.run(&partition, &mut results[*place], memory, env)?;
+                call.run(&partition, 0..end - start, &mut results[*place], memory, env)?;
             }
             start = end;
         }
@@ -231,13 +243,16 @@ impl<'a> Partition<'a> {
 }
 
 impl Window {
+    /// Returns the memory that a batch needs, with one result per call and row, and an allowance for the sort keys.
+    fn bytes_for(&self, batch: &Batch) -> usize {
+        bytes_of(&batch.values) + batch.rows * (self.calls + 2) * size_of::<Datum>()
+    }
+
     fn run(&mut self, env: &Env<'_>) -> Result<Finished> {
         let env = env.with_full_batches();
         while let Some(mut batch) = self.input.next(env)? {
             env.check()?;
-            // Reserve one result per call and row, plus an allowance for each row's sort keys.
-            let results = batch.rows * (self.calls + 2) * size_of::<Datum>();
-            let bytes = bytes_of(&batch.values) + results;
+            let bytes = self.bytes_for(&batch);
             if !can_spill(&env, 0) {
                 self.memory.grow(bytes)?;
             } else if !self.memory.try_grow_spillable(bytes) {
