@@ -176,11 +176,6 @@ impl BackupWriter {
         }
     }
 
-    /// Returns the approximate number of bytes that have not been written yet.
-    pub fn pending_bytes(&self) -> usize {
-        self.pending.bytes()
-    }
-
     /// Writes all pending data and marks the backup as complete up to `at`.
     pub async fn save(&mut self, at: i64) -> Result<BackupState, BackupError> {
         // Overwrite the backup's end time instead of taking the maximum, because the stored time may come from a clock

@@ -2,84 +2,16 @@
 
 use super::PgType;
 use super::datetime::token::Unit;
-use crate::error::{Result, SqlError, SqlState, error};
+use crate::error::{Result, SqlError, SqlState};
 
 /// The offset that PostgreSQL adds to string and `numeric` modifiers (`VARHDRSZ`).
 const HEADER: i32 = 4;
-
-/// The maximum declared length of a string type, in characters.
-const LENGTH_MAX: i32 = 10_485_760;
-
-/// The maximum declared precision of `numeric`.
-const PRECISION_MAX: i32 = 1000;
 
 /// The maximum fractional-second precision.
 pub(crate) const SECOND_PLACES_MAX: i32 = 6;
 
 fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
-
-/// Encodes the parenthesised arguments of a type name as a modifier. For interval fields, use
-/// [`IntervalFields::typmod`].
-pub fn from_arguments(ty: PgType, arguments: &[i32]) -> Result<i32> {
-    let ty = ty.element().filter(|_| ty.is_array()).unwrap_or(ty);
-    match (ty, arguments) {
-        (PgType::Varchar | PgType::Bpchar, [length]) => {
-            let name = if ty == PgType::Varchar { "varchar" } else { "char" };
-            match *length {
-                ..1 => Err(invalid(format!("length for type {name} must be at least 1"))),
-                1..=LENGTH_MAX => Ok(length + HEADER),
-                _ => Err(invalid(format!("length for type {name} cannot exceed {LENGTH_MAX}"))),
-            }
-        }
-        (PgType::Numeric, [precision]) => numeric(*precision, 0),
-        (PgType::Numeric, [precision, scale]) => numeric(*precision, *scale),
-        (PgType::Numeric, _) => Err(invalid("invalid NUMERIC type modifier".to_owned())),
-        (PgType::Time | PgType::TimeTz | PgType::Timestamp | PgType::TimestampTz, [places]) => {
-            if *places < 0 {
-                let name =
-                    if matches!(ty, PgType::Time | PgType::TimeTz) { "TIME" } else { "TIMESTAMP" };
-                let zone = if matches!(ty, PgType::TimeTz | PgType::TimestampTz) {
-                    " WITH TIME ZONE"
-                } else {
-                    ""
-                };
-                return Err(invalid(format!(
-                    "{name}({places}){zone} precision must not be negative"
-                )));
-            }
-            Ok(*places.min(&SECOND_PLACES_MAX))
-        }
-        (PgType::Interval, [places]) => IntervalFields::FULL.typmod(Some(*places)),
-        (
-            PgType::Varchar
-            | PgType::Bpchar
-            | PgType::Time
-            | PgType::TimeTz
-            | PgType::Timestamp
-            | PgType::TimestampTz
-            | PgType::Interval,
-            _,
-        ) => Err(invalid("invalid type modifier".to_owned())),
-        _ => {
-            Err(error!(SYNTAX_ERROR, "type modifier is not allowed for type \"{}\"", ty.typname()))
-        }
-    }
-}
-
-fn numeric(precision: i32, scale: i32) -> Result<i32> {
-    if !(1..=PRECISION_MAX).contains(&precision) {
-        return Err(invalid(format!(
-            "NUMERIC precision {precision} must be between 1 and {PRECISION_MAX}"
-        )));
-    }
-    if !(-PRECISION_MAX..=PRECISION_MAX).contains(&scale) {
-        let message =
-            format!("NUMERIC scale {scale} must be between -{PRECISION_MAX} and {PRECISION_MAX}");
-        return Err(invalid(message));
-    }
-    Ok((precision << 16 | (scale & 0x7ff)) + HEADER)
 }
 
 /// Extracts the length from a string type's modifier.

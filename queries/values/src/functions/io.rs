@@ -98,11 +98,6 @@ static FALLBACK: [ScalarFunction; 2] = [
 static FUNCTIONS: LazyLock<FxHashMap<PgType, &'static [ScalarFunction; 2]>> =
     LazyLock::new(|| PAIRS.iter().map(|(ty, pair)| (*ty, pair)).collect());
 
-/// Whether a function lacks a `pg_proc` OID, which marks it as a conversion that EXPLAIN shows as a cast.
-pub fn is_conversion(function: &ScalarFunction) -> bool {
-    function.oid == 0
-}
-
 fn element_type(arguments: &[Datum], place: usize) -> Result<PgType> {
     PgType::from_oid(arguments.oid(place)?)
         .ok_or_else(|| SqlError::internal("no such element type"))

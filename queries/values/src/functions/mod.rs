@@ -48,7 +48,6 @@ pub use function::{
 };
 #[allow(unused_imports)]
 pub(crate) use io::apply;
-pub use io::is_conversion;
 pub use registry::Functions;
 pub use resolve::{
     Callee, Coercion, CoercionContext, CoercionStep, ResolvedFunction, ResolvedOperator,

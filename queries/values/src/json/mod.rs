@@ -86,11 +86,6 @@ fn write_spaced<const SPACED: bool>(value: &Jsonb, out: &mut Vec<u8>) {
     }
 }
 
-/// Converts a `serde_json::Value` to `jsonb`, sorting keys and formatting numbers like `numeric`.
-pub fn normalize(value: impl Into<Jsonb>) -> Jsonb {
-    value.into()
-}
-
 /// Formats a `jsonb` value as text.
 pub fn to_text(value: &Jsonb) -> String {
     let mut out = Vec::new();

@@ -98,11 +98,6 @@ impl Jsonb {
         matches!(self, Self::Null)
     }
 
-    /// Whether the value is a boolean.
-    pub fn is_boolean(&self) -> bool {
-        matches!(self, Self::Bool(_))
-    }
-
     /// Whether the value is a number.
     pub fn is_number(&self) -> bool {
         matches!(self, Self::Number(_))
