@@ -1,6 +1,7 @@
 //! Collects the parts of a sheet that are not stored as written, and renders them as notices and errors.
 
 use rotabase_values::error::{Remedy, SqlError, SqlState};
+use rotabase_values::wording::{self, and_more, counted_plain};
 
 use crate::layout::Layout;
 use crate::report::{Answer, Choice, Question, Topic};
@@ -15,7 +16,7 @@ const QUOTED_MAX: usize = 40;
 #[derive(Debug, Default)]
 pub(crate) struct List {
     lines: Vec<String>,
-    more: u64,
+    more: usize,
 }
 
 impl List {
@@ -33,7 +34,7 @@ impl List {
     }
 
     pub(crate) fn detail(&self) -> String {
-        let more = (self.more > 0).then(|| format!("and {} more", self.more));
+        let more = and_more(self.more);
         self.lines.iter().cloned().chain(more).collect::<Vec<_>>().join("\n")
     }
 
@@ -85,8 +86,10 @@ impl Findings {
             let message = format!("{}; the first of these readings was assumed", question.text);
             Topic::Question.message(SqlState::WARNING, message).with_detail(choices(question))
         };
-        let skipped =
-            format!("{} skipped due to errors", counted(self.bad_rows, "row was", "rows were"));
+        let skipped = format!(
+            "{} skipped due to errors",
+            counted_plain(self.bad_rows, "row was", "rows were")
+        );
         let lists = [
             self.problems.message(SqlState::WARNING, &skipped),
             self.doubts.message(SqlState::WARNING, "check how these values were read"),
@@ -169,18 +172,8 @@ pub(crate) fn quoted(text: &str) -> String {
     )
 }
 
-pub(crate) fn counted<N: PartialEq + From<u8> + std::fmt::Display>(
-    count: N,
-    one: &str,
-    several: &str,
-) -> String {
-    format!("{count} {}", if count == N::from(1) { one } else { several })
-}
-
 /// Joins the first names of a list.
-pub(crate) fn listed<T: ToString>(names: impl ExactSizeIterator<Item = T>) -> String {
+pub(crate) fn listed<T: std::fmt::Display>(names: impl ExactSizeIterator<Item = T>) -> String {
     const NAMED_MAX: usize = 20;
-    let more = names.len().saturating_sub(NAMED_MAX);
-    let first = names.take(NAMED_MAX).map(|it| it.to_string()).collect::<Vec<_>>().join(", ");
-    if more > 0 { format!("{first} and {more} more") } else { first }
+    wording::listed(names, NAMED_MAX)
 }

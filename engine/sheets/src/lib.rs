@@ -49,7 +49,6 @@ mod zones;
 use std::collections::BTreeMap;
 use std::io::{Read, Seek};
 
-use findings::counted;
 use fleet::Fleet;
 pub use format::{Format, HEAD_BYTES};
 pub use grid::CSV_BYTES_MAX;
@@ -61,6 +60,7 @@ pub use report::{Answer, Choice, Counts, HeadingReport, Question, Report, SheetR
 use rotabase_engine::schedule::{AirportCode, TimeZoneName};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::{Remedy, Result, SqlError, SqlState, error};
+use rotabase_values::wording::counted_plain;
 pub use rows::{Rows, Value};
 use sheet::Sheet;
 use tables::Table;
@@ -340,11 +340,11 @@ fn summary(sheet: &Sheet<'_>, rows: &Rows, readings: &findings::List, format: Fo
     let legs = if rows.count() == rows.lines.len() {
         String::new()
     } else {
-        format!(", with {}", counted(rows.count(), "leg", "legs"))
+        format!(", with {}", counted_plain(rows.count(), "leg", "legs"))
     };
     let message = format!(
         "read {} of {} as {}{legs}",
-        counted(rows.lines.len(), "row", "rows"),
+        counted_plain(rows.lines.len(), "row", "rows"),
         format.noun(),
         sheet.table.name
     );

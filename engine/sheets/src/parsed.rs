@@ -2,10 +2,11 @@
 
 use rotabase_values::datetime::calendar::civil;
 use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::wording::counted_plain;
 
 use crate::bad_file;
 use crate::field::{Distinct, Field};
-use crate::findings::{counted, quoted};
+use crate::findings::quoted;
 use crate::grid::CellKind;
 use crate::layout::{ColumnLayout, invalid};
 use crate::notation::{MIXED, Notation, Notations};
@@ -65,7 +66,7 @@ impl<'s, T> Parsed<'s, T> {
                             "{} in {} (read as empty): {}",
                             quoted(text),
                             field.name(),
-                            counted(value.count, "value", "values")
+                            counted_plain(value.count, "value", "values")
                         )
                     });
                 }

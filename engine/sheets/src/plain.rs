@@ -5,10 +5,11 @@ use std::cmp::Ordering;
 use rotabase_engine::schedule::Registration;
 use rotabase_values::datetime::{DAY, zone};
 use rotabase_values::error::{Result, SqlState};
+use rotabase_values::wording::counted_plain;
 use rotabase_values::{Datum, Interval, compare};
 
 use crate::field::Field;
-use crate::findings::{counted, quoted};
+use crate::findings::quoted;
 use crate::flights::Flights;
 use crate::grid::CellKind;
 use crate::layout::ColumnLayout;
@@ -133,7 +134,7 @@ fn names<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'s, Datum>
                 format!(
                     "{} as a rotation (read as empty): {}",
                     quoted(value.text()),
-                    counted(value.count, "value", "values")
+                    counted_plain(value.count, "value", "values")
                 )
             });
             *datum = Some(Datum::Null);
@@ -196,7 +197,7 @@ fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'
         let count: usize = invalid.iter().map(|it| it.count).sum();
         let text = format!(
             "Leave {} without a type, or put the codes between the quotes",
-            counted(count, "row", "rows")
+            counted_plain(count, "row", "rows")
         );
         let choices = vec![
             sheet.choice_for(text, &[field], &ColumnLayout { values, ..ColumnLayout::default() }),

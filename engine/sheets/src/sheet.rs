@@ -3,10 +3,11 @@
 use std::cell::RefCell;
 
 use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::wording::counted_plain;
 
 use crate::bad_file;
 use crate::field::{Field, Role};
-use crate::findings::{Findings, counted, quoted};
+use crate::findings::{Findings, quoted};
 use crate::grid::{CellKind, Grid};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::options::Options;
@@ -83,7 +84,7 @@ impl<'g> Sheet<'g> {
                 .fields
                 .get(at)
                 .map_or_else(|| "hidden".to_owned(), |it| format!("skipped by {}", it.name()));
-            sheet.ignore(|| format!("{} ({reason})", counted(count, "row", "rows")));
+            sheet.ignore(|| format!("{} ({reason})", counted_plain(count, "row", "rows")));
         }
         sheet.fields.iter_mut().for_each(|field| field.count(rows.iter().copied()));
         Self { rows, notes, ..sheet }

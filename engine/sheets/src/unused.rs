@@ -1,9 +1,10 @@
 //! Accounts for the columns and rows whose use is not certain. Each is listed as ignored, or becomes a question.
 
 use rotabase_values::error::SqlState;
+use rotabase_values::wording::counted_plain;
 
 use crate::field::{Distinct, Field, Role, any_moment};
-use crate::findings::{counted, listed, quoted};
+use crate::findings::{listed, quoted};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::notation::MIXED;
 use crate::report::Choice;
@@ -135,8 +136,10 @@ impl Sheet<'_> {
         let Some(first) = hidden.next().filter(|_| self.layout.hidden_rows.is_none()) else {
             return;
         };
-        let text =
-            format!("{} hidden or filtered out", counted(hidden.count() + 1, "row is", "rows are"));
+        let text = format!(
+            "{} hidden or filtered out",
+            counted_plain(hidden.count() + 1, "row is", "rows are")
+        );
         let choice = |verb: &str, loads| {
             self.choice(
                 format!("{verb} the hidden rows, such as line {first}"),
@@ -204,7 +207,7 @@ impl Sheet<'_> {
                 format!(
                     "column {}{name} ({reason}): {}",
                     column_letters(field.at),
-                    counted(count, "value", "values")
+                    counted_plain(count, "value", "values")
                 )
             });
             let Some(example) = field.texts().next().map(|it| self.example(field, it.row)) else {
@@ -252,7 +255,7 @@ impl Sheet<'_> {
             let count: usize = values.iter().map(|it| it.count).sum();
             let text = format!(
                 "Skip {} with {}",
-                counted(count, "row", "rows"),
+                counted_plain(count, "row", "rows"),
                 listed(values.iter().map(|it| quoted(it.text())))
             );
             self.choice_for(

@@ -5,12 +5,13 @@
 
 use rotabase_values::datetime::{DAY, MINUTE};
 use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::wording::counted_plain;
 
 use super::dates::{Dates, date};
 use super::timing::{RowTimes, TimeColumns, Timing};
 use super::weekdays::Weekdays;
 use crate::field::{Field, Role};
-use crate::findings::{List, counted, quoted};
+use crate::findings::{List, quoted};
 use crate::layout::{ColumnLayout, Layout};
 use crate::options::TimeMode;
 use crate::parsed::Parsed;
@@ -286,8 +287,11 @@ impl<'s> Checks<'s> {
             };
             let Some(first) = lines.first() else { continue };
             let is_block_time = field.column().is_some_and(|it| it.kind == Kind::BlockTime);
-            let text =
-                format!("{} {}", counted(rows, "row contradicts", "rows contradict"), field.name());
+            let text = format!(
+                "{} {}",
+                counted_plain(rows, "row contradicts", "rows contradict"),
+                field.name()
+            );
             if 2 * rows <= field.texts().map(|it| it.count).sum() {
                 let hint = if is_block_time {
                     "The legs have the times in the file. Check these rows, and the time mode."

@@ -1,8 +1,8 @@
 //! Queries the loaded schedule for its violations, and for the parts that the rules could not check.
 
-use indicatif::HumanCount;
 use rotabase_queries::error::Result;
 use rotabase_queries::types::functions::quote_literal;
+use rotabase_queries::types::wording::counted;
 use rotabase_sheets::Format;
 use serde::Serialize;
 
@@ -203,9 +203,4 @@ pub(super) async fn rows(session: &mut Session, sql: &str) -> Result<Vec<Vec<Opt
 pub(super) async fn count(session: &mut Session, relation: &str) -> Result<u64> {
     let rows = rows(session, &format!("SELECT count(*) FROM {relation}")).await?;
     Ok(rows.iter().flatten().flatten().find_map(|it| it.parse().ok()).unwrap_or(0))
-}
-
-/// Formats a number with the singular or the plural of its noun.
-pub(super) fn counted(count: u64, one: &str, several: &str) -> String {
-    format!("{} {}", HumanCount(count), if count == 1 { one } else { several })
 }

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use indicatif::{HumanCount, ProgressBar, ProgressFinish, ProgressStyle};
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::types::wording::counted;
 use rotabase_sheets::{Answer, Format};
 
 use super::CheckArguments;
-use super::findings::{count, counted, rows};
+use super::findings::{count, rows};
 use super::input::{InputFile, ReadArguments, read_error};
 use crate::cli::error::CliError;
 use crate::database::Database;
@@ -54,7 +55,7 @@ pub(super) async fn load_all(
     }
     let failed = files.iter().filter(|file| !file.is_loaded).count();
     if failed > 0 {
-        let files = counted(u64::try_from(failed).unwrap_or(u64::MAX), "file", "files");
+        let files = counted(failed, "file", "files");
         return Err(CliError::Usage(format!(
             "the schedule was not checked, because {files} could not be loaded"
         )));

@@ -1,10 +1,11 @@
 //! Formats the result of a check as text or JSON.
 
 use rotabase_queries::error::SqlError;
+use rotabase_queries::types::wording::counted;
 use rotabase_sheets::{Answer, Format, Layout, Question};
 use serde_json::{Value, json};
 
-use super::findings::{Findings, Violations, counted};
+use super::findings::{Findings, Violations};
 use super::input::{InputFile, ReadArguments};
 use super::load::lacks_references;
 use super::{Check, CheckArguments};
@@ -71,7 +72,11 @@ fn violation_lines(violations: &Violations) -> Vec<String> {
 fn summary(findings: &Findings) -> String {
     format!(
         "{} in {}, {} and {}.{}",
-        counted(findings.kinds.iter().map(|kind| kind.count).sum(), "violation", "violations"),
+        counted(
+            findings.kinds.iter().map(|kind| kind.count).sum::<u64>(),
+            "violation",
+            "violations"
+        ),
         counted(findings.legs, "leg", "legs"),
         counted(findings.rotations, "rotation", "rotations"),
         counted(findings.airplanes, "airplane", "airplanes"),
