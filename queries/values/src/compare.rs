@@ -116,23 +116,13 @@ fn booleans(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// Widens any integer value to `i64`.
-fn integer(value: &Datum) -> Option<i64> {
-    match value {
-        Datum::Int2(it) => Some(i64::from(*it)),
-        Datum::Int4(it) => Some(i64::from(*it)),
-        Datum::Int8(it) => Some(*it),
-        _ => None,
-    }
-}
-
 /// Compares integers, which may differ in width.
 #[inline]
 pub(crate) fn integers(left: &Datum, right: &Datum) -> Ordering {
     match (left, right) {
         (Datum::Int4(a), Datum::Int4(b)) => a.cmp(b),
         (Datum::Int8(a), Datum::Int8(b)) => a.cmp(b),
-        _ => match (integer(left), integer(right)) {
+        _ => match (left.integer(), right.integer()) {
             (Some(a), Some(b)) => a.cmp(&b),
             _ => any(left, right),
         },
@@ -286,7 +276,7 @@ pub fn any(left: &Datum, right: &Datum) -> Ordering {
         (Datum::Array(a), Datum::Array(b)) => array_values(a, b),
         (Datum::Record(a), Datum::Record(b)) => records(a, b),
         (Datum::Null, _) | (_, Datum::Null) => left.is_null().cmp(&right.is_null()),
-        _ => match (integer(left), integer(right), float(left), float(right)) {
+        _ => match (left.integer(), right.integer(), float(left), float(right)) {
             (Some(a), Some(b), ..) => a.cmp(&b),
             (_, _, Some(a), Some(b)) => float8s(a, b),
             _ => rank(left).cmp(&rank(right)),

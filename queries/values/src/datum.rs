@@ -108,6 +108,17 @@ impl Datum {
         matches!(self, Self::Null)
     }
 
+    /// Widens an integer of any width. Returns `None` for other values.
+    #[inline]
+    pub fn integer(&self) -> Option<i64> {
+        match self {
+            Self::Int2(it) => Some(i64::from(*it)),
+            Self::Int4(it) => Some(i64::from(*it)),
+            Self::Int8(it) => Some(*it),
+            _ => None,
+        }
+    }
+
     /// Creates a `text` value.
     #[inline]
     pub fn text(text: impl AsRef<str>) -> Self {

@@ -315,6 +315,22 @@ impl<E: Into<io::Error>> From<E> for SqlError {
     }
 }
 
+/// Creates an "invalid parameter value" error (22023).
+pub fn invalid(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+}
+
+/// Creates a syntax error (42601).
+pub fn syntax(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::SYNTAX_ERROR, message)
+}
+
+/// Creates the "division by zero" error (22012).
+#[cold]
+pub(crate) fn division_by_zero() -> SqlError {
+    SqlError::new(SqlState::DIVISION_BY_ZERO, "division by zero")
+}
+
 /// Creates an [`SqlError`] from the name of an [`SqlState`] and the arguments of [`format!`].
 ///
 /// ```

@@ -20,6 +20,7 @@ pub mod datetime;
 mod datum;
 mod encoding;
 pub mod error;
+pub mod float_casts;
 pub mod functions;
 pub mod json;
 pub(crate) mod jsonpath;

@@ -2,17 +2,13 @@
 
 use super::PgType;
 use super::datetime::token::Unit;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, invalid};
 
 /// The offset that PostgreSQL adds to string and `numeric` modifiers (`VARHDRSZ`).
 const HEADER: i32 = 4;
 
 /// The maximum fractional-second precision.
 pub(crate) const SECOND_PLACES_MAX: i32 = 6;
-
-fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
 
 /// Extracts the length from a string type's modifier.
 pub fn length(typmod: i32) -> Option<usize> {

@@ -81,7 +81,7 @@ pub(super) fn end(mut frame: Vec<u8>) -> Vec<u8> {
     frame
 }
 
-fn malformed(why: &str) -> io::Error {
+pub(super) fn malformed(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 

@@ -19,7 +19,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
 
-use super::frame::{self, FRAME_BYTES_MAX, ReceivedMessage, kind};
+use super::frame::{self, FRAME_BYTES_MAX, ReceivedMessage, kind, malformed};
 use super::handshake::{Purpose, welcome};
 use super::link::{HEARTBEAT_WINDOW, SILENCE_MAX, STREAM_WINDOW, write_frames};
 use super::message::{Address, Streamed, Transferred};
@@ -126,10 +126,6 @@ async fn serve_guest(
 
 /// The maximum size of a guest's request.
 pub(super) const GUEST_BYTES_MAX: usize = 64 << 10;
-
-fn malformed(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why)
-}
 
 /// Flushes an outbox when it is dropped. The heartbeats of one frame share it, so their responses leave together as
 /// soon as the last one is ready. A read on the leader may be waiting for any of them.

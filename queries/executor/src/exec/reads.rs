@@ -53,6 +53,10 @@ pub enum AggregateKind {
 }
 
 impl AggregateKind {
+    /// The kinds that hold the schedule.
+    pub(crate) const OF_SCHEDULE: [Self; 4] =
+        [Self::Airport, Self::Airplane, Self::Rotation, Self::Flight];
+
     /// Returns the kind of the aggregate that `id` identifies.
     pub fn of(id: &AggregateId) -> Self {
         match id {
@@ -369,13 +373,7 @@ impl ReadSet {
     fn read_most_frequent(&mut self) {
         let mut counts = [0_usize; KINDS];
         self.aggregates.keys().for_each(|id| counts[AggregateKind::of(id).place()] += 1);
-        let kinds = [
-            AggregateKind::Airport,
-            AggregateKind::Airplane,
-            AggregateKind::Rotation,
-            AggregateKind::Flight,
-        ];
-        let most = kinds.into_iter().max_by_key(|kind| counts[kind.place()]);
+        let most = AggregateKind::OF_SCHEDULE.into_iter().max_by_key(|kind| counts[kind.place()]);
         self.read_whole(most.unwrap_or(AggregateKind::Flight));
     }
 

@@ -44,23 +44,13 @@ fn source(node: &PlanNode) -> Option<Sets<'_>> {
     else {
         return None;
     };
-    let mut input = input;
-    loop {
-        input = match &input.node {
-            PlanNode::Aggregate { group, grouping_sets, aggregates, .. } => {
-                let column = (grouping_sets.len() > 1).then(|| group.len() + aggregates.len());
-                return Some(Sets { sets: grouping_sets, column });
-            }
-            // Projections between a `GROUPING` and its aggregation only append columns to the row.
-            PlanNode::Filter { input, .. }
-            | PlanNode::Project { input, .. }
-            | PlanNode::ProjectSet { input, .. }
-            | PlanNode::Window { input, .. }
-            | PlanNode::Sort { input, .. }
-            | PlanNode::Limit { input, .. }
-            | PlanNode::Distinct { input, .. } => input,
-            _ => return None,
-        };
+    match &input.node {
+        PlanNode::Aggregate { group, grouping_sets, aggregates, .. } => {
+            let column = (grouping_sets.len() > 1).then(|| group.len() + aggregates.len());
+            Some(Sets { sets: grouping_sets, column })
+        }
+        // Projections between a `GROUPING` and its aggregation only append columns to the row.
+        other => source(other),
     }
 }
 

@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use super::estimate::{self, Estimate, OuterRows, lateral_conditions};
+use super::estimate::{self, Estimate, OuterRows, has_cached_columns, lateral_conditions};
 use super::lateral::{LOOKUP_NODES_MAX, Side};
 use super::limits::ConsumedRows;
 use super::{equal_keys, pushdown, shape};
@@ -67,18 +67,14 @@ fn may_be_ordered(plan: &Plan) -> bool {
     match &plan.node {
         PlanNode::Project { input, .. } => may_be_ordered(input),
         PlanNode::Join { .. } | PlanNode::Filter { .. } => true,
-        _ => is_cached_scan(plan),
+        _ => has_cached_columns(plan),
     }
-}
-
-fn is_cached_scan(plan: &Plan) -> bool {
-    matches!(&plan.node, PlanNode::Scan { relation, columns, .. } if relation.keeps_columns(columns))
 }
 
 /// Whether a plan scans a table without cached columns that is cheap to sort as a whole.
 fn is_small_scan(plan: &Plan) -> bool {
     let PlanNode::Scan { relation, .. } = &plan.node else { return false };
-    !is_cached_scan(plan) && relation.estimate() <= SORTED_TABLE_ROWS_MAX
+    !has_cached_columns(plan) && relation.estimate() <= SORTED_TABLE_ROWS_MAX
 }
 
 /// Like [`in_order`], for the order of some leading keys, which it also returns.
@@ -142,7 +138,7 @@ fn ordered(mut plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> O
     let columns: Vec<usize> = columns.collect::<Option<_>>()?;
     match &plan.node {
         PlanNode::Scan { columns: read, .. }
-            if is_cached_scan(&plan)
+            if has_cached_columns(&plan)
                 && columns.iter().all(|column| Search::column(read, *column).is_some()) =>
         {
             return Some(shape::wrap(plan, |input| PlanNode::Sort { input, keys }));
@@ -171,12 +167,12 @@ fn ordered(mut plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> O
                 && columns.iter().all(|column| *column < left.columns.len()) =>
         {
             let width = left.columns.len();
-            let left = if kind == JoinKind::Inner && is_small_scan(&left) && is_cached_scan(&right)
-            {
-                shape::wrap(*left, |input| PlanNode::Sort { input, keys })
-            } else {
-                ordered(*left, keys, budget)?
-            };
+            let left =
+                if kind == JoinKind::Inner && is_small_scan(&left) && has_cached_columns(&right) {
+                    shape::wrap(*left, |input| PlanNode::Sort { input, keys })
+                } else {
+                    ordered(*left, keys, budget)?
+                };
             if !lateral {
                 let conditions: Vec<Expr> = on.take().map(walk::conjuncts).unwrap_or_default();
                 let conditions = lateral_conditions(&conditions, &|it| Side::right_of(width, it));

@@ -124,12 +124,7 @@ fn with_integer_type(condition: &Expr) -> Option<Expr> {
 }
 
 fn integer(number: &Datum, ty: PgType) -> Option<Datum> {
-    let number = match number {
-        Datum::Int2(number) => i64::from(*number),
-        Datum::Int4(number) => i64::from(*number),
-        Datum::Int8(number) => *number,
-        _ => return None,
-    };
+    let number = number.integer()?;
     Some(match ty {
         PgType::Int2 => Datum::Int2(i16::try_from(number).ok()?),
         PgType::Int4 => Datum::Int4(i32::try_from(number).ok()?),

@@ -6,10 +6,8 @@ use rotabase_values::compare::any as order_of;
 use rotabase_values::functions::bounds::{COMPARED_INSTANT, DATES_OF_TIME, End, TIMES_OF_DATE};
 use rotabase_values::{Datum, PgType};
 
-use super::predicate::{
-    Compared, Restriction, Test, call, compare, is_fixed, is_temporal, never_fails, truth,
-};
-use crate::exec::expression::comparison::Comparison;
+use super::predicate::{Compared, Restriction, Test, call, compare, is_fixed, never_fails, truth};
+use crate::exec::expression::comparison::{Comparison, datetime_comparison};
 use crate::plan::equality::same;
 use crate::plan::{Call, Expr, SubqueryKind, references, size, walk};
 
@@ -143,7 +141,7 @@ fn comparison(mut it: Call, out: &mut Vec<Expr>) {
     let compared = may_fold.then(|| Compared::of(&condition)).flatten();
     match compared.map(|it| (it.left, it.comparison, it.right)) {
         Some((Expr::Literal(Datum::Null, _), ..) | (.., Expr::Literal(Datum::Null, _))) => {
-            out.push(truth(false))
+            out.push(truth(false));
         }
         Some((Expr::Literal(left, _), comparison, Expr::Literal(right, _))) => {
             add(truth(comparison.holds(order_of(left, right))), out);
@@ -158,29 +156,11 @@ fn comparison(mut it: Call, out: &mut Vec<Expr>) {
 /// Rewrites a comparison between two of `date`, `timestamp` and `timestamptz` into one within a single type. Returns
 /// any other call unchanged.
 fn with_one_type(it: Call) -> Expr {
-    let converted = match (it.function.arguments, &*it.arguments) {
-        ([first, second], [left, right])
-            if first != second && is_temporal(*first) && is_temporal(*second) =>
-        {
-            mixed_comparison(it.function.name)
-                .and_then(|comparison| convert_operand(Compared { left, comparison, right }))
-        }
+    let converted = match (datetime_comparison(it.function), &*it.arguments) {
+        (Some(comparison), [left, right]) => convert_operand(Compared { left, comparison, right }),
         _ => None,
     };
     converted.unwrap_or(Expr::Call(it))
-}
-
-/// Returns the comparison of a function with a name such as `date_lt_timestamp`.
-fn mixed_comparison(name: &str) -> Option<Comparison> {
-    Some(match name.split('_').nth(1)? {
-        "eq" => Comparison::Equal,
-        "ne" => Comparison::NotEqual,
-        "lt" => Comparison::Less,
-        "le" => Comparison::LessOrEqual,
-        "gt" => Comparison::Greater,
-        "ge" => Comparison::GreaterOrEqual,
-        _ => return None,
-    })
 }
 
 fn convert_operand(compared: Compared<'_>) -> Option<Expr> {

@@ -6,7 +6,7 @@ use rotabase_executor::budget::PlanningBudget;
 use rotabase_executor::exec::Settings;
 use rotabase_executor::instant::Instant;
 use rotabase_executor::plan::{Plan, size};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError};
 use rotabase_values::functions::row_fields::RowFields;
 
 use super::parameters::Parameters;
@@ -149,9 +149,4 @@ impl<'a> Binder<'a> {
 /// Returns a "… is not supported" error (SQLSTATE 0A000).
 pub(crate) fn unsupported(what: impl AsRef<str>) -> SqlError {
     SqlError::unsupported(format!("{} is not supported", what.as_ref()))
-}
-
-/// Returns a syntax error, for cases that the parser accepts but PostgreSQL's grammar does not.
-pub(crate) fn syntax(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, message)
 }

@@ -2,13 +2,13 @@
 
 use rotabase_executor::plan::Expr;
 use rotabase_executor::plan::references::has_subquery;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, syntax};
 use rotabase_values::functions::resolve::signature;
 use rotabase_values::functions::{Callee, Procedure};
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, FunctionArguments};
 
-use super::binder::{Binder, syntax};
+use super::binder::Binder;
 use super::expression::call::CallName;
 use super::expression::named_argument;
 use super::scope::{Clause, Level, Namespace};

@@ -4,11 +4,10 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use rotabase_values::error::SqlError;
+use rotabase_values::error::{SqlError, syntax};
 use sqlparser::ast::{self, Spanned};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
-use super::binder::syntax;
 use crate::parse::position::Positions;
 use crate::parse::token_cursor::{syntax_error_at, syntax_error_at_end};
 use crate::parse::tokenize::each_token;

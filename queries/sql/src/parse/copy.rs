@@ -1,7 +1,7 @@
 //! Parses `COPY`, with both the parenthesised and the legacy option syntax, and `SUBSCRIBE`.
 
 use rotabase_values::Encoding;
-use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error, invalid};
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;
 
@@ -359,10 +359,6 @@ fn old_option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> 
         }
     };
     if again { Err(redundant(position)) } else { Ok(()) }
-}
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 /// Resolves an encoding name, in any spelling that PostgreSQL accepts.

@@ -1,6 +1,6 @@
 //! Parses EXPLAIN and its options.
 
-use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
+use rotabase_values::error::{Result, bail, error, invalid};
 use sqlparser::tokenizer::Token;
 
 use super::parse_statement;
@@ -62,10 +62,6 @@ fn options(cursor: &mut TokenCursor<'_>) -> Result<ExplainOptions> {
     options.timing = timing.unwrap_or(options.analyze);
     options.summary = summary.unwrap_or(options.analyze);
     Ok(options)
-}
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 fn option(

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::Interval;
 use crate::error::{Result, SqlError, bail, error};
+use crate::float_casts::to_f64;
 
 /// Returns the "timestamp out of range" error.
 pub(crate) fn timestamp_out_of_range() -> SqlError {
@@ -176,15 +177,6 @@ fn to_i64(value: f64) -> Result<i64> {
         return Err(interval::out_of_range());
     }
     Ok(value as i64)
-}
-
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_precision_loss,
-    reason = "rounds like PostgreSQL's C cast"
-)]
-fn to_f64(value: i64) -> f64 {
-    value as f64
 }
 
 /// Multiplies or divides an interval by applying `by` to each part. Fractional months carry into days, and fractional

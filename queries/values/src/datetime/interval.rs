@@ -4,13 +4,14 @@
 
 use super::decode::field;
 use super::error::ParseError;
-use super::number::{fraction_value, integer, to_i64};
+use super::number::{fraction_value, integer};
 use super::parts::{DateField, Kind, split};
 use super::style::IntervalStyle;
 use super::token::{Unit, unit};
 use super::{DAY, HOUR, MINUTE, SECOND};
 use crate::Interval;
 use crate::error::{Result, SqlError, error};
+use crate::float_casts::{to_f64, truncated};
 use crate::typmod::IntervalFields;
 
 type ParseResult<T = ()> = std::result::Result<T, ParseError>;
@@ -62,7 +63,7 @@ impl IntervalBuilder {
             return Ok(());
         }
         let scaled = fraction * to_f64(scale);
-        let mut whole = to_i64(scaled.trunc());
+        let mut whole = truncated(scaled.trunc());
         let rest = scaled - to_f64(whole);
         if rest > 0.5 {
             whole += 1;
@@ -85,7 +86,7 @@ impl IntervalBuilder {
             return Ok(());
         }
         let scaled = fraction * to_f64(scale);
-        let whole = to_i64(scaled.trunc());
+        let whole = truncated(scaled.trunc());
         self.days(whole, 1)?;
         self.fraction(scaled - to_f64(whole), DAY)
     }
@@ -102,7 +103,7 @@ impl IntervalBuilder {
             .and_then(|it| i32::try_from(it).ok())
             .ok_or(ParseError::Field)?;
         self.months(i64::from(years) * 12)?;
-        self.months(to_i64((fraction * to_f64(scale) * 12.0).round_ties_even()))
+        self.months(truncated((fraction * to_f64(scale) * 12.0).round_ties_even()))
     }
 
     fn add(&mut self, unit: Unit, value: i64, fraction: f64) -> ParseResult {
@@ -131,15 +132,6 @@ impl IntervalBuilder {
             _ => Err(ParseError::Format),
         }
     }
-}
-
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_precision_loss,
-    reason = "rounds like PostgreSQL's C cast"
-)]
-fn to_f64(value: i64) -> f64 {
-    value as f64
 }
 
 /// Returns the mask of the fields that a unit sets, for detecting duplicates.
@@ -299,7 +291,7 @@ fn iso_number(text: &str) -> ParseResult<(i64, f64, &str)> {
     if value.abs() > 1e15 {
         return Err(ParseError::Field);
     }
-    Ok((to_i64(value.trunc()), value - value.trunc(), rest))
+    Ok((truncated(value.trunc()), value - value.trunc(), rest))
 }
 
 /// Parses an ISO 8601 interval: `P1Y2M3DT4H5M6S`, `P0001-02-03T04:05:06` or `P00010203T040506`.

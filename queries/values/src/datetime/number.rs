@@ -2,6 +2,7 @@
 
 use super::DAY;
 use super::error::ParseError;
+use crate::float_casts::truncated;
 
 /// A parsed number and the remaining input.
 pub(super) struct Scanned<'a> {
@@ -27,7 +28,7 @@ pub(super) fn fraction(text: &str) -> Result<i64, ParseError> {
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(ParseError::Format);
     }
-    Ok(to_i64((fraction_value(text) * 1e6).round_ties_even()))
+    Ok(truncated((fraction_value(text) * 1e6).round_ties_even()))
 }
 
 /// Parses `.ddd` as a float. A bare `.` is 0.
@@ -46,17 +47,7 @@ pub(super) fn part_of_day(text: &str) -> Result<i64, ParseError> {
         reason = "a day has fewer microseconds than 2^53"
     )]
     let microseconds = fraction_value(text) * DAY as f64;
-    Ok(to_i64(microseconds.trunc()))
-}
-
-/// Truncates a float to an integer, saturating on overflow.
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_possible_truncation,
-    reason = "saturation is intended"
-)]
-pub(super) fn to_i64(value: f64) -> i64 {
-    value as i64
+    Ok(truncated(microseconds.trunc()))
 }
 
 /// Like [`integer`], but a missing number is 0.

@@ -7,7 +7,7 @@ use super::define::f;
 use super::strings::{count, part};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState, bail, error};
+use crate::error::{Result, SqlError, bail, error, invalid};
 use crate::text::bytes;
 use crate::{Datum, Encoding};
 
@@ -15,10 +15,6 @@ pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 fn b(bytes: impl AsRef<[u8]>) -> Datum {
     Datum::Bytea(bytes.as_ref().into())
-}
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 fn hex(bytes: impl AsRef<[u8]>) -> Datum {

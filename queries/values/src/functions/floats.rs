@@ -1,11 +1,12 @@
 //! Functions on `float4` and `float8`: arithmetic with overflow and underflow checks, mathematical functions and casts.
 
 use super::define::f;
-use super::integers::{division_by_zero, out_of_range};
+use super::integers::out_of_range;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::{self, *};
 use crate::compare::float8s;
-use crate::error::{Result, SqlError, SqlState, bail};
+use crate::error::{Result, SqlError, SqlState, bail, division_by_zero};
+use crate::float_casts::{narrow, to_f64};
 use crate::{Datum, Numeric};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -73,15 +74,6 @@ fn s(value: Result<f64>, operands: [f32; 2], may_be_zero: bool) -> Result<Datum>
     Ok(Datum::Float4(result))
 }
 
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_possible_truncation,
-    reason = "rounds to nearest, as C does"
-)]
-fn narrow(value: f64) -> f32 {
-    value as f32
-}
-
 fn to_float4(value: f64) -> Result<Datum> {
     let result = narrow(value);
     if result.is_infinite() && !value.is_infinite() {
@@ -118,16 +110,6 @@ fn int2(value: f64) -> Result<Datum> {
 
 fn int4(value: f64) -> Result<Datum> {
     Ok(Datum::Int4(i32::try_from(to_integer(value, Int4)?).map_err(|_| out_of_range(Int4))?))
-}
-
-/// Converts an `i64` to the nearest `f64`.
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_precision_loss,
-    reason = "rounds to nearest, as C does"
-)]
-pub fn from_int8(value: i64) -> f64 {
-    value as f64
 }
 
 #[expect(
@@ -395,7 +377,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(320, "width_bucket", &[Float8, Float8, Float8, Int4], Int4, |_, a| width_bucket(a.float8(0)?, a.float8(1)?, a.float8(2)?, a.int4(3)?)),
     f(235, "float8", &[Int2], Float8, |_, a| Ok(Datum::Float8(f64::from(a.int2(0)?)))),
     f(316, "float8", &[Int4], Float8, |_, a| Ok(Datum::Float8(f64::from(a.int4(0)?)))),
-    f(482, "float8", &[Int8], Float8, |_, a| Ok(Datum::Float8(from_int8(a.int8(0)?)))),
+    f(482, "float8", &[Int8], Float8, |_, a| Ok(Datum::Float8(to_f64(a.int8(0)?)))),
     f(311, "float8", &[Float4], Float8, |_, a| Ok(Datum::Float8(f64::from(a.float4(0)?)))),
     f(1746, "float8", &[Numeric], Float8, |_, a| d(a.numeric(0)?.to_float8())),
     f(236, "float4", &[Int2], Float4, |_, a| Ok(Datum::Float4(f32::from(a.int2(0)?)))),

@@ -210,4 +210,9 @@ impl FunctionTable {
     pub const fn scalars(scalars: &'static [ScalarFunction]) -> Self {
         Self { schema: "pg_catalog", scalars, aggregates: &[], sets: &[], windows: &[] }
     }
+
+    /// Creates a table that contains only set-returning functions of `pg_catalog`.
+    pub const fn sets(sets: &'static [SetFunction]) -> Self {
+        Self { sets, ..Self::scalars(&[]) }
+    }
 }

@@ -4,7 +4,7 @@ use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::{self, *};
-use crate::error::{Result, SqlError, error};
+use crate::error::{Result, SqlError, division_by_zero, error};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -12,12 +12,6 @@ pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 #[cold]
 pub(crate) fn out_of_range(ty: PgType) -> SqlError {
     error!(NUMERIC_VALUE_OUT_OF_RANGE, "{ty} out of range")
-}
-
-/// Returns the "division by zero" error.
-#[cold]
-pub(crate) fn division_by_zero() -> SqlError {
-    error!(DIVISION_BY_ZERO, "division by zero")
 }
 
 #[inline]

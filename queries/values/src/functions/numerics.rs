@@ -4,10 +4,10 @@ use num_bigint::BigInt;
 use num_traits::Signed;
 
 use super::define::f;
-use super::integers::{division_by_zero, out_of_range};
+use super::integers::out_of_range;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
-use crate::error::{Result, SqlError, SqlState, error};
+use crate::error::{Result, SqlError, SqlState, division_by_zero, error};
 use crate::numeric::{SCALE_MAX, compare, factorial, power_of_ten};
 use crate::typmod::precision_and_scale;
 use crate::{Datum, Numeric};

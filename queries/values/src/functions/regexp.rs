@@ -11,13 +11,8 @@ use crate::error::{Result, SqlError, SqlState, bail, error};
 use crate::regex::{Match, Options, Pattern, compile};
 use crate::text::{ELEMENTS_MAX, too_large};
 
-pub(super) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: FUNCTIONS,
-    aggregates: &[],
-    sets: SETS,
-    windows: &[],
-};
+pub(super) static TABLE: FunctionTable =
+    FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
 
 fn test(c: &EvalContext, a: &[Datum], ignore_case: bool, wanted: bool) -> Result<Datum> {
     let pattern = compile(a.text(1)?, Options::with_case(ignore_case))?;

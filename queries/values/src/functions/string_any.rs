@@ -6,7 +6,7 @@ use super::{Arguments, FunctionTable, ScalarFunction, limit};
 use crate::Datum;
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError, SqlState, error};
+use crate::error::{Result, error, invalid};
 use crate::text::{self, to_string};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -78,10 +78,6 @@ fn quote_any(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
         }
         _ => Ok(Datum::text("NULL")),
     }
-}
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 /// A specifier of `format`: `%[position$][flags][width]type`.

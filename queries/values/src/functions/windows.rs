@@ -4,13 +4,8 @@ use super::WindowKind::{self, *};
 use super::{FunctionTable, WindowFunction};
 use crate::PgType::{self, AnyCompatible, AnyElement, Float8, Int4, Int8};
 
-pub(super) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: &[],
-    aggregates: &[],
-    sets: &[],
-    windows: FUNCTIONS,
-};
+pub(super) static TABLE: FunctionTable =
+    FunctionTable { windows: FUNCTIONS, ..FunctionTable::scalars(&[]) };
 
 const fn w(
     oid: u32,

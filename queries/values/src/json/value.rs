@@ -98,6 +98,18 @@ impl Jsonb {
         matches!(self, Self::Null)
     }
 
+    /// Returns the name of the value's JSON type, as `jsonb_typeof` does.
+    pub(crate) fn type_name(&self) -> &'static str {
+        match self {
+            Self::Null => "null",
+            Self::Bool(_) => "boolean",
+            Self::Number(_) => "number",
+            Self::String(_) => "string",
+            Self::Array(_) => "array",
+            Self::Object(_) => "object",
+        }
+    }
+
     /// Whether the value is a number.
     pub fn is_number(&self) -> bool {
         matches!(self, Self::Number(_))

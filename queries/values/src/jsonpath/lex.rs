@@ -1,6 +1,6 @@
 //! The `jsonpath` lexer.
 
-use crate::error::{Result, SqlError, SqlState, error};
+use crate::error::{Result, SqlError, error, syntax};
 
 /// A token of a path.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,11 +22,6 @@ const SIGNS: [&str; 31] = [
     "**", "&&", "||", "==", "!=", "<>", "<=", ">=", "$", "@", "(", ")", "[", "]", "{", "}", ".",
     "*", "?", "!", "<", ">", "=", "+", "-", "/", "%", ",", "&", "|", ":",
 ];
-
-/// Returns a syntax error (42601).
-pub(super) fn syntax(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, message)
-}
 
 fn ends_name(it: char) -> bool {
     it.is_whitespace() || "?%$.[]{}()|&!=<>@#,*:-+/\"".contains(it)

@@ -1,8 +1,8 @@
 //! The `jsonpath` parser, which follows the grammar in `jsonpath_gram.y`.
 
-use super::lex::{Token, syntax, tokens};
+use super::lex::{Token, tokens};
 use super::{Accessor, Binary, Method, Node, Path};
-use crate::error::{Result, SqlError};
+use crate::error::{Result, SqlError, syntax};
 use crate::regex::{self, Options};
 use crate::text::invalid_syntax;
 use crate::{Numeric, PgType, numeric};

@@ -6,18 +6,13 @@ use num_traits::{Signed, ToPrimitive, Zero};
 
 use super::{SCALE_MAX, checked, digits_of, power_of_ten, small, small_power};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
-use crate::error::{Result, SqlError, error};
+use crate::error::{Result, division_by_zero};
 
 /// The minimum number of significant digits in a quotient (`NUMERIC_MIN_SIG_DIGITS`).
 const SIGNIFICANT_DIGITS_MIN: i64 = 16;
 
 /// The maximum scale chosen for an inexact result (`NUMERIC_MAX_DISPLAY_SCALE`).
 pub(crate) const DISPLAY_SCALE_MAX: i64 = 1000;
-
-/// Returns the "division by zero" error.
-pub(crate) fn division_by_zero() -> SqlError {
-    error!(DIVISION_BY_ZERO, "division by zero")
-}
 
 /// Rescales a coefficient to a larger or equal scale.
 fn raise(coefficient: &BigInt, from: u32, to: u32) -> BigInt {

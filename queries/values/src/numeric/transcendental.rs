@@ -5,10 +5,11 @@
 use num_bigint::{BigInt, BigUint};
 use num_traits::{One, Signed, ToPrimitive, Zero};
 
-use super::arithmetic::{DISPLAY_SCALE_MAX, divide_rounded, division_by_zero};
+use super::arithmetic::{DISPLAY_SCALE_MAX, divide_rounded};
 use super::{checked, digits_of, overflow, power_of_ten};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
-use crate::error::{Result, SqlError, SqlState, bail};
+use crate::error::{Result, SqlError, SqlState, bail, division_by_zero};
+use crate::float_casts::{to_f64, truncated};
 
 /// The minimum number of significant digits in a result.
 const SIGNIFICANT_DIGITS_MIN: i64 = 16;
@@ -25,29 +26,6 @@ const LOG10_E: f64 = std::f64::consts::LOG10_E;
 fn places(wanted: i64, operands: &[&Numeric]) -> u32 {
     let scale = operands.iter().map(|it| i64::from(it.scale())).fold(wanted, i64::max);
     u32::try_from(scale.clamp(0, DISPLAY_SCALE_MAX)).unwrap_or(0)
-}
-
-fn invalid(state: SqlState, message: &str) -> SqlError {
-    SqlError::new(state, message)
-}
-
-/// Truncates a float toward zero, like a C cast, but saturating.
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_possible_truncation,
-    reason = "saturation is intended"
-)]
-fn cut(value: f64) -> i64 {
-    value as i64
-}
-
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_precision_loss,
-    reason = "an estimate needs no exact digits"
-)]
-fn float(value: i64) -> f64 {
-    value as f64
 }
 
 /// Converts a coefficient to fixed point with `wanted` decimal places.
@@ -161,14 +139,14 @@ fn ln_weight(value: &Numeric) -> i64 {
     if near(9, 11) {
         let difference = Numeric::new(coefficient - power_of_ten(*scale), *scale);
         let (weight, first) = difference.leading();
-        return if first == 0 { 0 } else { weight * 4 + cut(f64::from(first).log10()) };
+        return if first == 0 { 0 } else { weight * 4 + truncated(f64::from(first).log10()) };
     }
     let digits = i64::try_from(digits_of(coefficient)).unwrap_or(0);
     let text = coefficient.to_string();
     let leading: f64 = text.get(..text.len().min(8)).and_then(|it| it.parse().ok()).unwrap_or(1.0);
     let exponent = digits - 8.min(digits) - i64::from(*scale);
-    let logarithm = leading.ln() + float(exponent) * std::f64::consts::LN_10;
-    cut(logarithm.abs().log10())
+    let logarithm = leading.ln() + to_f64(exponent) * std::f64::consts::LN_10;
+    truncated(logarithm.abs().log10())
 }
 
 impl Numeric {
@@ -203,7 +181,7 @@ impl Numeric {
             return Ok(if matches!(self, NegativeInfinity) { Self::zero() } else { self.clone() });
         };
         let value = self.to_float8_lossy();
-        let weight = cut((value * LOG10_E).clamp(-RESULT_SCALE_MAX, RESULT_SCALE_MAX));
+        let weight = truncated((value * LOG10_E).clamp(-RESULT_SCALE_MAX, RESULT_SCALE_MAX));
         let shown = places(SIGNIFICANT_DIGITS_MIN - weight, &[self]);
         exp_to(coefficient, *scale, value, shown)
     }
@@ -247,13 +225,14 @@ impl Numeric {
     fn logarithmic(&self) -> Result<&Self> {
         match self {
             Self::NaN => Ok(self),
-            _ if self.signum() < 0 => Err(invalid(
+            _ if self.signum() < 0 => Err(SqlError::new(
                 SqlState::INVALID_ARGUMENT_FOR_LOG,
                 "cannot take logarithm of a negative number",
             )),
-            _ if self.is_zero() => {
-                Err(invalid(SqlState::INVALID_ARGUMENT_FOR_LOG, "cannot take logarithm of zero"))
-            }
+            _ if self.is_zero() => Err(SqlError::new(
+                SqlState::INVALID_ARGUMENT_FOR_LOG,
+                "cannot take logarithm of zero",
+            )),
             _ => Ok(self),
         }
     }
@@ -266,13 +245,13 @@ impl Numeric {
         };
         if self.is_zero() && other.signum() < 0 {
             let message = "zero raised to a negative power is undefined";
-            return Err(invalid(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
+            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
         }
         let whole = other.trunc(0);
         let is_whole = super::compare(&whole, other).is_eq();
         if self.signum() < 0 && !is_whole {
             let message = "a negative number raised to a non-integer power yields a complex result";
-            return Err(invalid(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
+            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
         }
         if let (true, Finite { coefficient, .. }) = (is_whole, &whole)
             && let Some(exponent) = coefficient.to_i32()
@@ -306,7 +285,7 @@ impl Numeric {
         }
         if self.is_zero() && other.signum() < 0 {
             let message = "zero raised to a negative power is undefined";
-            return Err(invalid(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
+            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
         }
         if let Infinity | NegativeInfinity = other {
             let magnitude = super::compare(&self.abs(), &one);
@@ -322,7 +301,7 @@ impl Numeric {
         let is_whole = super::compare(&whole, other).is_eq();
         if self.signum() < 0 && !is_whole {
             let message = "a negative number raised to a non-integer power yields a complex result";
-            return Err(invalid(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
+            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
         }
         if other.signum() < 0 {
             return Ok(Self::zero());
@@ -354,14 +333,18 @@ impl Numeric {
         let leading: f64 =
             text.get(..text.len().min(16)).and_then(|it| it.parse().ok()).unwrap_or(1.0);
         let dropped = i64::try_from(text.len().saturating_sub(16)).unwrap_or(0);
-        let weight = f64::from(exponent) * (leading.log10() + float(dropped - i64::from(*scale)));
+        let weight = f64::from(exponent) * (leading.log10() + to_f64(dropped - i64::from(*scale)));
         if weight > 3.0 * 32_767.0 * 4.0 {
             return Err(overflow());
         }
         if weight + 1.0 < -f64::from(shown) {
             return Ok(Self::new(0, shown));
         }
-        let digits = 1 + i64::from(shown) + cut(weight) + cut(f64::from(exponent).abs().ln()) + 20;
+        let digits = 1
+            + i64::from(shown)
+            + truncated(weight)
+            + truncated(f64::from(exponent).abs().ln())
+            + 20;
         let (value, power) =
             power_truncated(coefficient, *scale, exponent.unsigned_abs(), digits.max(40));
         if exponent > 0 {
@@ -386,7 +369,7 @@ impl Numeric {
         if value.abs() > RESULT_SCALE_MAX * 3.01 {
             return if value > 0.0 { Err(overflow()) } else { Ok(Self::new(0, 1000)) };
         }
-        let result_weight = cut(value * LOG10_E);
+        let result_weight = truncated(value * LOG10_E);
         let shown = places(SIGNIFICANT_DIGITS_MIN - result_weight, &[self, other]);
         let digits = (i64::from(shown) + result_weight).max(0) - weight + i64::from(GUARD_DIGITS);
         let exponent_digits = i64::try_from(digits_of(exponent)).unwrap_or(0);
@@ -397,7 +380,7 @@ impl Numeric {
 }
 
 fn negative_root() -> SqlError {
-    invalid(
+    SqlError::new(
         SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION,
         "cannot take square root of a negative number",
     )
@@ -408,7 +391,7 @@ fn exp_to(coefficient: &BigInt, scale: u32, estimate: f64, shown: u32) -> Result
     if estimate.abs() >= RESULT_SCALE_MAX * 3.0 {
         return if estimate > 0.0 { Err(overflow()) } else { Ok(Numeric::new(0, shown)) };
     }
-    let weight = cut(estimate * LOG10_E);
+    let weight = truncated(estimate * LOG10_E);
     let digits = (i64::from(shown) + weight).max(0) + i64::from(GUARD_DIGITS) + 8;
     let working = u32::try_from(digits).unwrap_or(GUARD_DIGITS);
     let (value, exponent) = fixed_exp(&fixed(coefficient, scale, working), working);

@@ -15,7 +15,7 @@ mod syntax;
 pub(crate) mod tid_lsn;
 
 use crate::context::Settings;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError};
 use crate::{Datum, PgType, datetime, json, jsonpath, network, numeric};
 
 pub use crate::context::ReadContext;
@@ -57,7 +57,9 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
         PgType::Jsonpath => Datum::from(jsonpath::read(text)?),
         PgType::Int2Vector | PgType::OidVector => array::read_vector(ty, text)?,
         PgType::Record => {
-            return Err(unreadable("input of anonymous composite types is not implemented"));
+            return Err(SqlError::unsupported(
+                "input of anonymous composite types is not implemented",
+            ));
         }
         PgType::Void => Datum::Null,
         _ if ty.is_array() => array::read(ty, text, context)?,
@@ -69,12 +71,8 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
         | PgType::Cstring
         | PgType::AclItem
         | PgType::PgNodeTree => Datum::text(text),
-        _ => return Err(unreadable(&format!("cannot accept a value of type {ty}"))),
+        _ => return Err(SqlError::unsupported(format!("cannot accept a value of type {ty}"))),
     })
-}
-
-fn unreadable(message: &str) -> SqlError {
-    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }
 
 /// Appends the text format of a value. Appends nothing for null.

@@ -150,13 +150,7 @@ impl Footprint<'_> {
     /// Finds a concurrent change to a kind of aggregate that the transaction is treated as having read in full.
     fn changed_kind(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
         let is_read = |id: &AggregateId| self.reads.reads_whole(AggregateKind::of(id));
-        let kinds = [
-            AggregateKind::Airport,
-            AggregateKind::Airplane,
-            AggregateKind::Rotation,
-            AggregateKind::Flight,
-        ];
-        if !kinds.into_iter().any(|kind| self.reads.reads_whole(kind)) {
+        if !AggregateKind::OF_SCHEDULE.into_iter().any(|kind| self.reads.reads_whole(kind)) {
             return Ok(None);
         }
         let Some(changes) = newest.changes_after(self.first, cancel)? else {

@@ -5,6 +5,7 @@
 
 use crate::optimize::estimate;
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess};
+use rotabase_values::float_casts::from_count;
 
 /// The estimated cost and output size of a plan node.
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +76,7 @@ fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
         PlanNode::Project { expressions, .. } => {
             let computed =
                 expressions.iter().filter(|it| !matches!(it, Expr::Column(..) | Expr::Literal(..)));
-            (first.startup, first.total + rows * OPERATOR * count(computed.count()))
+            (first.startup, first.total + rows * OPERATOR * from_count(computed.count()))
         }
         PlanNode::ProjectSet { .. } => (first.startup, first.total + rows * ROW),
         PlanNode::Filter { predicate, .. } => {
@@ -90,12 +91,9 @@ fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
             let start = first.total + first.rows * OPERATOR;
             (start, start + rows * ROW)
         }
-        PlanNode::Window { calls, sorted_keys, .. } => {
-            let (startup, read) = match sorted_keys {
-                Some(_) => (first.startup, first.total),
-                None => (sorted(first), sorted(first)),
-            };
-            (startup, read + rows * (ROW + count(calls.len()) * OPERATOR))
+        PlanNode::Window { sorted_keys: Some(_), .. } => (first.startup, first.total + rows * ROW),
+        PlanNode::Window { calls, .. } => {
+            (sorted(first), sorted(first) + rows * (ROW + from_count(calls.len()) * OPERATOR))
         }
         PlanNode::Sort { .. } => (sorted(first), sorted(first) + rows * OPERATOR),
         PlanNode::Limit { .. } => {
@@ -153,16 +151,7 @@ fn sorted(input: Estimate) -> f64 {
 fn conditions(condition: Option<&Expr>) -> f64 {
     match condition {
         None => 0.0,
-        Some(Expr::And(items)) => count(items.len()),
+        Some(Expr::And(items)) => from_count(items.len()),
         Some(_) => 1.0,
     }
-}
-
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_precision_loss,
-    reason = "an estimate needs no exact digits"
-)]
-fn count(count: usize) -> f64 {
-    count as f64
 }

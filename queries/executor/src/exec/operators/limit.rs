@@ -52,13 +52,11 @@ pub(crate) fn build(
 
 /// Converts the value of `LIMIT` or `OFFSET` to a count, or `None` for null. A negative value fails with `state`.
 pub(crate) fn count(value: &Datum, state: SqlState, name: &str) -> Result<Option<usize>> {
-    let count = match value {
-        Datum::Null => return Ok(None),
-        Datum::Int8(count) => *count,
-        Datum::Int4(count) => i64::from(*count),
-        Datum::Int2(count) => i64::from(*count),
-        _ => return Err(SqlError::internal("a row count is not of type bigint")),
-    };
+    if value.is_null() {
+        return Ok(None);
+    }
+    let count =
+        value.integer().ok_or_else(|| SqlError::internal("a row count is not of type bigint"))?;
     usize::try_from(count)
         .map(Some)
         .map_err(|_| SqlError::new(state, format!("{name} must not be negative")))

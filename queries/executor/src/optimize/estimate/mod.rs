@@ -134,7 +134,7 @@ pub(super) fn above(plan: &Plan, mut it: Estimate, outer: OuterRows<'_>) -> Esti
 }
 
 /// Whether a plan is a scan of cached columns, which can return its rows in any order without a sort.
-fn has_cached_columns(plan: &Plan) -> bool {
+pub(super) fn has_cached_columns(plan: &Plan) -> bool {
     matches!(&plan.node, PlanNode::Scan { relation, columns, .. } if relation.keeps_columns(columns))
 }
 

@@ -7,7 +7,7 @@ use rotabase_executor::plan::equality::same_set_call;
 use rotabase_executor::plan::references::{column_at, is_repeatable, uses_row};
 use rotabase_executor::plan::walk::visit;
 use rotabase_executor::plan::{Call, Expr, SetCall};
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::resolve::signature;
 use rotabase_values::functions::{Callee, Functions, ResolvedFunction, resolve_function};
 use rotabase_values::{Datum, PgType};
@@ -17,7 +17,7 @@ use sqlparser::ast::{
 };
 
 use super::operands::SharedOperands;
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 use crate::bind::scope::{AGGREGATES, Clause, Grouping, SETS};
 use crate::parse::dialect::VARIADIC;
 

@@ -1,7 +1,7 @@
 //! Resolves type names such as `varchar(3)`, `timestamp with time zone` and `pg_catalog.int4[]` to a type and a type
 //! modifier.
 
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState, error, invalid};
 use rotabase_values::{PgType, typmod};
 use sqlparser::ast::{
     ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, IntervalFields, ObjectName,
@@ -141,10 +141,6 @@ fn has_zone(zone: TimezoneInfo) -> bool {
 
 fn time_modifier(precision: Option<u64>) -> i32 {
     precision.map_or(NONE, |precision| i32::try_from(precision.min(6)).unwrap_or(6))
-}
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 fn length_modifier(length: Option<&CharacterLength>, name: &str) -> Result<i32> {

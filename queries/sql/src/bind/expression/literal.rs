@@ -1,13 +1,13 @@
 //! Binds literals and parameter references.
 
 use rotabase_executor::plan::Expr;
-use rotabase_values::error::Result;
+use rotabase_values::error::{Result, syntax};
 use rotabase_values::text::{self, ReadContext};
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, Value};
 use sqlparser::tokenizer::Span;
 
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 
 impl Binder<'_> {
     /// Binds a constant or a parameter.

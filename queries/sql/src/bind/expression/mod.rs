@@ -17,14 +17,14 @@ pub(crate) mod window;
 
 use operands::SharedOperands;
 use rotabase_executor::plan::{Expr, SubqueryKind};
-use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error, syntax};
 use rotabase_values::functions::common_type;
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{
     self, AccessExpr, BinaryOperator, CastKind, Expr as Ast, Subscript, UnaryOperator,
 };
 
-use super::binder::{Binder, syntax, unsupported};
+use super::binder::{Binder, unsupported};
 use crate::parse::dialect::{SYMMETRIC, VARIADIC};
 
 impl Binder<'_> {

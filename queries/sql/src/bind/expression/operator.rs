@@ -2,7 +2,7 @@
 
 use rotabase_executor::plan::{Call, Expr};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::{ScalarFunction, common_type, resolve_operator};
 use sqlparser::ast::{BinaryOperator, Expr as Ast};
 
@@ -221,7 +221,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let (Expr::Row(left), Expr::Row(right)) = (left, right) else {
             let at = self.text.at_expr(left_ast);
-            return Err(crate::bind::binder::syntax("syntax error at or near \"OVERLAPS\"").at(at));
+            return Err(syntax("syntax error at or near \"OVERLAPS\"").at(at));
         };
         for (row, ast, side) in [(&left, left_ast, "left"), (&right, right_ast, "right")] {
             if row.len() != 2 {

@@ -2,14 +2,14 @@
 
 use rotabase_executor::plan::{Expr, SubqueryKind};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::{common_type, resolve_operator};
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast};
 
 use super::operands::SharedOperands;
 use super::operator::operator_name;
 use super::{negate_if, strip};
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 use crate::parse::dialect::SYMMETRIC;
 
 impl Binder<'_> {

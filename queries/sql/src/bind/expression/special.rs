@@ -2,13 +2,13 @@
 //! well as `COLLATE` and `INTERVAL`.
 
 use rotabase_executor::plan::Expr;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, syntax};
 use rotabase_values::functions::{CoercionContext, length_coercion};
 use rotabase_values::typmod::IntervalFields;
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, CeilFloorKind, DateTimeField, Expr as Ast, TrimWhereField};
 
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 
 const CATALOG: Option<&str> = Some("pg_catalog");
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, Subquery, SubqueryKind};
 use rotabase_values::PgType;
-use rotabase_values::error::Result;
+use rotabase_values::error::{Result, syntax};
 use sqlparser::ast::{self, Expr as Ast};
 
 use super::record::declare_fields;
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 
 impl Binder<'_> {
     /// Binds the query of a subquery expression. Returns its plan and whether it is correlated.

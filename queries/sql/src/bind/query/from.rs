@@ -10,14 +10,14 @@ use rotabase_executor::instant::Instant;
 use rotabase_executor::plan::references::remove_lateral_level;
 use rotabase_executor::plan::{JoinKind, OutputColumn, Plan, PlanNode, ScanAccess};
 use rotabase_executor::relation::Relation;
-use rotabase_values::error::{Result, SqlError, SqlState, bail};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, syntax};
 use rotabase_values::functions::row_fields::RowFields;
 use sqlparser::ast::{
     self, Join, JoinConstraint, JoinOperator, Spanned, TableAlias, TableFactor, TableWithJoins,
 };
 
 use super::null_extension::mark_presence;
-use crate::bind::binder::{Binder, VIEW_DEPTH_MAX, ViewContext, syntax, unsupported};
+use crate::bind::binder::{Binder, VIEW_DEPTH_MAX, ViewContext, unsupported};
 use crate::bind::hints::relation_hint;
 use crate::bind::parameters::Parameters;
 use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace, TableName};

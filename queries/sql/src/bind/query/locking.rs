@@ -48,7 +48,9 @@ impl Binder<'_> {
             self.locks = Some(name);
             let SetExpr::Select(select) = &*query.body else {
                 return Err(match &*query.body {
-                    SetExpr::Values(_) => refused(format!("{name} cannot be applied to VALUES")),
+                    SetExpr::Values(_) => {
+                        SqlError::unsupported(format!("{name} cannot be applied to VALUES"))
+                    }
                     SetExpr::Query(_) => continue,
                     _ => not_allowed(name, "UNION/INTERSECT/EXCEPT"),
                 });
@@ -83,12 +85,8 @@ fn name(lock: &LockClause) -> &'static str {
     }
 }
 
-fn refused(message: String) -> SqlError {
-    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
-}
-
 fn not_allowed(name: &str, what: &str) -> SqlError {
-    refused(format!("{name} is not allowed with {what}"))
+    SqlError::unsupported(format!("{name} is not allowed with {what}"))
 }
 
 /// Returns the name of the construct, such as grouping, that prevents a query's rows from mapping to table rows, if

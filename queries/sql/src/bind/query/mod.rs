@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::references::uses_row;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SortKey};
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::common_type;
 use rotabase_values::functions::row_fields::RowFields;
 use rotabase_values::{Datum, PgType};
@@ -32,7 +32,7 @@ use sqlparser::ast::{
     OrderBySort, SetExpr,
 };
 
-use super::binder::{Binder, QueryColumns, syntax, unsupported};
+use super::binder::{Binder, QueryColumns, unsupported};
 use super::expression::strip;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 

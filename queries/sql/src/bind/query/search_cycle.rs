@@ -6,14 +6,14 @@
 use std::sync::Arc;
 
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode};
-use rotabase_values::error::{Result, SqlError, bail};
+use rotabase_values::error::{Result, SqlError, bail, syntax};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, Cte, Expr as Ast, Ident, SelectItem, SetExpr, TableFactor};
 
 use super::check_comparable;
 use super::select::filtered;
-use crate::bind::binder::{Binder, syntax};
+use crate::bind::binder::Binder;
 use crate::bind::expression::record::plain_field;
 use crate::bind::scope::{Clause, Level, Namespace};
 use crate::parse::clauses::{BREADTH_FIRST, CYCLE};

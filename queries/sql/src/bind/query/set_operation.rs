@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SetOperationKind};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, error};
+use rotabase_values::error::{Result, SqlError, error, syntax};
 use rotabase_values::functions::common_type;
 use sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
 
 use super::{Tail, check_comparable};
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 
 /// Consecutive branches of the same set operation that are not yet combined.
 struct Run {

@@ -6,7 +6,7 @@ use rotabase_executor::plan::{Call, Expr, OutputColumn, Plan, PlanNode, ScanAcce
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::function_relation;
 use rotabase_planning::fixes_relation;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, syntax};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
 use rotabase_values::functions::{Callee, ResolvedFunction};
 use rotabase_values::{ArrayValue, Datum, PgType};
@@ -15,7 +15,7 @@ use sqlparser::ast::{
 };
 
 use super::from::{FromItem, is_rows_from, scan};
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::call::{BoundArguments, CallName, is_procedure};
 use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace};
 use crate::catalog::functions::scenario_changes;

@@ -3,11 +3,11 @@
 
 use rotabase_executor::plan::{Expr, OutputColumn, size};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
 use sqlparser::ast::{self, Expr as Ast, SelectItem, SetExpr, WildcardAdditionalOptions};
 
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::data_type::type_column_name;
 use crate::bind::expression::record::{is_star, unannotated};
 use crate::bind::expression::strip;

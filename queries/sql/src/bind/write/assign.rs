@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::{Expr, Plan, PlanNode, Subquery, SubqueryKind};
 use rotabase_executor::relation::RelationSchema;
-use rotabase_values::error::{Result, SqlError};
+use rotabase_values::error::{Result, SqlError, syntax};
 use sqlparser::ast::{self, Assignment, AssignmentTarget, Expr as Ast, ObjectNamePart, Spanned};
 
 use super::insert::is_default;
 use super::writable::is_maintained;
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::strip;
 
 /// The right-hand side of an assignment.

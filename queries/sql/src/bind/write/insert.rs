@@ -5,13 +5,13 @@ use std::sync::Arc;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode};
 use rotabase_executor::relation::RelationSchema;
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use sqlparser::ast::{
     self, ConflictTarget, Expr as Ast, OnConflictAction, OnInsert, SelectItem, SetExpr, Spanned,
     TableObject,
 };
 
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::strip;
 use crate::bind::query::Untyped;
 use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};

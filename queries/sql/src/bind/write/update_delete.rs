@@ -7,12 +7,12 @@ use rotabase_executor::plan::references::uses_row;
 use rotabase_executor::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, SortKey};
 use rotabase_executor::relation::{Relation, RelationSchema};
 use rotabase_values::PgType;
-use rotabase_values::error::Result;
+use rotabase_values::error::{Result, syntax};
 use sqlparser::ast::{
     self, Expr as Ast, FromTable, TableFactor, TableWithJoins, UpdateTableFromKind,
 };
 
-use crate::bind::binder::{Binder, syntax, unsupported};
+use crate::bind::binder::{Binder, unsupported};
 use crate::bind::query::from::scan;
 use crate::bind::query::select::filtered;
 use crate::bind::query::sorted;

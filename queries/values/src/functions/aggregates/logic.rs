@@ -58,12 +58,7 @@ fn or(before: &Datum, next: &[Datum]) -> Result<Datum> {
 #[expect(clippy::unnecessary_wraps, reason = "matches the signature of fallible combine functions")]
 /// Applies a 64-bit bitwise operation to integers of any width.
 fn bits(before: &Datum, next: &[Datum], join: fn(i64, i64) -> i64) -> Result<Datum> {
-    let wide = |it: &Datum| match it {
-        Datum::Int2(it) => i64::from(*it),
-        Datum::Int4(it) => i64::from(*it),
-        Datum::Int8(it) => *it,
-        _ => 0,
-    };
+    let wide = |it: &Datum| it.integer().unwrap_or(0);
     let value = join(wide(before), next.first().map_or(0, wide));
     Ok(match before {
         Datum::Int2(_) => Datum::Int2(i16::try_from(value).unwrap_or_default()),

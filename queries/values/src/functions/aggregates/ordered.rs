@@ -8,8 +8,8 @@ use crate::PgType::{self, AnyArray, AnyElement, Float8, Float8Array};
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::{negate, scale, sum};
 use crate::error::{Result, SqlError, bail};
+use crate::float_casts::from_count;
 use crate::functions::define::aggregate;
-use crate::functions::floats::from_int8;
 use crate::functions::{Accumulator, AggregateFunction, CompareFn, WindowKind};
 use crate::{ArrayValue, Datum, compare};
 
@@ -41,7 +41,7 @@ impl Percentile {
                 String::from_utf8_lossy(&shown)
             );
         }
-        let count = from_int8(i64::try_from(self.values.len()).unwrap_or(0));
+        let count = from_count(self.values.len());
         if !self.continuous {
             let place = place_of((fraction * count).ceil()).saturating_sub(1);
             return Ok(self.values.get(place).cloned().unwrap_or_default());

@@ -4,8 +4,9 @@ use crate::Datum;
 use crate::PgType::*;
 use crate::context::EvalContext;
 use crate::error::Result;
+use crate::float_casts::to_f64;
 use crate::functions::define::aggregate;
-use crate::functions::floats::{from_int8, overflow};
+use crate::functions::floats::overflow;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
 /// The count, sums and sums of squared deviations of (y, x) pairs, where y is dependent (`float8_regr_accum`).
@@ -21,7 +22,7 @@ struct Sums {
 
 impl Sums {
     fn n(&self) -> f64 {
-        from_int8(self.count)
+        to_f64(self.count)
     }
 
     fn add(&mut self, y: f64, x: f64) -> Result<()> {

@@ -7,6 +7,7 @@ use crate::PgType::{self, *};
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::{scale, sum};
 use crate::error::Result;
+use crate::float_casts::{narrow, to_f64};
 use crate::functions::define::aggregate;
 use crate::functions::function::downcast;
 use crate::functions::integers::out_of_range;
@@ -194,15 +195,6 @@ impl Floats {
     }
 }
 
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_possible_truncation,
-    reason = "rounds to nearest, as C does"
-)]
-fn narrow(value: f64) -> f32 {
-    value as f32
-}
-
 impl Accumulator for Floats {
     fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
         let value = match arguments {
@@ -225,7 +217,7 @@ impl Accumulator for Floats {
     fn value(&self, _: &EvalContext) -> Result<Datum> {
         Ok(match self.wanted {
             _ if self.count == 0 => Datum::Null,
-            SumOrAverage::Average => Datum::Float8(self.sum / floats::from_int8(self.count)),
+            SumOrAverage::Average => Datum::Float8(self.sum / to_f64(self.count)),
             SumOrAverage::Sum if self.single => Datum::Float4(narrow(self.sum)),
             SumOrAverage::Sum => Datum::Float8(self.sum),
         })
@@ -258,7 +250,7 @@ impl Accumulator for Intervals {
             _ if self.count == 0 => Datum::Null,
             SumOrAverage::Sum => Datum::Interval(self.sum),
             SumOrAverage::Average => {
-                Datum::Interval(scale(self.sum, |part| part / floats::from_int8(self.count))?)
+                Datum::Interval(scale(self.sum, |part| part / to_f64(self.count))?)
             }
         })
     }

@@ -4,8 +4,9 @@ use crate::Datum;
 use crate::PgType::*;
 use crate::context::EvalContext;
 use crate::error::Result;
+use crate::float_casts::to_f64;
 use crate::functions::define::aggregate;
-use crate::functions::floats::{from_int8, overflow};
+use crate::functions::floats::overflow;
 use crate::functions::function::downcast;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
@@ -108,12 +109,12 @@ impl Accumulator for Floats {
             [Datum::Float4(it)] => f64::from(*it),
             _ => arguments.float8(0)?,
         };
-        let before = from_int8(self.count);
+        let before = to_f64(self.count);
         let sum_before = self.sum;
         self.count += 1;
         self.sum += value;
         if before > 0.0 {
-            let count = from_int8(self.count);
+            let count = to_f64(self.count);
             let step = value * count - self.sum;
             self.differences += step * step / (count * before);
             if self.sum.is_infinite() || self.differences.is_infinite() {
@@ -132,7 +133,7 @@ impl Accumulator for Floats {
         if self.count <= i64::from(self.measure.sample) {
             return Ok(Datum::Null);
         }
-        let variance = self.differences / from_int8(self.count - i64::from(self.measure.sample));
+        let variance = self.differences / to_f64(self.count - i64::from(self.measure.sample));
         Ok(Datum::Float8(if self.measure.root { variance.sqrt() } else { variance }))
     }
 }

@@ -9,9 +9,8 @@ use crate::datetime::arithmetic::{
     scale, sum, utc_to_local,
 };
 use crate::datetime::{DATE_RANGE, DAY};
-use crate::error::{Result, SqlError};
+use crate::error::{Result, SqlError, division_by_zero};
 use crate::functions::define::f;
-use crate::functions::integers::division_by_zero;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
 

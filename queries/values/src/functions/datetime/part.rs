@@ -10,8 +10,8 @@ use crate::datetime::calendar::{self, Civil, EPOCH_JULIAN, UNIX_DAYS};
 use crate::datetime::token::{self, Unit};
 use crate::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
 use crate::error::{Result, SqlError, error};
+use crate::float_casts::to_f64;
 use crate::functions::define::f;
-use crate::functions::floats::from_int8;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval, Numeric};
 
@@ -55,19 +55,17 @@ impl FieldValue {
 
     fn float(self) -> Datum {
         match self {
-            Self::Whole(value) => Datum::Float8(from_int8(value)),
+            Self::Whole(value) => Datum::Float8(to_f64(value)),
             Self::Scaled(value, scale) => {
-                Datum::Float8(from_int8(value) / 10_f64.powi(i32::try_from(scale).unwrap_or(0)))
+                Datum::Float8(to_f64(value) / 10_f64.powi(i32::try_from(scale).unwrap_or(0)))
             }
             Self::Seconds(seconds, microseconds) => {
                 match seconds.checked_mul(SECOND).and_then(|it| it.checked_add(microseconds)) {
                     Some(total) => Self::Scaled(total, 6).float(),
-                    None => Datum::Float8(from_int8(seconds) + from_int8(microseconds) / 1e6),
+                    None => Datum::Float8(to_f64(seconds) + to_f64(microseconds) / 1e6),
                 }
             }
-            Self::Julian(day, time) => {
-                Datum::Float8(from_int8(day) + from_int8(time) / from_int8(DAY))
-            }
+            Self::Julian(day, time) => Datum::Float8(to_f64(day) + to_f64(time) / to_f64(DAY)),
             Self::Infinite(positive) => {
                 Datum::Float8(if positive { f64::INFINITY } else { f64::NEG_INFINITY })
             }

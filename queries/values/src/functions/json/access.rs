@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{children, part, place, unquoted, unquoted_jsonb};
 use crate::PgType::{self, *};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, invalid};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{ArrayValue, Datum, Jsonb, json};
@@ -137,17 +137,6 @@ fn gathered(a: &[Datum]) -> Vec<Datum> {
     vec![a[0].clone(), array]
 }
 
-fn jsonb_typeof(value: &Jsonb) -> &'static str {
-    match value {
-        Jsonb::Null => "null",
-        Jsonb::Bool(_) => "boolean",
-        Jsonb::Number(_) => "number",
-        Jsonb::String(_) => "string",
-        Jsonb::Array(_) => "array",
-        Jsonb::Object(_) => "object",
-    }
-}
-
 fn json_typeof(text: &str) -> &'static str {
     match text.trim_matches([' ', '\t', '\n', '\r']).bytes().next() {
         Some(b'{') => "object",
@@ -157,10 +146,6 @@ fn json_typeof(text: &str) -> &'static str {
         Some(b'n') => "null",
         _ => "number",
     }
-}
-
-fn invalid(message: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 fn count(items: usize) -> Datum {
@@ -193,7 +178,7 @@ fn cast(value: &Jsonb, ty: PgType) -> Result<Datum> {
         Jsonb::Array(_) => "array",
         Jsonb::Object(_) => "object",
     };
-    let refuse = || invalid(&format!("cannot cast jsonb {kind} to type {ty}"));
+    let refuse = || invalid(format!("cannot cast jsonb {kind} to type {ty}"));
     match (value, ty) {
         (Jsonb::Bool(it), Bool) => Ok(Datum::Bool(*it)),
         (_, Bool) => Err(refuse()),
@@ -226,7 +211,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3950, "json_array_element_text", &[Json, Int4], Text, |_, a| json_step_text(a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
     f(3951, "json_extract_path", &[Json, TextArray], Json, |_, a| json_extract(&gathered(a), false)).variadic(),
     f(3953, "json_extract_path_text", &[Json, TextArray], Text, |_, a| json_extract(&gathered(a), true)).variadic(),
-    f(3210, "jsonb_typeof", &[Jsonb], Text, |_, a| Ok(Datum::text(jsonb_typeof(a.jsonb(0)?)))),
+    f(3210, "jsonb_typeof", &[Jsonb], Text, |_, a| Ok(Datum::text(Jsonb::type_name(a.jsonb(0)?)))),
     f(3968, "json_typeof", &[Json], Text, |_, a| Ok(Datum::text(json_typeof(a.json(0)?)))),
     f(3207, "jsonb_array_length", &[Jsonb], Int4, |_, a| jsonb_array_length(a.jsonb(0)?)),
     f(3956, "json_array_length", &[Json], Int4, |_, a| json_array_length(a.json(0)?)),

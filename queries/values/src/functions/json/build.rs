@@ -2,7 +2,7 @@
 
 use crate::PgType::{self, *};
 use crate::context::{EvalContext, Settings};
-use crate::error::{Result, SqlError, SqlState, error};
+use crate::error::{Result, SqlError, SqlState, error, invalid};
 use crate::functions::arguments::{Typed, typed};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -11,10 +11,6 @@ use crate::text::into_string;
 use crate::{ArrayValue, Datum, Jsonb};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
-
-fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
 
 fn to_json(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(a)?;

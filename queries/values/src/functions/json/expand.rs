@@ -2,22 +2,12 @@
 
 use super::{children, unquoted, unquoted_jsonb};
 use crate::PgType::{Json, Jsonb as JsonbType, Text};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, invalid};
 use crate::functions::define::{RowIterator, rows};
 use crate::functions::{Arguments, FunctionTable, SetFunction};
 use crate::{Datum, Jsonb};
 
-pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: &[],
-    aggregates: &[],
-    sets: FUNCTIONS,
-    windows: &[],
-};
-
-fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
+pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
 
 /// Whether values are returned as JSON or as unquoted text.
 #[derive(Clone, Copy, PartialEq)]

@@ -3,17 +3,13 @@
 
 use super::place;
 use crate::PgType::{Bool, Int4, Json, Jsonb as JsonbType, Text, TextArray};
-use crate::error::{Result, SqlError, SqlState, error};
+use crate::error::{Result, SqlError, SqlState, error, invalid};
 use crate::functions::define::f;
 use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{ArrayValue, Datum, Jsonb, json};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
 
 fn b(value: Jsonb) -> Datum {
     Datum::Jsonb(value.into())

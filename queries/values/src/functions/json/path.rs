@@ -9,13 +9,8 @@ use crate::jsonpath::eval::{Failure, query};
 use crate::jsonpath::path;
 use crate::{Datum, Jsonb, json};
 
-pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: FUNCTIONS,
-    aggregates: &[],
-    sets: SETS,
-    windows: &[],
-};
+pub(in crate::functions) static TABLE: FunctionTable =
+    FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
 
 /// The items that a path produced, and whether silent mode suppressed an error.
 struct PathResult {

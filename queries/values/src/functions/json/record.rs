@@ -13,13 +13,7 @@ use crate::functions::{CoercionContext, FunctionTable, SetFunction, apply, lengt
 use crate::text::{ReadContext, read};
 use crate::{ArrayValue, Datum, Jsonb, json};
 
-pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: &[],
-    aggregates: &[],
-    sets: FUNCTIONS,
-    windows: &[],
-};
+pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
 
 /// A column that the query defines.
 struct Column {

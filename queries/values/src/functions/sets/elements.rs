@@ -9,13 +9,7 @@ use crate::functions::arrays::strings::parts;
 use crate::functions::define::{RowIterator, rows};
 use crate::functions::{Arguments, FunctionTable, SetFunction};
 
-pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: &[],
-    aggregates: &[],
-    sets: FUNCTIONS,
-    windows: &[],
-};
+pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
 
 fn unnest(a: &[Datum]) -> Result<RowIterator> {
     let array = Arc::clone(a.array(0)?);

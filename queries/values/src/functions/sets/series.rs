@@ -9,22 +9,12 @@ use crate::PgType::*;
 use crate::compare::span;
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::{add, add_with_zone, is_finite};
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, invalid};
 use crate::functions::define::{RowIterator, rows};
 use crate::functions::{Arguments, FunctionTable, SetFunction};
 use crate::numeric::compare;
 
-pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: &[],
-    aggregates: &[],
-    sets: FUNCTIONS,
-    windows: &[],
-};
-
-fn invalid(message: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
+pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
 
 fn zero_step() -> SqlError {
     invalid("step size cannot equal zero")
@@ -56,8 +46,8 @@ fn series8(a: &[Datum]) -> Result<RowIterator> {
 fn numerics(a: &[Datum]) -> Result<RowIterator> {
     let check = |value: &crate::Numeric, what: &str| match value {
         crate::Numeric::Finite { .. } => Ok(value.clone()),
-        crate::Numeric::NaN => Err(invalid(&format!("{what} cannot be NaN"))),
-        _ => Err(invalid(&format!("{what} cannot be infinity"))),
+        crate::Numeric::NaN => Err(invalid(format!("{what} cannot be NaN"))),
+        _ => Err(invalid(format!("{what} cannot be infinity"))),
     };
     let start = check(a.numeric(0)?, "start value")?;
     let end = check(a.numeric(1)?, "stop value")?;

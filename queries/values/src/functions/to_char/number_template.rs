@@ -1,6 +1,6 @@
 //! The keywords of number templates, and the template parser.
 
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, syntax};
 use crate::functions::limit::check_template;
 
 /// A keyword of a number template.
@@ -108,10 +108,6 @@ pub(super) struct NumberTemplate {
     pub(super) roman: bool,
     pub(super) shifted: bool,
     pub(super) exponent: bool,
-}
-
-fn syntax(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, message)
 }
 
 /// Matches an all-upper-case or all-lower-case keyword at the start of `text`. Returns it and its length.

@@ -425,7 +425,7 @@ impl<'a> Scope<'a> {
     ) -> Outcome<()> {
         let name = method.name();
         let value = match method {
-            Method::Type => Jsonb::String(type_name(&item).to_owned()),
+            Method::Type => Jsonb::String(Jsonb::type_name(&item).to_owned()),
             Method::Size => match &*item {
                 Jsonb::Array(elements) => integer(elements.len()),
                 _ if !self.strict => integer(1),
@@ -482,17 +482,6 @@ impl<'a> Scope<'a> {
 
 fn integer(value: usize) -> Jsonb {
     number(&Numeric::from(i64::try_from(value).unwrap_or(i64::MAX)))
-}
-
-fn type_name(value: &Jsonb) -> &'static str {
-    match value {
-        Jsonb::Null => "null",
-        Jsonb::Bool(_) => "boolean",
-        Jsonb::Number(_) => "number",
-        Jsonb::String(_) => "string",
-        Jsonb::Array(_) => "array",
-        Jsonb::Object(_) => "object",
-    }
 }
 
 fn child<'a>(item: &Item<'a>, key: &str) -> Option<Item<'a>> {

@@ -4,7 +4,7 @@
 use jiff::tz::TimeZone;
 use rotabase_projection::memory::Reservation;
 use rotabase_values::error::Result;
-use rotabase_values::functions::floats::from_int8;
+use rotabase_values::float_casts::from_count;
 use rotabase_values::functions::{Accumulator, AggregateFunction, WindowKind};
 use rotabase_values::size::bytes_of;
 use rotabase_values::{Datum, PgType};
@@ -219,8 +219,7 @@ impl CompiledAggregate {
             |row: &[Datum]| compare_rows(&self.directions, &row[..keys], &row[keys..keys * 2]);
         let before = rows.partition_point(|row| order(row).is_lt());
         let share = |part: usize, whole: usize| {
-            let float = |count: usize| from_int8(i64::try_from(count).unwrap_or(i64::MAX));
-            Datum::Float8(if whole == 0 { 0.0 } else { float(part) / float(whole) })
+            Datum::Float8(if whole == 0 { 0.0 } else { from_count(part) / from_count(whole) })
         };
         let count = |count: usize| Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX));
         match kind {

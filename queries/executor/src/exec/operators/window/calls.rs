@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use rotabase_projection::memory::Reservation;
 use rotabase_values::error::{Result, error};
+use rotabase_values::float_casts::from_count;
 use rotabase_values::functions::{AggregateFunction, WindowKind};
 use rotabase_values::size::heap_bytes;
 use rotabase_values::{Datum, PgType};
@@ -130,7 +131,7 @@ impl Call {
 
     /// Returns the number of buckets of `ntile`, or `None` if it is null.
     fn buckets(&self, partition: &Partition<'_>, env: &Env<'_>) -> Result<Option<usize>> {
-        match self.argument(0, partition.row(0), env)?.as_deref().and_then(integer) {
+        match self.argument(0, partition.row(0), env)?.as_deref().and_then(Datum::integer) {
             Some(..=0) => Err(error!(
                 INVALID_ARGUMENT_FOR_NTILE_FUNCTION,
                 "argument of ntile must be greater than zero"
@@ -141,7 +142,7 @@ impl Call {
 
     /// Returns the signed distance from a row to the row that `lag` or `lead` reads, or `None` if it is null.
     fn offset(&self, kind: WindowKind, row: &[Datum], env: &Env<'_>) -> Result<Option<isize>> {
-        let offset = self.argument(1, row, env)?.map_or(Some(1), |it| integer(&it));
+        let offset = self.argument(1, row, env)?.map_or(Some(1), |it| it.integer());
         let offset = offset.and_then(|it| isize::try_from(it).ok());
         Ok(offset.map(|it| if kind == WindowKind::Lag { -it } else { it }))
     }
@@ -173,8 +174,10 @@ impl Call {
             WindowKind::FirstValue => rows.nth(0),
             WindowKind::LastValue => rows.last(),
             _ => {
-                let Some(number) =
-                    self.argument(1, partition.row(place), env)?.as_deref().and_then(integer)
+                let Some(number) = self
+                    .argument(1, partition.row(place), env)?
+                    .as_deref()
+                    .and_then(Datum::integer)
                 else {
                     return Ok(None);
                 };
@@ -251,26 +254,10 @@ fn ranked(kind: WindowKind, partition: &Partition<'_>, place: usize) -> Datum {
         WindowKind::Rank => count(peers.start + 1),
         WindowKind::DenseRank => count(partition.group_of[place] + 1),
         WindowKind::PercentRank if partition.len() < 2 => Datum::Float8(0.0),
-        WindowKind::PercentRank => Datum::Float8(float(peers.start) / float(partition.len() - 1)),
-        WindowKind::CumeDist => Datum::Float8(float(peers.end) / float(partition.len())),
+        WindowKind::PercentRank => {
+            Datum::Float8(from_count(peers.start) / from_count(partition.len() - 1))
+        }
+        WindowKind::CumeDist => Datum::Float8(from_count(peers.end) / from_count(partition.len())),
         _ => Datum::Null,
-    }
-}
-
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_precision_loss,
-    reason = "row counts are far below 2^53"
-)]
-fn float(count: usize) -> f64 {
-    count as f64
-}
-
-fn integer(value: &Datum) -> Option<i64> {
-    match value {
-        Datum::Int2(value) => Some(i64::from(*value)),
-        Datum::Int4(value) => Some(i64::from(*value)),
-        Datum::Int8(value) => Some(*value),
-        _ => None,
     }
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, bail, error};
+use rotabase_values::error::{Result, bail, error};
 use smallvec::SmallVec;
 
 use crate::exec::builder::Builder;
@@ -113,11 +113,8 @@ impl CompiledFrame {
             let offset = RangeOffset::new(offset)?;
             return Ok(Bound::Distance { offset, following });
         }
-        let count = match &*offset {
-            Datum::Int8(count) => *count,
-            Datum::Int4(count) => i64::from(*count),
-            Datum::Int2(count) => i64::from(*count),
-            _ => return Err(SqlError::internal("a frame offset is not of type bigint")),
+        let Some(count) = offset.integer() else {
+            bail!(INTERNAL_ERROR, "a frame offset is not of type bigint")
         };
         let count = usize::try_from(count).map_err(|_| {
             error!(INVALID_PRECEDING_OR_FOLLOWING_SIZE, "frame {which} offset must not be negative")
