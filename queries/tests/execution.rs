@@ -181,7 +181,7 @@ fn index_scan_combines_any_with_range_bounds() {
         (common::run(&optimised(&catalog, &query), &common::context()).unwrap(), shown)
     };
     for (bounds, count) in
-        [("n > 1003 AND n <= 4007", 7), ("n < 1000", 2), ("n >= nullif(1, 1)", 0)]
+        [("n > 1003 AND n <= 4007", 7), ("n < 1000", 2), ("n >= NULL::int4 + 0", 0)]
     {
         let (found, shown) = rows("t", bounds);
         assert!(shown.contains("Index Cond: ((t = ANY ("), "{shown}");

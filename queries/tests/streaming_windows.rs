@@ -5,7 +5,6 @@ use std::sync::Arc;
 use rotabase_queries::catalog::Catalog;
 use rotabase_queries::error::Result;
 use rotabase_queries::plan::{Plan, PlanNode, walk};
-use rotabase_queries::types::Datum;
 
 use crate::common;
 
@@ -24,7 +23,7 @@ fn stream(plan: &mut Plan, keys: usize) {
     }
 }
 
-fn rows(query: &str, sorted_keys: Option<usize>) -> Result<Vec<Vec<Datum>>> {
+fn rows(query: &str, sorted_keys: Option<usize>) -> Result<Vec<String>> {
     let mut plan = common::plan(&Catalog::new(Vec::new()), query)?;
     if let Some(keys) = sorted_keys {
         stream(&mut plan, keys);
@@ -90,5 +89,5 @@ fn streaming_starts_again_for_each_outer_row() {
 fn a_limit_ends_the_input() {
     let query = "SELECT lead(q, 2) OVER () FROM (SELECT 6 / (9000 - n) q FROM generate_series(1, 9000) n) t LIMIT 5";
     assert_eq!(rows(query, None).unwrap_err().message, "division by zero");
-    assert_eq!(rows(query, Some(0)).unwrap(), vec![[Datum::Int4(0)]; 5]);
+    assert_eq!(rows(query, Some(0)).unwrap(), ["0"; 5]);
 }
