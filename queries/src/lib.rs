@@ -27,6 +27,8 @@ pub use rotabase_values::{self as types, error};
 
 /// The tables that are derived from the feed. Their storage layout is visible only to the crates of the read side.
 pub mod projection {
+    #[expect(deprecated, reason = "the type stays public")]
+    pub use rotabase_projection::LegEdit;
     pub use rotabase_projection::{
         AirplaneLegs, AirplaneRow, AirplaneViolation, AirportMinimum, AirportMinimums, AirportRow,
         AssignedRotation, CHANGES_MAX, Changes, ContinuityViolation, Count, DesignatorLegs,

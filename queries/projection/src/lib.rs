@@ -33,6 +33,7 @@ mod background;
 mod batch;
 mod changes;
 pub mod column;
+mod deprecated;
 mod flight_changes;
 mod fold_pacing;
 pub(crate) mod follower;
@@ -113,6 +114,8 @@ pub use assignment::{AssignedRotation, Ends, OtherEnds};
 pub use changes::{CHANGES_MAX, Changes, Since, child_part, part_of};
 pub use children::AirportMinimums;
 pub use count::{Count, Estimates};
+#[expect(deprecated, reason = "the type stays public")]
+pub use deprecated::LegEdit;
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};

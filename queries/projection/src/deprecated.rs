@@ -1,0 +1,79 @@
+//! Items of earlier releases that Rotabase no longer uses. Programs reach them through `Database::projections`.
+
+#![expect(deprecated, reason = "the deprecated items refer to each other")]
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use rotabase_engine::entry::CommittedEntry;
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{Leg, LegId};
+
+use super::history::read::records;
+use super::history::state::until;
+use super::history::{HistoryChange, Row, Subject};
+use super::rows::{Direction, ReadRows as _, Result};
+use super::snapshot::Snapshot;
+
+/// A value that a leg had from some point in time.
+#[deprecated(note = "query the table `events` in SQL")]
+#[derive(Clone, Copy, Debug)]
+pub struct LegEdit {
+    /// The timestamp of the change.
+    pub timestamp: Timestamp,
+    /// The leg after the change.
+    pub leg: Leg,
+}
+
+impl Snapshot {
+    /// Returns the values that the legs `ids` have had up to time `at`, leg by leg and in time order.
+    #[deprecated(note = "query the table `events` in SQL")]
+    pub fn leg_edits(
+        &self,
+        ids: impl Iterator<Item = LegId>,
+        at: Timestamp,
+    ) -> Result<Vec<LegEdit>> {
+        let Some(feed) = self.feed() else { return Ok(Vec::new()) };
+        let mut rows = Vec::new();
+        for id in ids {
+            self.visit(&until(Subject::Leg(id), at), Direction::Forward, &mut |key, value| {
+                rows.push(Row::decode(key, value)?);
+                Ok(ControlFlow::Continue(()))
+            })?;
+        }
+        let records = records(&**feed, &rows)?.into_iter();
+        Ok(records
+            .filter_map(|(_, it)| Some(LegEdit { timestamp: it.timestamp, leg: *it.event.leg()? }))
+            .collect())
+    }
+
+    /// Returns the last values of the most recently deleted legs, in the order of their ids. The result is incomplete
+    /// if `stopped` returns true.
+    #[deprecated(note = "use `visit_former_legs`")]
+    pub fn deleted_legs(&self, stopped: &dyn Fn() -> bool) -> Result<Vec<Leg>> {
+        let mut former = BTreeSet::new();
+        self.visit_former_legs(stopped, &mut |leg| -> Result<()> {
+            former.insert(leg.id);
+            Ok(())
+        })?;
+        let former: Vec<LegId> = former.into_iter().collect();
+        let stored = self.legs(&former)?;
+        let deleted = former.into_iter().zip(stored).filter(|(_, leg)| leg.is_none());
+        let at = self.as_of().unwrap_or_else(|| self.newest());
+        let mut legs = Vec::new();
+        for (id, _) in deleted.take_while(|_| !stopped()) {
+            legs.extend(self.leg_edits(std::iter::once(id), at)?.pop().map(|edit| edit.leg));
+        }
+        Ok(legs)
+    }
+
+    /// The former form of [`Self::try_visit_change`], whose visitor fails only with errors of the store.
+    #[deprecated(note = "use `try_visit_change`")]
+    pub fn visit_change(
+        &self,
+        change: &HistoryChange,
+        visit: &mut dyn FnMut(&CommittedEntry) -> Result<()>,
+    ) -> Result<()> {
+        self.try_visit_change(change, visit)
+    }
+}
