@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_queries::error::Result;
 
-use super::Survivor;
+use super::{Survivor, SurvivorKind};
 
 /// The former name of [`Backup`](super::Backup).
 #[deprecated(note = "use `Backup`")]
@@ -31,6 +31,13 @@ pub type Until = super::RecoveryTarget;
 /// The former name of [`RestoreTarget`](super::RestoreTarget).
 #[deprecated(note = "use `RestoreTarget`")]
 pub type Wanted = super::RestoreTarget;
+
+impl SurvivorKind {
+    /// The former name of [`Self::SingleNode`].
+    #[deprecated(note = "use `SingleNode`")]
+    #[expect(non_upper_case_globals, reason = "it was a variant")]
+    pub const Alone: Self = Self::SingleNode;
+}
 
 /// The former name of [`inspect_directory`](super::inspect_directory).
 #[deprecated(note = "use `inspect_directory`")]

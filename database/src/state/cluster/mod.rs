@@ -19,10 +19,10 @@ mod options;
 mod security;
 
 pub(crate) use catalog::{attach, follow, knows_origins, publish_initial_catalog, publish_origins};
-#[expect(deprecated, reason = "released programs use this name")]
-pub use log_repair::is_corrupt;
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
+#[expect(deprecated, reason = "released programs use this name")]
+pub use log_repair::{is_corrupt, is_damaged};
 pub use member::{CLUSTER_DIRECTORY, is_member};
 pub(crate) use member::{open, single_node_config};
 pub use options::PeerOptions;
