@@ -55,7 +55,7 @@ pub(crate) async fn load(
 
 /// Adds the layout and the questions to the fields of a response.
 fn with_reading(mut fields: Value, report: &Report) -> Value {
-    let choice = |Choice { text, answer }: &Choice| {
+    let choice = |Choice { text, answer, .. }: &Choice| {
         let (parameter, value) = parameter_of(answer);
         let mut choice = json!({ "text": text, "parameter": parameter, "value": value });
         if let Answer::Zones(airports) = answer {

@@ -95,6 +95,7 @@ impl ImportOptions {
                 date_literal("sent_on", &self.sent_on)?.map(|date| format!("SENT_ON {date}")),
             ),
             Format::Csv | Format::Workbook => options.extend(self.sheet_options(format)?),
+            _ => return Err(malformed(format!("unsupported file format {format:?}"))),
         }
         let options: Vec<String> = options.into_iter().flatten().collect();
         Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
@@ -142,7 +143,9 @@ impl ImportOptions {
             let positions: Option<Vec<usize>> = key.split('.').map(|it| it.parse().ok()).collect();
             let (sheet, choice) = match *positions.unwrap_or_default() {
                 [sheet] if format == Format::Workbook => {
-                    (sheet, Layout { table: Some(name), ..Layout::default() })
+                    let mut choice = Layout::default();
+                    choice.table = Some(name);
+                    (sheet, choice)
                 }
                 [sheet, at] => {
                     (sheet, Layout::of_column(&column_key(at), ColumnLayout::named(&name)))
@@ -169,6 +172,7 @@ pub(crate) fn parameter_of(answer: &Answer) -> (&'static str, Option<String>) {
         Answer::Carrier => ("carrier", None),
         Answer::Days => ("date", None),
         Answer::Horizon => ("horizon", None),
-        Answer::Zones(_) | Answer::LayoutLike(_) => ("layout", None),
+        // The user completes the layout, as for `Zones` and `LayoutLike`.
+        _ => ("layout", None),
     }
 }

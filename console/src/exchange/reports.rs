@@ -22,7 +22,7 @@ pub(crate) struct Report {
 }
 
 const fn column(heading: &'static [&'static str], kind: Kind) -> Column {
-    Column { name: heading[0], headings: heading, kind, usage: Usage::Ignored }
+    rotabase_sheets::tables::column(heading[0], heading, kind, Usage::Ignored)
 }
 
 pub(crate) static REPORTS: [Report; 3] = [

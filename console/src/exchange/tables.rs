@@ -1,17 +1,17 @@
 //! The tables that can be exported, and the SQL that an export needs besides their columns.
 
 use rotabase_sheets::tables::Kind::{Date, Number, Text, Time};
-use rotabase_sheets::tables::{Column, Kind, TABLES, Table, Usage};
+use rotabase_sheets::tables::{self, Column, Kind, TABLES, Table, Usage};
 
 const fn column(name: &'static str, headings: &'static [&'static str], kind: Kind) -> Column {
-    Column { name, headings, kind, usage: Usage::Optional }
+    tables::column(name, headings, kind, Usage::Optional)
 }
 
 /// The violations with their legs. They can only be exported.
-pub(super) static VIOLATIONS: Table = Table {
-    name: "violations",
-    title: "Violations",
-    columns: &[
+pub(super) static VIOLATIONS: Table = tables::table(
+    "violations",
+    "Violations",
+    &[
         column("kind", &["Kind"], Text),
         column("carrier", &["Carrier"], Text),
         column("flight_number", &["Flight number"], Number),
@@ -27,7 +27,7 @@ pub(super) static VIOLATIONS: Table = Table {
         column("leg_id", &["Leg ID"], Text),
         column("other_leg_id", &["Other leg ID"], Text),
     ],
-};
+);
 
 /// Returns the tables that can be exported, in the order of a workbook's sheets.
 pub(crate) fn exported_tables() -> impl Iterator<Item = &'static Table> {

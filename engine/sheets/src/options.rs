@@ -42,6 +42,7 @@ pub struct Stored {
 
 /// The clock in which times are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum TimeMode {
     /// UTC.
     Utc,
@@ -66,6 +67,7 @@ impl TimeMode {
 
 /// The order of the numbers in a date such as `02/11/26`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum DateOrder {
     /// Day, month, year.
     #[default]

@@ -42,6 +42,7 @@ impl Topic {
 
 /// The reading of a file, as far as it got.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Report {
     /// The type of the file.
     pub format: Format,
@@ -96,6 +97,7 @@ impl Report {
 
 /// The reading of a sheet or a CSV file.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct SheetReport {
     /// The 0-based position among the workbook's sheets.
     pub index: usize,
@@ -111,6 +113,7 @@ pub struct SheetReport {
 
 /// The effect of one sheet. The rows of a timetable count as their legs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Counts {
     /// The number of copied rows.
     pub rows: u64,
@@ -122,8 +125,16 @@ pub struct Counts {
     pub skipped: u64,
 }
 
+impl Counts {
+    /// Returns the counts of a sheet without skipped rows.
+    pub fn stored(rows: u64, new: u64, changed: u64) -> Self {
+        Self { rows, new, changed, skipped: 0 }
+    }
+}
+
 /// The reading of one column.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct HeadingReport {
     /// The 0-based position in the row.
     pub at: usize,
@@ -139,6 +150,7 @@ pub struct HeadingReport {
 
 /// A fact that the file leaves open.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Question {
     /// The name of the sheet, or `None` for a CSV file.
     pub sheet: Option<String>,
@@ -154,6 +166,7 @@ pub struct Question {
 
 /// One answer to a question.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Choice {
     /// The meaning of the answer, with an example from the file, as a sentence without its full stop.
     pub text: String,
@@ -173,6 +186,7 @@ impl Choice {
 
 /// An option that decides a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Answer {
     /// `TIME_MODE` with this value.
     TimeMode(TimeMode),

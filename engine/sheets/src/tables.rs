@@ -7,6 +7,7 @@ use crate::words::folded;
 
 /// The content of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Kind {
     /// A short code or word.
     Text,
@@ -56,6 +57,7 @@ pub enum Kind {
 
 /// The directions in which a column is exchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Usage {
     /// The column identifies a file as this table.
     Required,
@@ -73,6 +75,7 @@ pub enum Usage {
 
 /// A column of a table in a file.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Column {
     /// The name in SQL and in a layout.
     pub name: &'static str,
@@ -87,6 +90,7 @@ pub struct Column {
 
 /// A table that is exchanged as a CSV file or as a sheet of a workbook.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Table {
     /// The name in SQL, in a layout and in URLs.
     pub name: &'static str,
@@ -96,13 +100,19 @@ pub struct Table {
     pub columns: &'static [Column],
 }
 
-const fn column(
+/// Returns a column with the given fields.
+pub const fn column(
     name: &'static str,
     headings: &'static [&'static str],
     kind: Kind,
     usage: Usage,
 ) -> Column {
     Column { name, headings, kind, usage }
+}
+
+/// Returns a table with the given fields.
+pub const fn table(name: &'static str, title: &'static str, columns: &'static [Column]) -> Table {
+    Table { name, title, columns }
 }
 
 const VERSION: Column = column("version", &[], Number, Ignored);

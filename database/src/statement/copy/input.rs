@@ -171,7 +171,7 @@ impl CopyConverter {
         if let Some(notice) = dates {
             self.notice(notice);
         }
-        self.finish(Counts { rows, ..Counts::default() })
+        self.finish(Counts::stored(rows, 0, 0))
     }
 
     /// Sends the last commands, and returns the result or the bad records.

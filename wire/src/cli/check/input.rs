@@ -166,7 +166,7 @@ impl InputFile {
         let tables = match self.format {
             Format::Ssim => return (legs, None),
             Format::Messages => return (usize::MAX, None),
-            Format::Csv | Format::Workbook => self.tables(arguments).unwrap_or_default(),
+            _ => self.tables(arguments).unwrap_or_default(),
         };
         // A file with unknown tables goes first among the sheets of legs.
         let first = tables.iter().map(|table| table.rank()).min().unwrap_or(0);

@@ -143,8 +143,11 @@ fn flag(answer: &Answer, file: &InputFile, files: &[InputFile]) -> String {
         Answer::Zones(airports) => {
             let zones =
                 airports.iter().map(|code| (code.as_str().to_owned(), "AREA/CITY".to_owned()));
-            layout(&Layout { zones: zones.collect(), ..Layout::default() })
+            let mut example = Layout::default();
+            example.zones.extend(zones);
+            layout(&example)
         }
+        _ => answer.to_string(),
     }
 }
 

@@ -26,7 +26,7 @@ fn question(question: &Question) -> Markup {
 }
 
 /// Renders an answer as a radio button. An answer that only the user knows leads to its field instead.
-fn choice(Choice { text, answer }: &Choice, group: &str, is_assumed: bool) -> Markup {
+fn choice(Choice { text, answer, .. }: &Choice, group: &str, is_assumed: bool) -> Markup {
     let text = html! { (capitalised(text)) @if is_assumed { " " span.badge { "assumed" } } };
     html! {
         @match (answer, parameter_of(answer)) {

@@ -77,6 +77,7 @@ pub(super) async fn read(
                 )],
             )
         }
+        _ => return Err(SqlError::internal(format!("no reader for {}", format.noun()))),
     };
     notices.extend(ignored);
     Ok(CompleteCopy { parts, notices, entry })

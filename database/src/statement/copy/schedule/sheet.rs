@@ -111,7 +111,8 @@ impl SheetInput {
 
     pub(in crate::statement::copy) fn note_counts(&self, counts: Counts, report: &mut Report) {
         for sheet in report.sheets.iter_mut().filter(|it| it.index == self.rows.sheet) {
-            sheet.counts = Counts { skipped: self.skipped + counts.skipped, ..counts };
+            sheet.counts = counts;
+            sheet.counts.skipped += self.skipped;
         }
     }
 
@@ -134,14 +135,14 @@ impl SheetInput {
                 } else {
                     kept
                 };
-                Counts { rows, new: rows.saturating_sub(changed + kept), changed, skipped: 0 }
+                Counts::stored(rows, rows.saturating_sub(changed + kept), changed)
             }
             _ => {
                 let unchanged = self.convert_leg_rotations(&mut converter)?;
                 let rows = u64::try_from(self.rows.count())
                     .unwrap_or(u64::MAX)
                     .saturating_sub(skipped(&converter).0);
-                Counts { rows, new: 0, changed: rows.saturating_sub(unchanged), skipped: 0 }
+                Counts::stored(rows, 0, rows.saturating_sub(unchanged))
             }
         };
         counts.skipped = skipped(&converter).0;
