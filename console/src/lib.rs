@@ -15,6 +15,10 @@
 //! 5. `changes` previews, saves and describes changes.
 //! 6. `sessions` identifies the login and the scenario of a request, and runs its statements.
 //! 7. `files`, `format` and `error` hold the assets, the formatting of values and the error responses.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release.
 
 mod api;
 mod changes;

@@ -38,6 +38,18 @@
 //! # Cargo features
 //!
 //! `cloud` (off by default) enables S3, Google Cloud Storage and Azure as locations of archives and backups.
+//!
+//! # Stability
+//!
+//! Later releases keep the documented items of this crate, including [`ssim`], and the types in their signatures, such
+//! as `Session` and `Command`. A renamed item stays as a deprecated alias. Exhaustive structs and enums gain no fields
+//! or variants, and new types are `#[non_exhaustive]`. Start from [`DatabaseConfig::new`] instead of a struct literal.
+//!
+//! Items that are hidden from this documentation serve the server. They keep their names and signatures, but their
+//! types can gain fields and variants.
+//!
+//! The other `rotabase-*` crates are internal, apart from the types that this crate exposes. So are the modules `cli`,
+//! `cluster`, `config`, `http` and `protocol` of the package `rotabase`.
 
 // # Layers
 //

@@ -14,6 +14,11 @@
 //!
 //! The crate uses no async runtime, network or SQL. Time and randomness come from the traits in [`env`](mod@env), and
 //! storage from [`db`]. [`schedule`] implements the flight schedule domain; the other modules are independent of it.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
+//! such as `Command`, `Event` and `Positions`. That crate's documentation states the promise for them.
 
 pub mod aggregates;
 mod checksum;

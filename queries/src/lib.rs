@@ -18,6 +18,11 @@
 //! # Boundaries
 //!
 //! The read side does not depend on sockets or Raft. It receives committed log entries through the engine's feed trait.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
+//! such as `SqlError` and `Datum`. That crate's documentation states the promise for them.
 
 pub use rotabase_executor::{as_of, budget, exec, optimize, plan, relation, subscription, tables};
 pub use rotabase_planning::{self as planning, undo};

@@ -34,6 +34,11 @@
 //! # Boundaries
 //!
 //! This crate is generic over the domain, except for [`schedule_node`]. It does not depend on SQL, projections or the domain's rules.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
+//! such as `Request`, `Outcome` and `Subscription`. That crate's documentation states the promise for them.
 
 mod announcements;
 mod clock_gap;

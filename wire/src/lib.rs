@@ -9,6 +9,11 @@
 //! 2. It requests a session from the [`session::Backend`], translates client messages into calls of
 //!    [`session::SessionApi`], and encodes the results as messages.
 //! 3. The session parses, binds and runs statements, independently of messages and sockets.
+//!
+//! # Stability
+//!
+//! The modules [`cli`], [`cluster`], [`config`], [`http`] and [`protocol`] are internal, and can change in any release.
+//! The compatibility promise of [`rotabase_database`] covers the re-exported items.
 
 mod address;
 pub mod cli;

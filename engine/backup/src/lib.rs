@@ -6,6 +6,11 @@
 //!
 //! The caller supplies the entries and stores the restored ones. This crate neither connects to nodes nor opens
 //! databases.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
+//! such as `Location`. That crate's documentation states the promise for them.
 
 mod archive;
 mod chain;

@@ -16,6 +16,11 @@
 //! 2. `recognise` finds its headings and its table, with the meanings of headings from `words` and the matching in `headings`.
 //! 3. `sheet` separates the data rows from titles, totals and notes.
 //! 4. `legs` and `plain` parse the columns with `parsed` and `values`, and combine them into [`Rows`].
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
+//! such as `Report`. That crate's documentation states the promise for them.
 
 pub mod csv;
 mod field;

@@ -44,6 +44,10 @@
 //!
 //! [`parse_messages`] reads SSM and ASM messages (chapters 4 and 5), [`MessageSchedule`] applies them to filed legs, and
 //! [`MessageWriter`] writes the difference between two schedules as messages.
+//!
+//! # Stability
+//!
+//! This crate is public as `rotabase_database::ssim`, and that crate's compatibility promise covers all of it.
 
 mod assembly;
 mod attributes;

@@ -5,6 +5,11 @@
 //! changed rows into commands. [`subscription`] produces the rows of `SUBSCRIBE`.
 //!
 //! This crate neither resolves names nor submits commands.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
+//! `rotabase-queries`.
 
 pub mod as_of;
 pub mod budget;

@@ -3,6 +3,11 @@
 //! applies the entries of a scenario.
 //!
 //! Each one reads a snapshot and returns the proposed changes. The caller stores them.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
+//! `rotabase-queries`.
 
 mod assign;
 mod chain;

@@ -25,6 +25,11 @@
 //!   identify. Crashes and the interleaving of shards have no effect. Rebuilding a store produces the same bytes.
 //! - A published snapshot contains all of a transaction or none of it.
 //! - After every batch, the maintained violations equal those [recomputed](mod@recompute) from scratch.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
+//! `rotabase-queries`.
 
 pub(crate) mod absent;
 mod apply;

@@ -4,6 +4,10 @@
 //! The method is an augmented Lagrangian heuristic. Each airplane repeatedly chooses its cheapest route (`route`),
 //! while prices make the airplanes agree on the flights (`search`). Every valid plan on the way gives its cheaper parts to
 //! the best one (`crossover`).
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release.
 
 mod crossover;
 mod problem;

@@ -15,6 +15,11 @@
 //! fails with SQLSTATE 0A000.
 //!
 //! This crate does not execute plans or submit commands.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
+//! `rotabase-queries`.
 
 mod bind;
 mod bound;

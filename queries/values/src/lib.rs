@@ -11,6 +11,11 @@
 //!
 //! This crate depends on no other Rotabase crate. It has no access to tables, plans or storage: a function sees only
 //! its arguments and its context.
+//!
+//! # Stability
+//!
+//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
+//! `rotabase-queries`.
 
 pub mod binary;
 mod built_in;
