@@ -1,6 +1,6 @@
 //! Uses Rotabase without the lock file, patches, profiles and Cargo settings of its repository.
 //!
-//! The argument is the path of an SSIM file. The program creates the directory `plan` in the working directory.
+//! The argument is the path of an SSIM file. The program creates its databases in the working directory.
 
 use std::fs::File;
 
@@ -9,6 +9,7 @@ use rotabase_database::{Connection, Database, Result, SqlState, Uuid};
 
 #[cfg(feature = "dates")]
 mod dates;
+mod former_names;
 
 #[expect(unused_variables, reason = "the example only shows how to read a column")]
 #[rustfmt::skip]
@@ -43,6 +44,7 @@ async fn main() -> Result<()> {
     serde_json_keeps_its_default_behaviour();
     overflows_are_errors(&conn).await;
     cloud_storage_is_rejected();
+    former_names::check().await?;
     #[cfg(feature = "dates")]
     dates::check(&conn).await?;
     println!("the dependent program works");
