@@ -12,6 +12,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_engine::schedule::{Leg, LegId, Schedule};
 use rotabase_queries::projection::{LegEdit, Snapshot};
 use rotabase_queries::types::Datum;
+use rotabase_queries::undo::Stopped;
 use rotabase_raft::WriteError;
 use rotabase_raft::transport::{AppendAnswers, AppendResponses};
 use rotabase_raft::type_config::{Machine, MachineId};
@@ -61,7 +62,8 @@ async fn leg_history(db: &Database) -> Result<()> {
     let earlier = snapshot.leg_edits([deleted].into_iter(), edits[0].timestamp).expect("edits");
     assert_eq!(earlier.len(), 1);
 
-    let legs = snapshot.deleted_legs(&|| false).expect("deleted legs");
+    let never: Stopped<'_> = &|| false;
+    let legs = snapshot.deleted_legs(never).expect("deleted legs");
     assert_eq!(
         legs.iter().map(|leg| (leg.id, arrival(leg))).collect::<Vec<_>>(),
         [(deleted, "HAM".to_owned())]
