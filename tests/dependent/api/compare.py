@@ -3,8 +3,8 @@
     compare.py RELEASED CURRENT OUTPUT
 
 RELEASED and CURRENT are directories with the rustdoc JSON of the library and its workspace dependencies. The script
-writes `released.json` and `current.json` to OUTPUT, for cargo-semver-checks. It also reports two faults for which that
-tool has no lint: a changed type in a signature or a field, and a new exhaustive type.
+writes `released.json` and `current.json` to OUTPUT, for cargo-semver-checks. It also reports three faults for which that
+tool has no lint: a removed type alias, a changed type in a signature or a field, and a new exhaustive type.
 """
 
 import gc
@@ -101,7 +101,8 @@ def main(released_directory, current_directory, output):
     print(f"comparing {len(reached)} items, of which {len(reached - documented)} are reached only through hidden ones")
 
     names = {old[key]: current.get(new[key])["name"] for key in kept}
-    faults = []
+    removed = (key for key in promised if key not in new and kind_of(released.get(old[key])) == "type_alias")
+    faults = [f"the type alias {'::'.join(path)} was removed" for path, _ in removed]
     for old_id, (path, is_value) in {old[key]: key for key in sorted(kept, key=lambda it: -len(it[0]))}.items():
         versions = released.get(old_id), current.get(new[path, is_value])
         faults += changed_types(released, current, names, "::".join(path), *versions)
