@@ -98,6 +98,11 @@ impl Jsonb {
         matches!(self, Self::Null)
     }
 
+    /// Whether the value is a boolean. Embedding programs reach this method through `Datum`.
+    pub fn is_boolean(&self) -> bool {
+        matches!(self, Self::Bool(_))
+    }
+
     /// Returns the name of the value's JSON type, as `jsonb_typeof` does.
     pub(crate) fn type_name(&self) -> &'static str {
         match self {
