@@ -173,7 +173,7 @@ fn check_conflicts(name: &str, entries: &[AppliedEntry], readable: &[&str]) -> R
     }
     let lines = conflicts.lines(|(table, reason)| {
         if readable.contains(table) {
-            (*reason).clone()
+            reason.to_string()
         } else {
             format!("A row of {table} is in conflict.")
         }

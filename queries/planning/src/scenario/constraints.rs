@@ -10,12 +10,13 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
+use super::conflict::Reason;
 use super::rows::subject_of;
 use super::{AppliedEntry, AppliedScenario};
 use crate::undo::{Limits, obstacle};
 
 /// Finds the reason why an entry breaks one constraint.
-type Check = fn(&AppliedScenario, &AppliedEntry, &Snapshot) -> Result<Option<String>>;
+type Check = fn(&AppliedScenario, &AppliedEntry, &Snapshot) -> Result<Option<Reason>>;
 
 /// Rejects entries until the remaining ones satisfy all constraints.
 pub(super) fn enforce(
@@ -59,7 +60,7 @@ fn missing_rotation(
     scenario: &AppliedScenario,
     entry: &AppliedEntry,
     plan: &Snapshot,
-) -> Result<Option<String>> {
+) -> Result<Option<Reason>> {
     let kept = references(entry.now.as_ref());
     for id in references(entry.target.as_ref()).iter().filter(|id| kept.binary_search(id).is_err())
     {
@@ -68,7 +69,7 @@ fn missing_rotation(
             None => plan.rotation(*id)?.is_some(),
         };
         if !exists {
-            return Ok(Some(format!("Rotation {id} of {} no longer exists.", entry.name())));
+            return Ok(Some(Reason::MissingRotation(*id)));
         }
     }
     Ok(None)
@@ -79,7 +80,7 @@ fn missing_owner(
     scenario: &AppliedScenario,
     entry: &AppliedEntry,
     _: &Snapshot,
-) -> Result<Option<String>> {
+) -> Result<Option<Reason>> {
     let owner = match (entry.entry.key, &entry.now, &entry.target) {
         (RowKey::Rule(code, _), None, Some(_)) => RowKey::Airport(code),
         (RowKey::Period(registration, _), None, Some(_)) => RowKey::Airplane(registration),
@@ -89,7 +90,7 @@ fn missing_owner(
         Some(owner) => owner.target.is_some(),
         None => scenario.states[&subject_of(owner)].children().is_some(),
     };
-    Ok((!exists).then(|| format!("The owner of {} no longer exists.", entry.name())))
+    Ok((!exists).then_some(Reason::MissingOwner))
 }
 
 /// Checks that a deleted airport or airplane has no child row left.
@@ -97,7 +98,7 @@ fn remaining_child(
     scenario: &AppliedScenario,
     entry: &AppliedEntry,
     _: &Snapshot,
-) -> Result<Option<String>> {
+) -> Result<Option<Reason>> {
     let owner = entry.entry.key;
     if entry.target.is_some() || owner.child().is_some() {
         return Ok(None);
@@ -105,9 +106,7 @@ fn remaining_child(
     let stays = |key: &RowKey| scenario.entry(*key).is_none_or(|it| it.target.is_some());
     let remaining =
         scenario.states[&subject_of(owner)].child_keys(owner).filter(stays).find_map(RowKey::child);
-    Ok(remaining.map(|child| {
-        format!("The scenario deletes {}, which still has the {child}.", entry.name())
-    }))
+    Ok(remaining.map(Reason::RemainingChild))
 }
 
 /// Checks that no leg or airplane of the plan still refers to a deleted rotation.
@@ -115,7 +114,7 @@ fn remaining_reference(
     scenario: &AppliedScenario,
     entry: &AppliedEntry,
     plan: &Snapshot,
-) -> Result<Option<String>> {
+) -> Result<Option<Reason>> {
     let (RowKey::Rotation(id), Some(_), None) = (entry.entry.key, &entry.now, &entry.target) else {
         return Ok(None);
     };
@@ -129,7 +128,7 @@ fn remaining_reference(
         Some(airplane) => format!("airplane {airplane}"),
         None => return Ok(None),
     };
-    Ok(Some(format!("The scenario deletes {}, which {user} still needs.", entry.name())))
+    Ok(Some(Reason::StillNeeded(user)))
 }
 
 /// The rotation and the times of a leg.
@@ -191,9 +190,8 @@ fn reject_blocked(
 ) -> Result<()> {
     while let Some((place, other)) = blocked.pop() {
         limits.check()?;
-        let (entry, other) = (&scenario.entries[place], scenario.leg_name(plan, other)?);
-        let reason = format!("In its rotation, {} would overlap {other}.", entry.name());
-        if let RowKey::Leg(id) = entry.entry.key {
+        let reason = Reason::Overlap(scenario.leg_name(plan, other)?);
+        if let RowKey::Leg(id) = scenario.entries[place].entry.key {
             blocked.extend(waiting.remove(&id).into_iter().flatten().map(|place| (place, id)));
         }
         scenario.entries[place].reject(reason);

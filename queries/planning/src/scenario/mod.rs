@@ -9,6 +9,7 @@
 //! target value, merges a leg's route and times as one unit, and skips each entry that is in conflict.
 
 mod adoption;
+mod conflict;
 mod constraints;
 mod edits;
 pub mod replay;
@@ -16,6 +17,8 @@ mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use conflict::EntryConflict;
+use conflict::Reason;
 pub use edits::{Edits, check_size, drop_entry, record_edits};
 use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_executor::tables::CommandRequest;
@@ -40,9 +43,6 @@ pub const ENTRIES_MAX: u64 = 50_000;
 /// The approximate memory that applying one entry needs: four rows, a state and a command.
 const ENTRY_BYTES: usize = 1536;
 
-/// The number of days that the conflict of a filing lists.
-const DAYS_LISTED: usize = 7;
-
 /// Returns the scenario called `name`. Fails with 42704 if there is none.
 pub fn find(snapshot: &Snapshot, name: &str) -> Result<ScenarioRow> {
     snapshot.scenario(ScenarioId::of(name))?.ok_or_else(|| {
@@ -56,8 +56,8 @@ pub fn find(snapshot: &Snapshot, name: &str) -> Result<ScenarioRow> {
 pub struct AppliedEntry {
     /// The entry. A leg that the plan has also added has the plan's id.
     pub entry: ScenarioEntry,
-    /// The reason why the entry has no effect, as a sentence. A filing still has an effect on its other days.
-    pub conflict: Option<String>,
+    /// The reason why the entry has no effect. A filing still has an effect on its other days.
+    pub conflict: Option<EntryConflict>,
     /// The plan's row.
     now: Option<RowState>,
     /// The row that the scenario shows.
@@ -66,16 +66,19 @@ pub struct AppliedEntry {
 
 impl AppliedEntry {
     fn new(entry: ScenarioEntry, now: Option<RowState>, tolerance: Tolerance) -> Self {
-        if let (RowKey::Filing(_), Tolerance::Merge) = (entry.key, tolerance) {
+        let (target, reason) = if let (RowKey::Filing(_), Tolerance::Merge) = (entry.key, tolerance)
+        {
             let (filing, days) = merge_filing(&entry, now.as_ref());
-            let conflict = (!days.is_empty()).then(|| filing_conflict(entry.key, &days));
-            return Self { entry, conflict, now, target: filing };
-        }
-        let (target, conflict) = match target(&entry, now.as_ref(), tolerance) {
-            Ok(target) => (target, None),
-            Err(reason) => (now.clone(), Some(reason)),
+            (filing, (!days.is_empty()).then_some(Reason::Filing(days)))
+        } else {
+            match target(&entry, now.as_ref(), tolerance) {
+                Ok(target) => (target, None),
+                Err(reason) => (now.clone(), Some(reason)),
+            }
         };
-        Self { entry, conflict, now, target }
+        let mut applied = Self { entry, conflict: None, now, target };
+        applied.conflict = reason.map(|reason| EntryConflict { row: applied.name(), reason });
+        applied
     }
 
     /// Names the row in a message.
@@ -84,9 +87,10 @@ impl AppliedEntry {
     }
 
     /// Puts the entry in conflict, so that the scenario shows the plan's row.
-    fn reject(&mut self, reason: String) {
+    fn reject(&mut self, reason: Reason) {
         self.target.clone_from(&self.now);
-        self.conflict.get_or_insert(reason);
+        let row = self.name();
+        self.conflict.get_or_insert(EntryConflict { row, reason });
     }
 
     /// Returns the revision that the scenario shows. It counts the edits of the plan and those of the scenario.
@@ -105,13 +109,6 @@ fn merge_filing(entry: &ScenarioEntry, now: Option<&RowState>) -> (Option<RowSta
     (filing_row(filing), days)
 }
 
-fn filing_conflict(key: RowKey, days: &Days) -> String {
-    let mut listed: Vec<String> = days.iter().take(DAYS_LISTED).map(ToString::to_string).collect();
-    listed.extend((days.len() > DAYS_LISTED).then(|| format!("{} more", days.len() - DAYS_LISTED)));
-    let (name, listed) = (name(key, [None, None]), listed.join(", "));
-    format!("The plan has also changed {name}. Only these days are in conflict: {listed}.")
-}
-
 /// Returns the one leg that results if both sides have added equal legs. It has the rotation that either side gave it.
 fn added_twice(rows: [Option<&RowState>; 3]) -> Option<RowState> {
     let [Some(RowState::Leg(own, added)), None, Some(RowState::Leg(planned, leg))] = rows else {
@@ -126,19 +123,14 @@ fn target(
     entry: &ScenarioEntry,
     now: Option<&RowState>,
     tolerance: Tolerance,
-) -> Result<Option<RowState>, String> {
+) -> Result<Option<RowState>, Reason> {
     let (key, rows) = (entry.key, [entry.after.as_ref(), entry.before.as_ref(), now]);
-    let name = || name(key, [rows[0], rows[1]]);
     let explain = |conflict| match conflict {
-        Conflict::Field(_) if matches!(key, RowKey::Filing(_)) => {
-            format!("The plan has also changed {}.", name())
-        }
-        Conflict::Field(field) if entry.after.is_none() => {
-            format!("The plan has changed the {field} of {}, which the scenario deletes.", name())
-        }
-        Conflict::Field(field) => format!("The plan has also changed the {field} of {}.", name()),
-        Conflict::Deleted => format!("The plan has deleted {}.", name()),
-        Conflict::Recreated => format!("The plan has also added {}, with other values.", name()),
+        Conflict::Field(_) if matches!(key, RowKey::Filing(_)) => Reason::Filing(Days::new()),
+        Conflict::Field(field) if entry.after.is_none() => Reason::FieldOfDeleted(field),
+        Conflict::Field(field) => Reason::Field(field),
+        Conflict::Deleted => Reason::Deleted,
+        Conflict::Recreated => Reason::Added,
     };
     if let Some(child) = key.child() {
         let row = revert_child(child, rows.map(child_of), tolerance);
@@ -156,9 +148,7 @@ fn target(
     }
     let state = undo::back(states.each_ref(), tolerance).map_err(explain)?;
     match (state.row(key), state) {
-        (None, State::Leg(Some(_))) => {
-            Err(format!("With the plan's new times, {} would not arrive after it departs.", name()))
-        }
+        (None, State::Leg(Some(_))) => Err(Reason::Times),
         (row, _) => Ok(row),
     }
 }

@@ -54,12 +54,12 @@ impl Replay {
             }
         };
         let applied = AppliedScenario::new(view, entries, tolerance, limits)?;
-        if let Some(reason) = applied.entries.iter().find_map(|it| it.conflict.as_ref()) {
+        if let Some(conflict) = applied.entries.iter().find_map(|it| it.conflict.as_ref()) {
             let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
             return Err(match self {
-                Self::Revert { .. } => error.with_detail(reason.replace("The plan has", "A later change has")),
+                Self::Revert { .. } => error.with_detail(conflict.describe("A later change")),
                 Self::Prevail(_) => error
-                    .with_detail(reason.clone())
+                    .with_detail(conflict.to_string())
                     .with_hint("Add the missing airplane or airport to the scenario, or keep the plan's values."),
             });
         }

@@ -66,6 +66,6 @@ fn row(AppliedEntry { entry, conflict, .. }: AppliedEntry) -> Result<Vec<Datum>>
         Datum::text(entry.key.to_string()),
         row_jsonb(entry.before.as_ref())?,
         row_jsonb(entry.after.as_ref())?,
-        conflict.map_or(Datum::Null, Datum::text),
+        conflict.map_or(Datum::Null, |it| Datum::text(it.to_string())),
     ])
 }
