@@ -88,7 +88,7 @@ fn missing_owner(
     };
     let exists = match scenario.entry(owner) {
         Some(owner) => owner.target.is_some(),
-        None => scenario.states[&subject_of(owner)].children().is_some(),
+        None => scenario.states[&subject_of(owner)].owner().is_some(),
     };
     Ok((!exists).then_some(Reason::MissingOwner))
 }

@@ -82,17 +82,13 @@ fn keeping_shared(mut entry: ScenarioEntry, earlier: Option<&ScenarioEntry>) -> 
             State::Leg(Some(Box::new(without_shared([a, b, c, d].map(AsRef::as_ref)))))
         }
         [
-            State::Airport(Some(a)),
-            State::Airport(Some(b)),
-            State::Airport(Some(c)),
-            State::Airport(Some(d)),
-        ] => State::Airport(Some(without_shared([a, b, c, d]))),
-        [
-            State::Airplane(Some(a)),
-            State::Airplane(Some(b)),
-            State::Airplane(Some(c)),
-            State::Airplane(Some(d)),
-        ] => State::Airplane(Some(without_shared([a, b, c, d]))),
+            State::Owner(Some(a)),
+            State::Owner(Some(b)),
+            State::Owner(Some(c)),
+            State::Owner(Some(d)),
+        ] if !matches!(key, RowKey::Rotation(_)) => {
+            State::Owner(Some(without_shared([a, b, c, d])))
+        }
         [State::Filing(a), State::Filing(b), State::Filing(c), State::Filing(d)] => {
             State::Filing(filing::without_shared([a, b, c, d]))
         }

@@ -3,14 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{ChildKey, ChildRow, Children, Filing, RowKey, RowState};
+use rotabase_engine::schedule::{ChildKey, ChildRow, Filing, RowKey, RowState};
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::state::HistoricalState;
 use rotabase_values::error::Result;
 
 use crate::undo::commands::leg_of;
-use crate::undo::fields::{Airplane, Airport, PlacedLeg, Rotation};
+use crate::undo::fields::{OwnerRow, PlacedLeg};
 use crate::undo::obstacle;
 use crate::undo::state::{self, State};
 
@@ -53,18 +53,9 @@ impl State {
         state
     }
 
-    /// Returns the child rows of an existing airport or airplane.
-    pub(super) fn children(&self) -> Option<&Children> {
-        match self {
-            Self::Airport(Some(airport)) => Some(&airport.rules),
-            Self::Airplane(Some(airplane)) => Some(&airplane.periods),
-            _ => None,
-        }
-    }
-
     /// Returns the keys of the child rows of the airport or airplane `owner`.
     pub(super) fn child_keys(&self, owner: RowKey) -> impl Iterator<Item = RowKey> {
-        self.children().into_iter().flat_map(Children::rows).filter_map(move |row| {
+        self.owner().into_iter().flat_map(|it| it.children.rows()).filter_map(move |row| {
             match (owner, row.key()) {
                 (RowKey::Airport(code), ChildKey::Rule(ty)) => Some(RowKey::Rule(code, ty)),
                 (RowKey::Airplane(it), ChildKey::Period(id)) => Some(RowKey::Period(it, id)),
@@ -76,23 +67,10 @@ impl State {
     /// Returns one of the state's rows. A leg that does not arrive after it departs is absent.
     pub(super) fn row(&self, key: RowKey) -> Option<RowState> {
         if let Some(child) = key.child() {
-            return self.children()?.get(child).cloned().map(RowState::Child);
+            return self.owner()?.children.get(child).cloned().map(RowState::Child);
         }
         Some(match self {
-            Self::Airport(airport) => {
-                let Airport { minimum_ground_time, time_zone, revision, .. } = *airport.as_ref()?;
-                RowState::Airport { minimum_ground_time, time_zone, revision }
-            }
-            Self::Airplane(airplane) => {
-                let airplane = airplane.as_ref()?;
-                let Airplane { aircraft_type, minimum_ground_time, revision, .. } = *airplane;
-                let rotations = airplane.rotations.iter().copied().collect();
-                RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision }
-            }
-            Self::Rotation(rotation) => {
-                let Rotation { name, revision } = rotation.clone()?;
-                RowState::Rotation { name, revision }
-            }
+            Self::Owner(owner) => owner.as_ref()?.row.clone(),
             Self::Leg(placed) => {
                 let placed = placed.as_ref()?;
                 RowState::Leg(placed.rotation, Box::new(leg_of(placed).ok()?))
@@ -104,46 +82,21 @@ impl State {
     /// Replaces or deletes one of the state's rows. A child row of a missing owner is ignored.
     pub(super) fn set_row(&mut self, key: RowKey, row: Option<RowState>) {
         if let Some(child) = key.child() {
-            if let Self::Airport(Some(Airport { rules: rows, .. }))
-            | Self::Airplane(Some(Airplane { periods: rows, .. })) = self
-            {
-                rows.set(child, child_of(row.as_ref()).cloned());
+            if let Self::Owner(Some(owner)) = self {
+                owner.children.set(child, child_of(row.as_ref()).cloned());
             }
             return;
         }
-        let children = self.children().cloned().unwrap_or_default();
         *self = match row {
-            Some(RowState::Airport { minimum_ground_time, time_zone, revision }) => {
-                Self::Airport(Some(Airport {
-                    minimum_ground_time,
-                    time_zone,
-                    rules: children,
-                    revision,
-                }))
-            }
-            Some(RowState::Airplane {
-                aircraft_type,
-                minimum_ground_time,
-                rotations,
-                revision,
-            }) => {
-                let (rotations, periods) = (rotations.into_iter().collect(), children);
-                Self::Airplane(Some(Airplane {
-                    aircraft_type,
-                    minimum_ground_time,
-                    rotations,
-                    periods,
-                    revision,
-                }))
-            }
-            Some(RowState::Rotation { name, revision }) => {
-                Self::Rotation(Some(Rotation { name, revision }))
-            }
             Some(RowState::Leg(rotation, leg)) => {
                 Self::Leg(Some(Box::new(PlacedLeg::of(&leg, rotation))))
             }
             Some(RowState::Filing(filing)) => Self::Filing(filing),
             Some(RowState::Child(_)) | None => Self::of(HistoricalState::unknown(subject_of(key))),
+            Some(row) => {
+                let children = self.owner().map(|it| it.children.clone()).unwrap_or_default();
+                Self::Owner(Some(OwnerRow { row, children }))
+            }
         };
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
-    AggregateId, BlockTime, Children, Command, Filing, FlightId, Leg, LegId, RotationId,
+    AggregateId, BlockTime, Children, Command, Filing, FlightId, Leg, LegId, RotationId, RowState,
 };
 use rotabase_executor::tables::CommandRequest;
 use rotabase_executor::tables::command::{CommandRequests, request};
@@ -14,7 +14,7 @@ use rotabase_projection::Snapshot;
 use rotabase_projection::history::{Record, Subject};
 use rotabase_values::error::{Result, SqlError};
 
-use super::fields::{Airplane, Airport, PlacedLeg, Rotation, changed_children};
+use super::fields::{OwnerRow, PlacedLeg, changed_children, difference};
 use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
 use super::state::{State, aggregate};
 use super::{Limits, SubjectUndo, SubjectUndos, UndoPlan};
@@ -74,18 +74,11 @@ struct Plan {
 
 impl Plan {
     fn take(&mut self, subject: Subject, work: &SubjectUndo) -> std::result::Result<(), String> {
-        if !matches!(subject, Subject::Leg(_) | Subject::Filing(_)) {
-            self.pinned.extend(aggregate(subject));
-        }
         match (subject, &work.now, &work.back) {
-            (Subject::Airport(code), State::Airport(now), State::Airport(back)) => {
-                self.airport(AggregateId::Airport(code), now.as_ref(), back.as_ref());
-            }
-            (Subject::Airplane(it), State::Airplane(now), State::Airplane(back)) => {
-                self.airplane(AggregateId::Airplane(it), now.as_ref(), back.as_ref());
-            }
-            (Subject::Rotation(id), State::Rotation(now), State::Rotation(back)) => {
-                self.rotation(AggregateId::Rotation(id), now.as_ref(), back.as_ref());
+            (_, State::Owner(now), State::Owner(back)) => {
+                let id = aggregate(subject).ok_or("a leg has the state of an aggregate")?;
+                self.pinned.insert(id);
+                self.owner(id, now.as_ref(), back.as_ref());
             }
             (_, State::Leg(now), State::Leg(back)) => self.leg(now.as_deref(), back.as_deref())?,
             (Subject::Filing(flight), State::Filing(now), State::Filing(back)) => {
@@ -96,23 +89,40 @@ impl Plan {
         Ok(())
     }
 
-    fn airport(&mut self, id: AggregateId, now: Option<&Airport>, back: Option<&Airport>) {
-        let Some(back) = back else { return self.first.push(request(id, Command::RemoveAirport)) };
-        let Airport { minimum_ground_time, time_zone, .. } = *back;
-        // An undo of rules alone needs no privilege on `airports`.
-        if now.is_none_or(|now| !now.has_columns_of(back)) {
-            self.first.push(match now {
-                None => request(id, Command::RegisterAirport(minimum_ground_time)),
-                Some(_) => {
-                    request(id, Command::ChangeAirportMinimumGroundTime(minimum_ground_time))
-                }
-            });
-            if now.is_none_or(|now| now.time_zone != time_zone) {
-                self.first.push(request(id, Command::SetAirportTimeZone(time_zone)));
-            }
-            self.first.push(self.revise(id, now.map(|it| it.revision), back.revision));
+    fn owner(&mut self, id: AggregateId, now: Option<&OwnerRow>, back: Option<&OwnerRow>) {
+        let Some(back) = back else {
+            return match id {
+                AggregateId::Airport(_) => self.first.push(request(id, Command::RemoveAirport)),
+                AggregateId::Airplane(_) => self.then.push(request(id, Command::RemoveAirplane)),
+                _ => self.last.push(request(id, Command::RemoveRotation)),
+            };
+        };
+        // An undo of assignments or child rows alone needs no privilege on the owner's table.
+        if now.is_none_or(|now| !now.has_columns_of(back)) || matches!(id, AggregateId::Rotation(_))
+        {
+            let commands = column_commands(now.map(|it| &it.row), &back.row);
+            self.phase(id).extend(commands.into_iter().map(|command| request(id, command)));
+        } else if now.is_some_and(|now| now.rotations() == back.rotations()) {
+            return self.children(id, now.map(|it| &it.children), &back.children);
         }
-        self.children(id, now.map(|it| &it.rules), &back.rules);
+        let assigned = now.map(OwnerRow::rotations).unwrap_or_default();
+        for rotation in difference(assigned, back.rotations()) {
+            self.then.push(request(id, Command::UnassignRotation(Some(*rotation))));
+        }
+        for rotation in difference(back.rotations(), assigned) {
+            self.then.push(request(AggregateId::Rotation(*rotation), Command::RequireRotation));
+            self.then.push(request(id, Command::AddRotation(*rotation)));
+        }
+        // One command sets the revision, so that all commands of the row count as one change.
+        let step = i64::from(self.restores || now.is_some());
+        let revision = now.unwrap_or(back).row.revision().wrapping_add(step);
+        self.phase(id).push(request(id, Command::Revise(revision)));
+        self.children(id, now.map(|it| &it.children), &back.children);
+    }
+
+    /// Returns the phase that creates or changes the row of an aggregate.
+    fn phase(&mut self, id: AggregateId) -> &mut Vec<CommandRequest> {
+        if matches!(id, AggregateId::Airplane(_)) { &mut self.then } else { &mut self.first }
     }
 
     fn children(&mut self, id: AggregateId, now: Option<&Children>, back: &Children) {
@@ -128,49 +138,6 @@ impl Plan {
                 }
             });
         self.then.extend(commands.map(|command| request(id, command)));
-    }
-
-    fn rotation(&mut self, id: AggregateId, now: Option<&Rotation>, back: Option<&Rotation>) {
-        let Some(Rotation { name, revision }) = back.cloned() else {
-            return self.last.push(request(id, Command::RemoveRotation));
-        };
-        self.first.push(match now {
-            None => request(id, Command::CreateRotation(name)),
-            Some(_) => request(id, Command::RenameRotation(name)),
-        });
-        self.first.push(self.revise(id, now.map(|it| it.revision), revision));
-    }
-
-    fn airplane(&mut self, id: AggregateId, now: Option<&Airplane>, back: Option<&Airplane>) {
-        let Some(back) = back else {
-            return self.then.push(request(id, Command::RemoveAirplane));
-        };
-        let Airplane { aircraft_type, minimum_ground_time, rotations, .. } = back;
-        let (aircraft_type, minimum_ground_time) = (*aircraft_type, *minimum_ground_time);
-        let command = match now {
-            None => Some(Command::RegisterAirplane { aircraft_type, minimum_ground_time }),
-            // An undo of assignments alone needs no privilege on `airplanes`.
-            Some(now) if now.has_columns_of(back) => None,
-            Some(_) => Some(Command::ChangeAirplane {
-                aircraft_type: Some(aircraft_type),
-                minimum_ground_time: Some(minimum_ground_time),
-                rotation: None,
-            }),
-        };
-        self.then.extend(command.map(|command| request(id, command)));
-        let none = BTreeSet::new();
-        let assigned = now.map_or(&none, |now| &now.rotations);
-        for rotation in assigned.difference(rotations) {
-            self.then.push(request(id, Command::UnassignRotation(Some(*rotation))));
-        }
-        for rotation in rotations.difference(assigned) {
-            self.then.push(request(AggregateId::Rotation(*rotation), Command::RequireRotation));
-            self.then.push(request(id, Command::AddRotation(*rotation)));
-        }
-        if now.is_none_or(|now| !now.has_columns_of(back) || now.rotations != *rotations) {
-            self.then.push(self.revise(id, now.map(|it| it.revision), back.revision));
-        }
-        self.children(id, now.map(|it| &it.periods), &back.periods);
     }
 
     fn leg(
@@ -201,13 +168,6 @@ impl Plan {
             }
         });
         Ok(())
-    }
-
-    /// Returns a command that sets a row's revision, so that all its commands count as one change. `now` is its current
-    /// revision, if it exists.
-    fn revise(&self, id: AggregateId, now: Option<i64>, back: i64) -> CommandRequest {
-        let step = i64::from(self.restores || now.is_some());
-        request(id, Command::Revise(now.unwrap_or(back).wrapping_add(step)))
     }
 
     fn filing(&mut self, flight: FlightId, now: &Filing, back: &Filing) {
@@ -248,16 +208,16 @@ impl Plan {
         for (subject, work) in works {
             limits.check()?;
             let found = match (subject, &work.back) {
-                (Subject::Airplane(registration), State::Airplane(Some(back)))
+                (Subject::Airplane(registration), State::Owner(Some(back)))
                     if work.now != work.back =>
                 {
                     let name = format!("airplane {registration}");
                     let missing = |rotation: &RotationId| {
                         missing(snapshot, works, *rotation, &name, limits).transpose()
                     };
-                    back.rotations.iter().find_map(missing).transpose()?
+                    back.rotations().iter().find_map(missing).transpose()?
                 }
-                (Subject::Rotation(id), State::Rotation(None)) if work.now != work.back => {
+                (Subject::Rotation(id), State::Owner(None)) if work.now != work.back => {
                     still_used(snapshot, works, *id, &work.now, limits)?
                 }
                 _ => None,
@@ -293,6 +253,41 @@ impl Plan {
     }
 }
 
+/// Returns the commands that create the row `back`, or give its columns to the existing row `now`.
+fn column_commands(now: Option<&RowState>, back: &RowState) -> Vec<Command> {
+    match (now, back) {
+        (None, &RowState::Airport { minimum_ground_time, time_zone, .. }) => {
+            vec![
+                Command::RegisterAirport(minimum_ground_time),
+                Command::SetAirportTimeZone(time_zone),
+            ]
+        }
+        (
+            Some(&RowState::Airport { time_zone: was, .. }),
+            &RowState::Airport { minimum_ground_time, time_zone, .. },
+        ) => {
+            let zone = (was != time_zone).then_some(Command::SetAirportTimeZone(time_zone));
+            [Command::ChangeAirportMinimumGroundTime(minimum_ground_time)]
+                .into_iter()
+                .chain(zone)
+                .collect()
+        }
+        (None, &RowState::Airplane { aircraft_type, minimum_ground_time, .. }) => {
+            vec![Command::RegisterAirplane { aircraft_type, minimum_ground_time }]
+        }
+        (Some(_), &RowState::Airplane { aircraft_type, minimum_ground_time, .. }) => {
+            vec![Command::ChangeAirplane {
+                aircraft_type: Some(aircraft_type),
+                minimum_ground_time: Some(minimum_ground_time),
+                rotation: None,
+            }]
+        }
+        (None, RowState::Rotation { name, .. }) => vec![Command::CreateRotation(name.clone())],
+        (Some(_), RowState::Rotation { name, .. }) => vec![Command::RenameRotation(name.clone())],
+        _ => unreachable!("all states of a subject have the same kind"),
+    }
+}
+
 /// Builds the restored leg. Fails if a later change to one of its times would make it arrive no later than it departs.
 pub(crate) fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
     let leg = back.leg;
@@ -319,13 +314,13 @@ fn missing(
 ) -> Result<Option<Changed>> {
     let subject = Subject::Rotation(id);
     let is_there = match works.get(&subject) {
-        Some(work) => !matches!(work.back, State::Rotation(None)),
+        Some(work) => !matches!(work.back, State::Owner(None)),
         None => snapshot.rotation(id)?.is_some(),
     };
     if is_there {
         return Ok(None);
     }
-    let by = culprit(snapshot, subject, &|_, is, _| matches!(is, State::Rotation(None)), limits)?;
+    let by = culprit(snapshot, subject, &|_, is, _| matches!(is, State::Owner(None)), limits)?;
     let rotation = obstacle::rotation(id, None);
     Ok(Some(Changed { what: format!("The {rotation} of {what} was deleted"), by }))
 }
@@ -375,10 +370,7 @@ fn still_used(
     now: &State,
     limits: &Limits,
 ) -> Result<Option<Changed>> {
-    let name = match now {
-        State::Rotation(Some(it)) => obstacle::rotation(id, it.name.as_deref()),
-        _ => obstacle::rotation(id, None),
-    };
+    let name = obstacle::rotation(id, now.owner().and_then(OwnerRow::name));
     let legs = snapshot.rotation_legs(id)?;
     let mut left = legs.iter().filter(|leg| !works.contains_key(&Subject::Leg(leg.id)));
     if let Some(first) = left.next() {
@@ -410,5 +402,5 @@ fn is_in(leg: &State, id: RotationId) -> bool {
 }
 
 fn flies(airplane: &State, id: RotationId) -> bool {
-    matches!(airplane, State::Airplane(Some(it)) if it.rotations.contains(&id))
+    airplane.owner().is_some_and(|it| it.rotations().binary_search(&id).is_ok())
 }

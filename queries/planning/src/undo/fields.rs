@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    AircraftType, BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, MaintenancePeriod,
-    MinimumGroundTime, RotationId, TimeZoneName, UtcTime,
+    BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, MaintenancePeriod, RotationId,
+    RowState, UtcTime,
 };
 
 /// A leg and its rotation. Departure and arrival are separate fields here, so that an undo can revert one of them.
@@ -73,30 +73,28 @@ pub(super) fn check_route([found, left, now, back]: [&PlacedLeg; 4]) -> Result<(
     Ok(())
 }
 
-/// The fields of an airport.
+/// An airport, an airplane or a rotation, with its ground time rules or maintenance periods.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Airport {
-    pub(crate) minimum_ground_time: MinimumGroundTime,
-    pub(crate) time_zone: Option<TimeZoneName>,
-    pub(crate) rules: Children,
-    pub(crate) revision: i64,
+pub(crate) struct OwnerRow {
+    pub(crate) row: RowState,
+    pub(crate) children: Children,
 }
 
-/// The fields of an airplane.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Airplane {
-    pub(crate) aircraft_type: Option<AircraftType>,
-    pub(crate) minimum_ground_time: MinimumGroundTime,
-    pub(crate) rotations: BTreeSet<RotationId>,
-    pub(crate) periods: Children,
-    pub(crate) revision: i64,
-}
+impl OwnerRow {
+    /// Returns the rotations of an airplane, sorted.
+    pub(crate) fn rotations(&self) -> &[RotationId] {
+        if let RowState::Airplane { rotations, .. } = &self.row { rotations } else { &[] }
+    }
 
-/// The fields of a rotation, without its legs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rotation {
-    pub(crate) name: Option<String>,
-    pub(crate) revision: i64,
+    /// Returns the name of a rotation.
+    pub(crate) fn name(&self) -> Option<&str> {
+        if let RowState::Rotation { name, .. } = &self.row { name.as_deref() } else { None }
+    }
+
+    /// Returns whether two states differ only in their assignments, child rows and revision.
+    pub(crate) fn has_columns_of(&self, other: &Self) -> bool {
+        are_same(&Self::FIELDS[..OWNER_COLUMNS], self, other)
+    }
 }
 
 /// A field that can be undone, named after its column. `revision` is not one, because it only counts changes.
@@ -185,21 +183,50 @@ macro_rules! field {
     };
 }
 
-/// Defines a field that holds child rows, each of which is reverted by itself.
+/// Defines a column of one variant of [`RowState`]. It is the same in all rows of other variants.
+macro_rules! column {
+    ($variant:ident.$field:ident) => {
+        Field {
+            name: stringify!($field),
+            is_route: false,
+            is_same: |one, other| match (&one.row, &other.row) {
+                (
+                    RowState::$variant { $field: one, .. },
+                    RowState::$variant { $field: other, .. },
+                ) => one == other,
+                _ => true,
+            },
+            revert: |change, back| {
+                let rows = [change.found, change.left, change.now].map(|it| &it.row);
+                let (
+                    [
+                        RowState::$variant { $field: found, .. },
+                        RowState::$variant { $field: left, .. },
+                        RowState::$variant { $field: now, .. },
+                    ],
+                    RowState::$variant { $field: back, .. },
+                ) = (rows, &mut back.row)
+                else {
+                    return true;
+                };
+                back.clone_from(found);
+                left == now
+            },
+        }
+    };
+}
+
+/// Defines the field for the child rows of one variant of [`RowState`]. Each row is reverted by itself.
 macro_rules! children {
-    ($name:literal.$field:ident) => {
+    ($name:literal of $variant:ident) => {
         Field {
             name: $name,
             is_route: false,
-            is_same: |one, other| changed_children(&one.$field, &other.$field).next().is_none(),
-            revert: |change, back| {
-                revert_children(
-                    &change.found.$field,
-                    &change.left.$field,
-                    &mut back.$field,
-                    change.tolerance,
-                )
+            is_same: |one, other| {
+                !matches!(one.row, RowState::$variant { .. })
+                    || changed_children(&one.children, &other.children).next().is_none()
             },
+            revert: revert_children,
         }
     };
 }
@@ -221,30 +248,25 @@ impl Fields for GroundTimeRule {
     const FIELDS: &'static [Field<Self>] = &[field!("minimum_ground_time".minimum_ground_time)];
 }
 
-impl Fields for Airport {
-    const FIELDS: &'static [Field<Self>] = &[
-        field!("minimum_ground_time".minimum_ground_time),
-        field!("time_zone".time_zone),
-        children!("ground time rule".rules),
-    ];
-}
+/// The number of leading fields of an [`OwnerRow`] that are columns of its own table.
+const OWNER_COLUMNS: usize = 5;
 
-impl Fields for Airplane {
+impl Fields for OwnerRow {
     const FIELDS: &'static [Field<Self>] = &[
-        field!("aircraft_type".aircraft_type),
-        field!("minimum_ground_time".minimum_ground_time),
+        column!(Airport.minimum_ground_time),
+        column!(Airport.time_zone),
+        column!(Airplane.aircraft_type),
+        column!(Airplane.minimum_ground_time),
+        column!(Rotation.name),
         Field {
             name: "rotation_id",
             is_route: false,
-            is_same: |one, other| one.rotations == other.rotations,
+            is_same: |one, other| one.rotations() == other.rotations(),
             revert: revert_rotations,
         },
-        children!("maintenance period".periods),
+        children!("ground time rule" of Airport),
+        children!("maintenance period" of Airplane),
     ];
-}
-
-impl Fields for Rotation {
-    const FIELDS: &'static [Field<Self>] = &[field!("name".name)];
 }
 
 impl Fields for PlacedLeg {
@@ -277,17 +299,32 @@ fn revert_times(change: &RowVersions<'_, MaintenancePeriod>, back: &mut Maintena
 
 /// Reverts an airplane's assignments. With at most one rotation, the assignment is a single field. With several, each
 /// assignment is reverted independently.
-fn revert_rotations(change: &RowVersions<'_, Airplane>, back: &mut Airplane) -> bool {
-    let [found, left, now] = [change.found, change.left, change.now].map(|it| &it.rotations);
+fn revert_rotations(change: &RowVersions<'_, OwnerRow>, back: &mut OwnerRow) -> bool {
+    let RowState::Airplane { rotations: back, .. } = &mut back.row else { return true };
+    let [found, left, now] = [change.found, change.left, change.now].map(OwnerRow::rotations);
     if [found, left, now].iter().all(|rotations| rotations.len() < 2) {
-        back.rotations.clone_from(found);
+        *back = found.to_vec();
         return left == now;
     }
-    let (mut came, went) = (left.difference(found), found.difference(left));
-    let fits = came.all(|it| now.contains(it)) && went.clone().all(|it| !now.contains(it));
-    back.rotations.retain(|it| found.contains(it) || !left.contains(it));
-    back.rotations.extend(went);
+    let has = |all: &[RotationId], id: &RotationId| all.binary_search(id).is_ok();
+    let fits = difference(left, found).all(|it| has(now, it))
+        && difference(found, left).all(|it| !has(now, it));
+    let kept = back.iter().filter(|it| has(found, it) || !has(left, it));
+    *back = sorted(kept.chain(difference(found, left)).copied());
     fits || change.tolerance.accepts_target()
+}
+
+/// Returns the rotations of `one` that the sorted `other` lacks.
+pub(super) fn difference<'a>(
+    one: &'a [RotationId],
+    other: &'a [RotationId],
+) -> impl Iterator<Item = &'a RotationId> {
+    one.iter().filter(|it| other.binary_search(it).is_err())
+}
+
+/// Sorts rotations and removes duplicates.
+pub(super) fn sorted(rotations: impl IntoIterator<Item = RotationId>) -> Vec<RotationId> {
+    rotations.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Returns the child rows that differ in more than their revision: each before and after.
@@ -299,16 +336,11 @@ pub(crate) fn changed_children<'a>(
     before.differences(after).filter(move |(_, was, is)| values(*was) != values(*is))
 }
 
-/// Reverts the rows that differ between `found` and `left` in the current rows `back`.
-fn revert_children(
-    found: &Children,
-    left: &Children,
-    back: &mut Children,
-    tolerance: Tolerance,
-) -> bool {
-    changed_children(found, left).all(|(key, found, left)| {
-        let row = revert_child(key, [found, left, back.get(key)], tolerance);
-        row.map(|row| back.set(key, row)).is_ok()
+/// Reverts the child rows that the change has touched.
+fn revert_children(change: &RowVersions<'_, OwnerRow>, back: &mut OwnerRow) -> bool {
+    changed_children(&change.found.children, &change.left.children).all(|(key, found, left)| {
+        let row = revert_child(key, [found, left, back.children.get(key)], change.tolerance);
+        row.map(|row| back.children.set(key, row)).is_ok()
     })
 }
 
@@ -404,19 +436,4 @@ pub(crate) fn without_shared<T: Fields>([before, after, plan, edited]: [&T; 4]) 
         }
     }
     base
-}
-
-impl Airport {
-    /// Returns whether two states of an airport differ only in their rules and revision.
-    pub(crate) fn has_columns_of(&self, other: &Self) -> bool {
-        (self.minimum_ground_time, self.time_zone) == (other.minimum_ground_time, other.time_zone)
-    }
-}
-
-impl Airplane {
-    /// Returns whether two states of an airplane differ only in their rotations, periods and revision.
-    pub(crate) fn has_columns_of(&self, other: &Self) -> bool {
-        (self.aircraft_type, self.minimum_ground_time)
-            == (other.aircraft_type, other.minimum_ground_time)
-    }
 }

@@ -138,14 +138,8 @@ pub(crate) fn back(
     tolerance: Tolerance,
 ) -> Result<State, Conflict> {
     Ok(match (found, left, now) {
-        (State::Airport(found), State::Airport(left), State::Airport(now)) => {
-            State::Airport(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
-        }
-        (State::Airplane(found), State::Airplane(left), State::Airplane(now)) => {
-            State::Airplane(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
-        }
-        (State::Rotation(found), State::Rotation(left), State::Rotation(now)) => {
-            State::Rotation(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
+        (State::Owner(found), State::Owner(left), State::Owner(now)) => {
+            State::Owner(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
         }
         (State::Leg(found), State::Leg(left), State::Leg(now)) => {
             let back = revert(found.as_deref(), left.as_deref(), now.as_deref(), tolerance)?;
@@ -179,9 +173,7 @@ fn changed(
         Conflict::Recreated => (format!("The {name} was created again later"), ""),
     };
     let is_other = |was: &State, is: &State| match (was, is) {
-        (State::Airport(was), State::Airport(is)) => differs(was.as_ref(), is.as_ref(), field),
-        (State::Airplane(was), State::Airplane(is)) => differs(was.as_ref(), is.as_ref(), field),
-        (State::Rotation(was), State::Rotation(is)) => differs(was.as_ref(), is.as_ref(), field),
+        (State::Owner(was), State::Owner(is)) => differs(was.as_ref(), is.as_ref(), field),
         (State::Leg(was), State::Leg(is)) => differs(was.as_deref(), is.as_deref(), field),
         (was, is) => was != is,
     };

@@ -83,9 +83,7 @@ pub(crate) fn rotation(id: RotationId, name: Option<&str>) -> String {
 pub(crate) fn name(subject: Subject, states: &[&State]) -> String {
     let named = states.iter().find_map(|state| match (state, subject) {
         (State::Leg(Some(placed)), _) => Some(leg(&placed.leg)),
-        (State::Rotation(Some(it)), Subject::Rotation(id)) => {
-            Some(rotation(id, it.name.as_deref()))
-        }
+        (State::Owner(Some(it)), Subject::Rotation(id)) => Some(rotation(id, it.name())),
         _ => None,
     });
     named.unwrap_or_else(|| match subject {

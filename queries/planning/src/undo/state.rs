@@ -1,19 +1,18 @@
 //! The state of a subject in the form that undo compares, built from its history or from the current projections.
 
-use rotabase_engine::schedule::{AggregateId, Children, Filing, LegId, RotationId};
+use rotabase_engine::schedule::{AggregateId, Children, Filing, LegId, RotationId, RowState};
 use rotabase_projection::history::Subject;
-use rotabase_projection::history::state::{HistoricalState, NamedRotation, newest};
+use rotabase_projection::history::state::{HistoricalState, newest};
 use rotabase_projection::rows::Result;
 use rotabase_projection::{AirplaneRow, AirportRow, Snapshot};
 
-use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
+use super::fields::{OwnerRow, PlacedLeg, sorted};
 
 /// The state of a subject. `None` means that it does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    Airport(Option<Airport>),
-    Airplane(Option<Airplane>),
-    Rotation(Option<Rotation>),
+    /// An airport, an airplane or a rotation.
+    Owner(Option<OwnerRow>),
     Leg(Option<Box<PlacedLeg>>),
     Filing(Filing),
 }
@@ -22,13 +21,13 @@ impl State {
     /// Converts a state replayed from a history.
     pub(crate) fn of(then: HistoricalState) -> Self {
         match then {
-            HistoricalState::Airport(row) => Self::Airport(row.map(|it| airport(it.row, it.rules))),
+            HistoricalState::Airport(it) => Self::Owner(it.map(|it| airport(it.row, it.rules))),
             HistoricalState::Airplane(_, it) => {
-                Self::Airplane(it.map(|it| airplane(it.row, it.rotations, it.periods)))
+                Self::Owner(it.map(|it| airplane(it.row, it.rotations, it.periods)))
             }
-            HistoricalState::Rotation(row) => Self::Rotation(
-                row.map(|NamedRotation { name, revision }| Rotation { name, revision }),
-            ),
+            HistoricalState::Rotation(it) => {
+                Self::Owner(it.map(|it| rotation(it.name, it.revision)))
+            }
             HistoricalState::Leg(claims) => Self::Leg(
                 newest(&claims)
                     .map(|(owner, _, leg)| Box::new(PlacedLeg::of(&leg, owner.rotation()))),
@@ -36,21 +35,31 @@ impl State {
             HistoricalState::Filing(filing) => Self::Filing(filing),
         }
     }
+
+    /// Returns the row of an existing airport, airplane or rotation.
+    pub(crate) fn owner(&self) -> Option<&OwnerRow> {
+        if let Self::Owner(owner) = self { owner.as_ref() } else { None }
+    }
 }
 
-fn airport(row: AirportRow, rules: Children) -> Airport {
+fn airport(row: AirportRow, children: Children) -> OwnerRow {
     let AirportRow { minimum_ground_time, time_zone, revision, .. } = row;
-    Airport { minimum_ground_time, time_zone, rules, revision }
+    OwnerRow { row: RowState::Airport { minimum_ground_time, time_zone, revision }, children }
 }
 
 fn airplane(
     row: AirplaneRow,
     rotations: impl IntoIterator<Item = RotationId>,
-    periods: Children,
-) -> Airplane {
-    let AirplaneRow { aircraft_type, minimum_ground_time, revision, .. } = row;
-    let rotations = rotations.into_iter().collect();
-    Airplane { aircraft_type, minimum_ground_time, rotations, periods, revision }
+    children: Children,
+) -> OwnerRow {
+    let (AirplaneRow { aircraft_type, minimum_ground_time, revision, .. }, rotations) =
+        (row, sorted(rotations));
+    let row = RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision };
+    OwnerRow { row, children }
+}
+
+fn rotation(name: Option<String>, revision: i64) -> OwnerRow {
+    OwnerRow { row: RowState::Rotation { name, revision }, children: Children::default() }
 }
 
 /// Returns the current state of each subject. Legs are read in one batch.
@@ -62,18 +71,17 @@ pub(crate) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subj
         Ok(match *subject {
             Subject::Airport(code) => {
                 let rules = snapshot.children(AggregateId::Airport(code))?;
-                State::Airport(snapshot.airport(code)?.map(|row| airport(row, rules)))
+                State::Owner(snapshot.airport(code)?.map(|row| airport(row, rules)))
             }
             Subject::Airplane(it) => {
                 let row = snapshot.airplane(it)?;
                 let assigned = snapshot.rotations_of_airplane(it)?;
                 let rotations = assigned.iter().map(|it| it.rotation);
                 let periods = snapshot.children(AggregateId::Airplane(it))?;
-                State::Airplane(row.map(|row| airplane(row, rotations, periods)))
+                State::Owner(row.map(|row| airplane(row, rotations, periods)))
             }
             Subject::Rotation(id) => {
-                let row = snapshot.rotation(id)?;
-                State::Rotation(row.map(|it| Rotation { name: it.name, revision: it.revision }))
+                State::Owner(snapshot.rotation(id)?.map(|it| rotation(it.name, it.revision)))
             }
             Subject::Leg(_) => {
                 let row = legs.next().flatten();

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use rotabase_executor::tables::Target;
 use rotabase_projection::Snapshot;
+use rotabase_projection::history::Subject;
 use rotabase_values::error::Result;
 use uuid::Uuid;
 
+use super::fields::difference;
 use super::state::State;
 use super::subject_change::subject_changes;
 use super::{Limits, Statement};
@@ -22,20 +24,13 @@ pub fn reversing_statements(
     for id in ids {
         let Some(change) = snapshot.change(*id)? else { continue };
         let done = subject_changes(snapshot, &change, limits, &mut limits.reservation())?;
-        for (_, done) in done.iter().filter(|(_, done)| done.left != done.found) {
-            let (is_row_same, children) = match (&done.left, &done.found) {
-                (State::Airport(Some(from)), State::Airport(Some(to))) => (
-                    from.revision == to.revision && from.has_columns_of(to),
-                    Some((&from.rules, &to.rules)),
-                ),
-                (State::Airplane(Some(from)), State::Airplane(Some(to))) => {
-                    let is_same = from.has_columns_of(to) && from.rotations == to.rotations;
-                    (from.revision == to.revision && is_same, Some((&from.periods, &to.periods)))
-                }
-                _ => (false, None),
-            };
-            statements.extend((!is_row_same).then(|| statement_between(&done.left, &done.found)));
-            let children = children.into_iter().flat_map(|(from, to)| from.differences(to));
+        for (subject, done) in done.iter().filter(|(_, done)| done.left != done.found) {
+            let owners = done.left.owner().zip(done.found.owner());
+            if owners.is_none_or(|(from, to)| from.row != to.row) {
+                statements.insert(statement_between(*subject, &done.left, &done.found));
+            }
+            let children =
+                owners.into_iter().flat_map(|(from, to)| from.children.differences(&to.children));
             statements.extend(children.map(|(key, from, to)| {
                 (Target::of_child(key), statement(from.is_some(), to.is_some()))
             }));
@@ -45,28 +40,23 @@ pub fn reversing_statements(
 }
 
 /// The table and the kind of statement that turn one state of a subject into another.
-fn statement_between(from: &State, to: &State) -> (Target, Statement) {
-    let (target, existed, exists) = match (from, to) {
-        (State::Airport(from), State::Airport(to)) => {
-            (Target::Airports, from.is_some(), to.is_some())
-        }
-        (State::Airplane(Some(from)), State::Airplane(Some(to)))
-            if from.has_columns_of(to) && from.rotations != to.rotations =>
-        {
-            let assigns = from.rotations.is_subset(&to.rotations);
-            (Target::AirplaneRotations, !assigns, assigns)
-        }
-        (State::Airplane(from), State::Airplane(to)) => {
-            (Target::Airplanes, from.is_some(), to.is_some())
-        }
-        (State::Rotation(from), State::Rotation(to)) => {
-            (Target::Rotations, from.is_some(), to.is_some())
-        }
-        (State::Leg(from), State::Leg(to)) => (Target::Legs, from.is_some(), to.is_some()),
+fn statement_between(subject: Subject, from: &State, to: &State) -> (Target, Statement) {
+    if let Some((from, to)) = from.owner().zip(to.owner())
+        && from.has_columns_of(to)
+        && from.rotations() != to.rotations()
+    {
+        let assigns = difference(from.rotations(), to.rotations()).next().is_none();
+        return (Target::AirplaneRotations, statement(!assigns, assigns));
+    }
+    let target = match subject {
+        Subject::Airport(_) => Target::Airports,
+        Subject::Airplane(_) => Target::Airplanes,
+        Subject::Rotation(_) => Target::Rotations,
         // A change to a flight's filing counts as an UPDATE of `legs`.
-        _ => (Target::Legs, true, true),
+        Subject::Leg(_) | Subject::Filing(_) => Target::Legs,
     };
-    (target, statement(existed, exists))
+    let exists = |state: &State| !matches!(state, State::Owner(None) | State::Leg(None));
+    (target, statement(exists(from), exists(to)))
 }
 
 fn statement(existed: bool, exists: bool) -> Statement {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
-    AggregateId, Children, Command, DayOfOrigin, FiledLegs, Filing, Leg, LegId,
+    AggregateId, Children, Command, DayOfOrigin, FiledLegs, Filing, Leg, LegId, RowState,
 };
 use rotabase_model::{
     Action, MemoryFeed, Model, actions, airport, leg_id, leg_of, registration, rotation,
@@ -104,9 +104,15 @@ impl World {
 fn without_revision(mut state: State) -> String {
     let unrevised = |rows: &Children| rows.rows().map(|row| row.clone().with_revision(0)).collect();
     match &mut state {
-        State::Airport(Some(it)) => (it.revision, it.rules) = (0, unrevised(&it.rules)),
-        State::Airplane(Some(it)) => (it.revision, it.periods) = (0, unrevised(&it.periods)),
-        State::Rotation(Some(it)) => it.revision = 0,
+        State::Owner(Some(it)) => {
+            it.children = unrevised(&it.children);
+            if let RowState::Airport { revision, .. }
+            | RowState::Airplane { revision, .. }
+            | RowState::Rotation { revision, .. } = &mut it.row
+            {
+                *revision = 0;
+            }
+        }
         State::Leg(Some(it)) => it.leg.revision = 0,
         _ => {}
     }
