@@ -5,7 +5,7 @@ use rotabase_engine::schedule::{
     AggregateId, ChildKey, Leg, Refusal, Registration, RotationId, Schedule,
 };
 use rotabase_queries::error::{SqlError, SqlState};
-use rotabase_queries::exec::Settings;
+use rotabase_queries::exec::{AggregateKind, Settings};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::net::{Claim, Rollback};
@@ -186,17 +186,10 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
 
 /// Like [`refused`], but reports a missing rotation, airplane or airport as a foreign key violation of `table`.
 pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
-    let (id, column) = match (refusal, table) {
-        (
-            Refusal::Missing(id @ AggregateId::Rotation(_)),
-            "legs" | "airplanes" | "airplane_rotations",
-        ) => (id, "rotation_id"),
-        (
-            Refusal::Missing(id @ AggregateId::Airplane(_)),
-            "airplane_rotations" | "maintenance_periods",
-        ) => (id, "registration"),
-        (Refusal::Missing(id @ AggregateId::Airport(_)), "ground_time_rules") => (id, "airport"),
-        _ => return refused(refusal),
+    let Refusal::Missing(id) = refusal else { return refused(refusal) };
+    let references = Target::of_table(table).map_or(&[][..], |it| it.definition().references);
+    let Some((_, column)) = references.iter().find(|it| it.0 == AggregateKind::of(id)) else {
+        return refused(refusal);
     };
     let (referred, _) = key_of(id);
     let constraint = format!("{table}_{column}_fkey");

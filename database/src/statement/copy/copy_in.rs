@@ -13,6 +13,7 @@ use rotabase_raft::{PIECE_REQUESTS_MAX, Request, WriteError};
 use rotabase_sheets::in_sheet;
 use tokio::sync::mpsc;
 
+use super::identity::CONFLICT_HINT;
 use super::input::{CopyConverter, ReadRows};
 use super::schedule::{self, SheetInput};
 use super::spool::{Spool, Spooled};
@@ -303,15 +304,16 @@ fn table_of(target: &CopyTarget) -> &'static str {
 
 /// Returns the kinds of aggregates that a COPY compares its input with, even if it then changes nothing.
 fn kinds_read(copy: &CopyFrom) -> &'static [AggregateKind] {
-    use AggregateKind::{Airplane, Airport, Flight, Rotation};
-    match (&copy.target, table_of(&copy.target)) {
-        (_, "airplane_rotations") => &[Airplane, Rotation],
-        (CopyTarget::Table { .. }, _) if copy.options.on_conflict == CopyConflict::Refuse => &[],
+    use AggregateKind::{Airport, Flight, Rotation};
+    match (&copy.target, Target::of_table(table_of(&copy.target)).unwrap_or(Target::Legs)) {
         (CopyTarget::Messages | CopyTarget::Schedule(_), _) => &[Airport, Rotation, Flight],
-        (_, "airports" | "ground_time_rules") => &[Airport],
-        (_, "airplanes" | "maintenance_periods") => &[Airplane],
-        (_, "rotations") => &[Rotation],
-        _ => &[Rotation, Flight],
+        (CopyTarget::Table { .. }, table)
+            if copy.options.on_conflict == CopyConflict::Refuse
+                && table != Target::AirplaneRotations =>
+        {
+            &[]
+        }
+        (_, table) => table.definition().aggregates,
     }
 }
 
@@ -338,12 +340,11 @@ pub(super) fn with_line(
     let line = lines.get(*request).copied().filter(|line| *line > 0);
     let mut error = cause.refused_row(refusal, table);
     error.context = line.map(|line| format!("COPY, line {line}"));
-    if error.state == SqlState::UNIQUE_VIOLATION
-        && matches!(table, "airports" | "airplanes" | "maintenance_periods" | "ground_time_rules")
-    {
-        return error.with_hint(
-            "Add WITH (ON_CONFLICT update) to update existing rows, or ON_CONFLICT ignore to skip them.",
-        );
+    let has_owner = |it: Target| {
+        matches!(it.definition().aggregates, [AggregateKind::Airport | AggregateKind::Airplane])
+    };
+    if error.state == SqlState::UNIQUE_VIOLATION && Target::of_table(table).is_some_and(has_owner) {
+        return error.with_hint(CONFLICT_HINT);
     }
     error
 }

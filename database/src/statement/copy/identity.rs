@@ -22,7 +22,7 @@ use super::rotation_names::unused_id;
 /// The number of rows that can share their identifying values.
 const GENERATIONS_MAX: u32 = 1 << 10;
 
-const CONFLICT_HINT: &str =
+pub(super) const CONFLICT_HINT: &str =
     "Add WITH (ON_CONFLICT update) to update existing rows, or ON_CONFLICT ignore to skip them.";
 
 pub(super) struct RowIds {

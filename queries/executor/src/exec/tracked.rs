@@ -48,14 +48,17 @@ impl Tracked {
         if schema.schema != crate::relation::PUBLIC && schema.read_as.is_none() {
             return None;
         }
+        if let Some(target) = Target::of_table(schema.name) {
+            return Some(match target {
+                Target::Airports => Self::Airports,
+                Target::Airplanes => Self::Airplanes,
+                Target::AirplaneRotations => Self::AirplaneRotations,
+                Target::Rotations => Self::Rotations,
+                Target::Legs => Self::Legs,
+                child => Self::Children(child),
+            });
+        }
         Some(match schema.name {
-            "airports" => Self::Airports,
-            "airplanes" => Self::Airplanes,
-            "airplane_rotations" => Self::AirplaneRotations,
-            "rotations" => Self::Rotations,
-            "legs" => Self::Legs,
-            "maintenance_periods" => Self::Children(Target::MaintenancePeriods),
-            "ground_time_rules" => Self::Children(Target::GroundTimeRules),
             "continuity_violations" => Self::ContinuityViolations,
             "ground_time_violations" => Self::GroundTimeViolations,
             "designator_violations" => Self::DesignatorViolations,

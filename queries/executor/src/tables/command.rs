@@ -5,14 +5,14 @@
 //! caller passes in any state that they need. Each table's own module contains its translation.
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, ChildKey, Command, Leg, Registration};
+use rotabase_engine::schedule::{AggregateId, Command, Leg, Registration};
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::{Datum, compare};
 use smallvec::SmallVec;
 use uuid::Uuid;
 
 pub(crate) use super::column::Written;
-use super::column::{Definition, names};
+pub use super::target::Target;
 use super::{InsertRow, airplane_rotations, airplanes, airports, children, legs, rotations};
 
 /// A command addressed to one aggregate, as submitted to the write path.
@@ -49,147 +49,6 @@ impl RowChange {
             self.requests.push(request(id, Command::Revise(revision)));
             self.versioned_by = self.requests.len() - 1;
         }
-    }
-}
-
-/// A writable table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Target {
-    /// `airports`.
-    Airports,
-    /// `airplanes`.
-    Airplanes,
-    /// `airplane_rotations`.
-    AirplaneRotations,
-    /// `rotations`.
-    Rotations,
-    /// `legs`.
-    Legs,
-    /// `maintenance_periods`.
-    MaintenancePeriods,
-    /// `ground_time_rules`.
-    GroundTimeRules,
-}
-
-impl Target {
-    /// All writable tables.
-    pub const ALL: [Self; 7] = [
-        Self::Airports,
-        Self::Airplanes,
-        Self::AirplaneRotations,
-        Self::Rotations,
-        Self::Legs,
-        Self::MaintenancePeriods,
-        Self::GroundTimeRules,
-    ];
-
-    /// Returns the writable table with this name, if any.
-    pub fn of_table(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|target| target.table() == name)
-    }
-
-    /// Returns the table of a child row.
-    pub fn of_child(key: ChildKey) -> Self {
-        match key {
-            ChildKey::Period(_) => Self::MaintenancePeriods,
-            ChildKey::Rule(_) => Self::GroundTimeRules,
-        }
-    }
-
-    /// Returns the aggregate of a stored row, if its first column names an airplane or an airport.
-    pub fn owner(self, row: &[Datum]) -> Option<AggregateId> {
-        let Some(Datum::Text(code)) = row.first() else { return None };
-        match self {
-            Self::Airports | Self::GroundTimeRules => code.parse().ok().map(AggregateId::Airport),
-            Self::Airplanes | Self::AirplaneRotations | Self::MaintenancePeriods => {
-                code.parse().ok().map(AggregateId::Airplane)
-            }
-            Self::Rotations | Self::Legs => None,
-        }
-    }
-
-    /// The table's name.
-    pub fn table(self) -> &'static str {
-        match self {
-            Self::Airports => "airports",
-            Self::Airplanes => "airplanes",
-            Self::AirplaneRotations => "airplane_rotations",
-            Self::Rotations => "rotations",
-            Self::Legs => "legs",
-            Self::MaintenancePeriods => "maintenance_periods",
-            Self::GroundTimeRules => "ground_time_rules",
-        }
-    }
-
-    /// The names of the table's columns, in order.
-    pub fn columns(self) -> &'static [&'static str] {
-        match self {
-            Self::Airports => &const { names(&airports::COLUMNS) },
-            Self::Airplanes => &const { names(&airplanes::COLUMNS) },
-            Self::AirplaneRotations => &const { names(&airplane_rotations::COLUMNS) },
-            Self::Rotations => &const { names(&rotations::COLUMNS) },
-            Self::Legs => &const { names(&legs::COLUMNS) },
-            Self::MaintenancePeriods => &const { names(&children::PERIOD_COLUMNS) },
-            Self::GroundTimeRules => &const { names(&children::RULE_COLUMNS) },
-        }
-    }
-
-    pub(crate) fn column(self, place: usize) -> &'static Definition {
-        match self {
-            Self::Airports => &airports::COLUMNS[place].definition,
-            Self::Airplanes => &airplanes::COLUMNS[place].definition,
-            Self::AirplaneRotations => &airplane_rotations::COLUMNS[place].definition,
-            Self::Rotations => &rotations::COLUMNS[place].definition,
-            Self::Legs => &legs::COLUMNS[place].definition,
-            Self::MaintenancePeriods => &children::PERIOD_COLUMNS[place].definition,
-            Self::GroundTimeRules => &children::RULE_COLUMNS[place].definition,
-        }
-    }
-
-    /// Returns the position of the `version` column, if the table has one.
-    pub fn version_column(self) -> Option<usize> {
-        match self {
-            Self::Airports => Some(airports::VERSION),
-            Self::Airplanes => Some(airplanes::VERSION),
-            Self::AirplaneRotations | Self::MaintenancePeriods | Self::GroundTimeRules => None,
-            Self::Rotations => Some(rotations::VERSION),
-            Self::Legs => Some(legs::VERSION),
-        }
-    }
-
-    /// Returns the position of the `revision` column, if the table has one. It is the last column, except in
-    /// `airports`.
-    pub fn revision_column(self) -> Option<usize> {
-        match self {
-            Self::Airports => Some(airports::REVISION),
-            Self::AirplaneRotations => None,
-            _ => Some(self.columns().len() - 1),
-        }
-    }
-
-    /// Returns the number of leading columns that form the primary key.
-    pub fn key_columns(self) -> usize {
-        match self {
-            Self::AirplaneRotations | Self::MaintenancePeriods | Self::GroundTimeRules => 2,
-            Self::Airports | Self::Airplanes | Self::Rotations | Self::Legs => 1,
-        }
-    }
-
-    /// Returns whether an INSERT may specify `value` for a maintained column: null, or the column's initial value (1
-    /// for `version`, otherwise 0). ORMs write every column, and send one of these for the columns that the database
-    /// maintains.
-    pub fn begins_with(self, column: usize, value: &Datum) -> bool {
-        let first = i64::from(Some(column) == self.version_column());
-        match value {
-            Datum::Null => true,
-            Datum::Int8(value) => *value == first,
-            _ => false,
-        }
-    }
-
-    /// Whether a column can be given a value by INSERT.
-    pub fn insertable(self, column: usize) -> bool {
-        self.column(column).written != Written::Never
     }
 }
 

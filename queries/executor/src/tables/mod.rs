@@ -31,6 +31,7 @@ mod scenario_exports;
 mod scenarios;
 mod schedule_violations;
 mod stored;
+mod target;
 #[cfg(test)]
 mod tests;
 mod unregistered_airports;
@@ -53,6 +54,7 @@ use rotabase_projection::Projections;
 pub use scenario_exports::stale_scenario_row;
 pub use schedule_violations::findings_of;
 use stored::TableRelation;
+pub use target::TableDefinition;
 
 use crate::relation::Relation;
 

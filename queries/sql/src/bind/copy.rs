@@ -212,12 +212,15 @@ impl Binder<'_> {
         let table = name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
         // `airplane_rotations` does not accept `ON_CONFLICT`, because an existing row is not a conflict in that table.
         let offered = table.and_then(Target::of_table);
-        let offered = offered.is_some_and(|target| target != Target::AirplaneRotations);
-        if offered || options.on_conflict == CopyConflict::Refuse {
+        let accepts = |target: &Target| *target != Target::AirplaneRotations;
+        if offered.as_ref().is_some_and(accepts) || options.on_conflict == CopyConflict::Refuse {
             return Ok(());
         }
         Err(SqlError::unsupported(format!("COPY {name} does not accept ON_CONFLICT"))
-            .with_hint("ON_CONFLICT applies only to airports, airplanes, rotations, legs, maintenance_periods and ground_time_rules.")
+            .with_hint(format!(
+                "ON_CONFLICT applies only to {}.",
+                Target::list(Target::ALL.into_iter().filter(accepts))
+            ))
             .at(self.text.at_name(name)))
     }
 

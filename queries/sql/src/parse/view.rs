@@ -1,5 +1,6 @@
 //! Parses `CREATE VIEW` and `DROP VIEW`, and builds the error for PostgreSQL statements that Rotabase does not support.
 
+use rotabase_executor::tables::Target;
 use rotabase_values::error::{Result, SqlError};
 use sqlparser::tokenizer::Token;
 
@@ -51,8 +52,6 @@ pub(crate) fn drop_view(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     Ok(Utility::DropView { views, if_exists, cascade })
 }
 
-const TABLES: &str = "The tables are fixed: airports, airplanes, rotations, airplane_rotations and legs. Define views with CREATE VIEW.";
-
 /// Returns the error for a statement that no parser handles: "not supported" for a known PostgreSQL statement, and
 /// otherwise a syntax error.
 pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
@@ -87,7 +86,11 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
     if let Some(hint) = words.find_map(pgbench_hint) {
         return error.with_hint(hint);
     }
-    if noun == "table" || noun == "index" { error.with_hint(TABLES) } else { error }
+    if noun != "table" && noun != "index" {
+        return error;
+    }
+    let tables = Target::list(Target::ALL);
+    error.with_hint(format!("The tables are fixed: {tables}. Define views with CREATE VIEW."))
 }
 
 /// Returns the kind of object that a `CREATE`, `ALTER` or `DROP` names, or an empty string if it is unknown.

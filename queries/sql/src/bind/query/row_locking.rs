@@ -50,20 +50,6 @@ pub struct LockedTable {
     pub(super) first: usize,
 }
 
-/// Returns the columns that identify a table's row for locking and determine its aggregate.
-fn keys(target: Target) -> &'static [&'static str] {
-    match target {
-        Target::Airports => &["code"],
-        // Rules, assignments and periods share the lock of their airport or airplane.
-        Target::GroundTimeRules => &["airport"],
-        Target::Airplanes | Target::AirplaneRotations | Target::MaintenancePeriods => {
-            &["registration"]
-        }
-        Target::Rotations => &["id"],
-        Target::Legs => &["id", "rotation_id", "carrier", "flight_number", "suffix"],
-    }
-}
-
 impl LockedTable {
     /// Returns this table's first key column in a result row, such as a leg's id. It is null in a null-extended row of
     /// an outer join.
@@ -225,7 +211,8 @@ pub(super) fn append_keys(
     let width = plan.columns.len();
     if let (Some(target), LockedItems::All { shared }) = (scanned_table(plan), items) {
         let position = |key: &&str| target.columns().iter().position(|column| column == key);
-        let positions = (0..width).chain(keys(target).iter().filter_map(position));
+        let positions =
+            (0..width).chain(target.definition().lock_columns.iter().filter_map(position));
         *plan = select_columns(take(plan), positions);
         return Ok(vec![LockedTable { target, shared: *shared, first: width }]);
     }
