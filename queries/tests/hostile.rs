@@ -126,7 +126,7 @@ fn functions_do_not_panic_on_boundary_values() {
     let catalog = common::catalog();
     let mut numbers = Numbers(1);
     let (mut answers, mut panicked) = (0, Vec::new());
-    for registered in all_functions().all().iter().filter(|it| it.schema == "pg_catalog") {
+    for registered in all_functions().all().iter().filter(|it| it.schema != "information_schema") {
         let name = registered.callee.name();
         // These functions can block or need a running server.
         if name.starts_with("pg_") {

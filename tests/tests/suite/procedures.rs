@@ -22,6 +22,30 @@ fn tools_show_procedures() {
     let dumped = tool::run(dump.arg("-s").arg(server.conninfo()), "").expect_success();
     assert!(dumped.contains("CREATE TABLE public.legs"), "{dumped}");
     assert!(!dumped.contains("PROCEDURE"), "no other database has them:\n{dumped}");
+    assert!(!dumped.contains("FUNCTION"), "no other database has them:\n{dumped}");
+}
+
+#[test]
+fn df_lists_the_schedule_functions() {
+    let server = Server::start();
+    let listed = server.psql("\\df").expect_success();
+    for name in ["suggest_fixes", "violation_causes", "changes_since", "scenario_changes"] {
+        assert!(listed.contains(&format!("public|{name}|")), "{listed}");
+    }
+    let qualified = server.psql(
+        "SELECT count(*) FROM pg_catalog.violation_causes(), public.changes_since(now());
+         SELECT 'pg_catalog.changes_since'::regproc = 'public.changes_since'::regproc;",
+    );
+    assert_eq!(qualified.expect_success(), "0\nt\n");
+}
+
+#[tokio::test]
+async fn hint_for_create_table_lists_every_table() {
+    let server = Server::start();
+    let error = server.connect().await.batch_execute("CREATE TABLE t (a int)").await.unwrap_err();
+    let tables = "airports, airplanes, airplane_rotations, rotations, legs, maintenance_periods and ground_time_rules";
+    let hint = error.as_db_error().and_then(|it| it.hint()).unwrap_or_default();
+    assert!(hint.contains(tables), "{hint}");
 }
 
 #[tokio::test]

@@ -37,7 +37,7 @@ const LEGS_TOGETHER: usize = 4096;
 
 /// The entries of these functions in the function registry.
 pub static FUNCTIONS: FunctionTable =
-    FunctionTable { schema: "pg_catalog", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
+    FunctionTable { schema: "public", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
 
 type Columns = &'static [(&'static str, PgType)];
 

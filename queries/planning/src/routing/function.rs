@@ -38,7 +38,7 @@ const COLUMNS: &[(&str, PgType)] = &[
 
 /// The entries of `suggest_fixes` in the function registry, one for each number of arguments.
 pub static FUNCTIONS: FunctionTable =
-    FunctionTable { schema: "pg_catalog", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
+    FunctionTable { schema: "public", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
 
 static SETS: &[SetFunction] = &[
     rows(16910, NAME, ARGUMENTS.split_at(2).0, COLUMNS, |_, _| only_in_from()),

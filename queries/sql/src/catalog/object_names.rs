@@ -8,6 +8,7 @@ use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::functions::registry::{self, Registered};
 use rotabase_values::{BuiltInNames, ObjectNames, PgType, undefined_object};
 
+use super::functions::is_schedule_function;
 use super::objects::Objects;
 use super::pg::{Conversion, conversions};
 use super::{PUBLIC, static_rows};
@@ -145,7 +146,7 @@ fn named_row(relation: &str, name: &str) -> Option<u32> {
 /// Whether a function is in `schema` or, without a schema, in `pg_catalog` or `public`.
 fn is_found(function: &Registered, schema: Option<&str>) -> bool {
     match schema {
-        Some(schema) => function.schema == schema,
+        Some(schema) => function.schema == schema || is_schedule_function(function, schema),
         None => matches!(function.schema, "pg_catalog" | PUBLIC),
     }
 }

@@ -19,6 +19,7 @@ use sqlparser::ast::{
 use super::operands::SharedOperands;
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::scope::{AGGREGATES, Clause, Grouping, SETS};
+use crate::catalog::functions::is_schedule_function;
 use crate::parse::dialect::VARIADIC;
 
 /// The most arguments that a call may have, as in PostgreSQL.
@@ -57,6 +58,9 @@ impl Binder<'_> {
             }
             _ => return Err(unsupported(format!("function name {name}")).at(position)),
         };
+        let overloads = self.catalog.functions().named(&ident.value);
+        let is_own = |schema: &str| overloads.iter().any(|it| is_schedule_function(it, schema));
+        let schema = schema.filter(|schema| !is_own(schema));
         Ok(CallName { schema, name: &ident.value, quoted: ident.quote_style.is_some(), position })
     }
 

@@ -22,10 +22,11 @@ mod views;
 
 use std::sync::LazyLock;
 
-use rotabase_values::functions::{FunctionTable, Functions, registry};
+use rotabase_values::functions::registry::Registered;
+use rotabase_values::functions::{Callee, FunctionTable, Functions, registry};
 
-use super::PUBLIC;
 use super::procedures;
+use super::{PG_CATALOG, PUBLIC};
 
 static TABLES: &[&FunctionTable] = &[
     &access::TABLE,
@@ -55,4 +56,12 @@ static ALL: LazyLock<Functions> = LazyLock::new(|| {
 /// Returns every callable function and procedure, including those of the `values` crate.
 pub fn all_functions() -> &'static Functions {
     &ALL
+}
+
+/// Returns whether `function` is one of Rotabase's own, such as `suggest_fixes`, and `schema` can qualify it. These
+/// functions are in `public`, so that `\df` lists them. Stored views may also name them in `pg_catalog`.
+pub(crate) fn is_schedule_function(function: &Registered, schema: &str) -> bool {
+    function.schema == PUBLIC
+        && matches!(function.callee, Callee::Set(_))
+        && matches!(schema, PUBLIC | PG_CATALOG)
 }

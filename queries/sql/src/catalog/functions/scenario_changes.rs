@@ -23,7 +23,7 @@ const COLUMNS: &[(&str, PgType)] =
     &[("relation", Text), ("key", Text), ("before", Jsonb), ("after", Jsonb), ("conflict", Text)];
 
 pub(super) static TABLE: FunctionTable =
-    FunctionTable { schema: "pg_catalog", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
+    FunctionTable { schema: "public", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
 
 static SETS: &[SetFunction] = &[rows(16913, NAME, &[Text], COLUMNS, |_, _| only_in_from())];
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::catalog::PUBLIC;
+use crate::catalog::all_functions;
 use crate::catalog::cell::{int4, letter, oid};
 use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
-use crate::catalog::procedures;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::of_names(
@@ -42,10 +42,10 @@ fn dependencies(objects: &Objects, rows: &mut TableBuilder<'_>) {
             push(relation, b'n');
         }
     }
-    // Give each procedure an internal dependency on the `public` schema, so that `pg_dump` omits it.
+    // Give each function and procedure an internal dependency on the `public` schema, so that `pg_dump` omits it.
     let schema = (PG_NAMESPACE, objects.namespace_oid(PUBLIC), None);
-    for procedure in procedures::signatures() {
-        depend(rows, (PG_PROC, procedure.oid, None), schema, b'i');
+    for function in all_functions().all().iter().filter(|it| it.schema == PUBLIC) {
+        depend(rows, (PG_PROC, function.callee.oid(), None), schema, b'i');
     }
     for class in objects.classes.iter().filter(|class| class.schema == PUBLIC) {
         indexes(class, rows);
