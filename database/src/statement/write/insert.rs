@@ -6,6 +6,7 @@ use rotabase_engine::schedule::{LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{ExecContext, Part, evaluate};
 use rotabase_queries::plan::{Expr, is_quick_expression};
+use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
 use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{follow_clocks, legs};
@@ -47,35 +48,16 @@ pub(crate) async fn insert(
 ) -> Result<Execution> {
     let target = target_of(&insert.table)?;
     let planned = bound.rows()?;
-    // An INSERT that reads no existing data does not have to wait for the projections.
-    let looks = !planned.relations.is_empty()
-        || insert.on_conflict.is_some()
-        || (names_legs(target, insert) && !checks_ids_late(access, insert))
-        || matches!(target, Target::AirplaneRotations | Target::MaintenancePeriods);
-    let in_transaction = access.transaction.open().is_some();
-    // New legs with literal values depend only on the time zones of their airports.
-    let reads_only_airports =
-        target == Target::Legs && planned.literal && has_only_plain_rows(insert);
-    let mut airports = None;
-    if in_transaction && reads_only_airports {
-        airports = airports_snapshot(access, statement).await?;
-    }
-    let mut context = if let Some(snapshot) = airports {
-        exec_context_on(access, snapshot, statement, parameters)
-    } else {
-        // A transaction decides conflicts locally, and omits the commands that changed nothing there.
-        if depends_on_other_rows(target, insert, planned)
-            || (in_transaction && insert.on_conflict.is_some())
-        {
-            require_latest(access, statement).await?;
-        }
-        wait_for_input(access, (target, insert), looks, statement).await?;
-        exec_context(access, statement, parameters)?
-    };
+    let requirement = Requirement::of(access, target, insert, planned);
+    let mut context =
+        match requirement.wait(access, needs_time_zones(target, insert), statement).await? {
+            Some(snapshot) => exec_context_on(access, snapshot, statement, parameters),
+            None => exec_context(access, statement, parameters)?,
+        };
     load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
     let (values, context) = collect(access, planned, context, statement).await?;
     let rows = insert_rows(target, insert, values, &context.snapshot)?;
-    if names_legs(target, insert) && !in_transaction && !looks {
+    if requirement == Requirement::LegIds {
         Box::pin(wait_unless_ids_are_free(access, &rows, statement)).await?;
     }
     let upserts =
@@ -104,45 +86,79 @@ pub(crate) async fn insert(
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
 }
 
-/// Returns whether an INSERT has no ON CONFLICT clause, and returns at most columns of its new rows.
-fn has_only_plain_rows(insert: &Insert) -> bool {
-    let mut returned = insert.returning.iter().flat_map(|it| &it.expressions);
-    insert.on_conflict.is_none() && returned.all(|it| matches!(it, Expr::Column(..)))
+/// The stored data that an INSERT must see before it computes its rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Requirement {
+    /// None. The statement does not wait for the projections.
+    Nothing,
+    /// The legs with the statement's ids, which a single node can check after computing the rows.
+    LegIds,
+    /// The time zones of airports, for new legs with literal values in a transaction.
+    Airports,
+    /// The writes that the session's consistency level requires.
+    Session,
+    /// The writes that any node has acknowledged, because no leader would notice outdated rows.
+    Latest,
 }
 
-/// Returns whether outdated rows could change the result of an INSERT without a leader noticing.
-fn depends_on_other_rows(target: Target, insert: &Insert, planned: &Planned) -> bool {
-    let action = insert.on_conflict.as_ref().map(|conflict| &conflict.action);
-    !planned.relations.is_empty()
-        || matches!(action, Some(ConflictAction::Update { condition: Some(_), .. }))
-        || (matches!(action, Some(ConflictAction::Nothing)) && names_legs(target, insert))
-        || target == Target::AirplaneRotations
-}
-
-/// Waits until the projections show the rows that an INSERT depends on. `looks` is whether it reads existing data.
-async fn wait_for_input(
-    access: &mut Access,
-    (target, insert): (Target, &Insert),
-    looks: bool,
-    statement: &running::Statement,
-) -> Result<()> {
-    if access.transaction.open().is_some() {
-        wait_until_current(access, statement).await?;
-    } else if looks {
-        wait_until_readable(access, statement).await?;
-    } else {
-        access.visibility.wait_if_ahead(statement).await?;
+impl Requirement {
+    fn of(access: &Access, target: Target, insert: &Insert, planned: &Planned) -> Self {
+        let in_transaction = access.transaction.open().is_some();
+        let returns_only = |is_plain: fn(&Expr) -> bool| {
+            insert.returning.iter().flat_map(|it| &it.expressions).all(is_plain)
+        };
+        match insert.on_conflict.as_ref().map(|conflict| &conflict.action) {
+            _ if !planned.relations.is_empty() || target == Target::AirplaneRotations => {
+                Self::Latest
+            }
+            // A transaction decides conflicts locally, and omits the commands that changed nothing there.
+            Some(_) if in_transaction => Self::Latest,
+            Some(ConflictAction::Update { condition: Some(_), .. }) => Self::Latest,
+            Some(ConflictAction::Nothing) if names_legs(target, insert) => Self::Latest,
+            Some(_) => Self::Session,
+            None if in_transaction => {
+                let is_plain = target == Target::Legs
+                    && planned.literal
+                    && returns_only(|it| matches!(it, Expr::Column(..)));
+                if is_plain { Self::Airports } else { Self::Session }
+            }
+            None if names_legs(target, insert) => {
+                let checks_late =
+                    access.database.node().is_sole_voter() && returns_only(is_quick_expression);
+                if checks_late { Self::LegIds } else { Self::Session }
+            }
+            None if target == Target::MaintenancePeriods => Self::Session,
+            None => Self::Nothing,
+        }
     }
-    if needs_time_zones(target, insert) {
-        access.visibility.wait_for_time_zones(statement).await?;
-    }
-    Ok(())
-}
 
-/// Returns whether an INSERT with leg ids reads no other data, and runs on a single node.
-fn checks_ids_late(access: &Access, insert: &Insert) -> bool {
-    let mut returned = insert.returning.iter().flat_map(|it| &it.expressions);
-    access.database.node().is_sole_voter() && returned.all(is_quick_expression)
+    /// Waits for the data. Returns a snapshot if the statement can use it in place of the transaction's view.
+    async fn wait(
+        self,
+        access: &mut Access,
+        needs_time_zones: bool,
+        statement: &running::Statement,
+    ) -> Result<Option<Snapshot>> {
+        if self == Self::Airports
+            && let Some(snapshot) = airports_snapshot(access, statement).await?
+        {
+            return Ok(Some(snapshot));
+        }
+        if self == Self::Latest {
+            require_latest(access, statement).await?;
+        }
+        match self {
+            Self::Nothing | Self::LegIds => access.visibility.wait_if_ahead(statement).await?,
+            _ if access.transaction.open().is_some() => {
+                wait_until_current(access, statement).await?;
+            }
+            _ => wait_until_readable(access, statement).await?,
+        }
+        if needs_time_zones {
+            access.visibility.wait_for_time_zones(statement).await?;
+        }
+        Ok(None)
+    }
 }
 
 /// Waits until the projections show every acknowledged leg that has the id of one of the rows. A single node can usually
