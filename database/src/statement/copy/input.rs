@@ -295,7 +295,10 @@ impl CopyConverter {
                 source.feed(&buffer[..read], &mut each)
             };
             // After a framing error the record boundaries are unknown, so reading stops.
-            result.map_err(|error| located(error, table, source.line()))?;
+            result.map_err(|error| match error.context {
+                Some(_) => error,
+                None => located(error, table, source.line()),
+            })?;
             entry.rows(rows);
             if read == 0 {
                 return Ok(rows);
@@ -403,11 +406,8 @@ impl RecordParser {
     }
 }
 
-/// Sets an error's context, such as `COPY legs, line 3, column carrier`, unless it already has a COPY context.
+/// Sets an error's context, such as `COPY legs, line 3, column carrier`.
 fn located(mut error: SqlError, table: &str, line: u64) -> SqlError {
-    if error.context.as_ref().is_some_and(|context| context.starts_with("COPY")) {
-        return error;
-    }
     let column =
         error.column.as_ref().map(|column| format!(", column {column}")).unwrap_or_default();
     error.context = Some(format!("COPY {table}, line {line}{column}"));

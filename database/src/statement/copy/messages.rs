@@ -35,12 +35,7 @@ const LINES_TOGETHER: usize = 4096;
 
 /// Fails with 55000 during a rolling upgrade while some node would misread the filings that an ASM leaves.
 pub(super) fn require_ad_hoc_layer(access: &Access) -> Result<()> {
-    if access.database.node().supports(rotabase_raft::Feature::AdHocFilings) {
-        return Ok(());
-    }
-    let message = "applying an ASM requires a newer version on all nodes of the cluster";
-    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-        .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."))
+    access.require(rotabase_raft::Feature::AdHocFilings, "applying an ASM")
 }
 
 /// Starts an export of the changes to the legs that match `filter`.

@@ -44,9 +44,9 @@ pub(super) async fn store(
     Err(statement.explain(error))
 }
 
-/// Returns whether an error concerns a record of the input.
+/// Returns whether an error concerns a record of the input. Only those errors have a context, which is their line.
 fn names_record(error: &SqlError) -> bool {
-    error.context.as_ref().is_some_and(|context| context.starts_with("COPY"))
+    error.context.is_some()
 }
 
 /// Reads the source of a failed load again, and fails with all its bad records, including the refused ones. A load that

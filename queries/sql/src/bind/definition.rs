@@ -287,8 +287,11 @@ fn skipped(reason: SqlError, allowed: bool, notices: &mut Vec<SqlError>) -> Resu
         return Err(reason);
     }
     // As in PostgreSQL, an "already exists" notice keeps its SQLSTATE, and a "does not exist" notice has 00000.
-    let is_missing = reason.message.ends_with("does not exist");
-    let state = if is_missing { SqlState::SUCCESSFUL_COMPLETION } else { reason.state };
+    let exists = matches!(
+        reason.state,
+        SqlState::DUPLICATE_SCHEMA | SqlState::DUPLICATE_OBJECT | SqlState::DUPLICATE_TABLE
+    );
+    let state = if exists { reason.state } else { SqlState::SUCCESSFUL_COMPLETION };
     notices.push(SqlError::new(state, format!("{}, skipping", reason.message)));
     Ok(())
 }

@@ -46,13 +46,16 @@ impl Binder<'_> {
         let (mut arguments, names) = self.bind_written_arguments(&list.args, name)?;
         if !names.is_empty() {
             let functions = self.catalog.functions();
-            named_argument::place(functions, name, &mut arguments, &names).map_err(of_procedure)?;
+            named_argument::place(functions, name, &mut arguments, &names).map_err(|error| {
+                of_procedure(error, &named_argument::shown(name, &arguments, &names))
+            })?;
         }
-        let resolved = self.resolve_call(name, &arguments).map_err(of_procedure)?;
+        let types: Vec<PgType> = arguments.values.iter().map(Expr::ty).collect();
+        let call = || signature(name.schema, name.name, &types);
+        let resolved =
+            self.resolve_call(name, &arguments).map_err(|error| of_procedure(error, &call()))?;
         let Callee::Procedure(procedure) = resolved.callee else {
-            let types: Vec<PgType> = arguments.values.iter().map(Expr::ty).collect();
-            let message =
-                format!("{} is not a procedure", signature(name.schema, name.name, &types));
+            let message = format!("{} is not a procedure", call());
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
                 .with_hint("To call a function, use SELECT.")
                 .at(name.position));
@@ -69,11 +72,12 @@ impl Binder<'_> {
     }
 }
 
-/// Rewords a "function does not exist" error for a procedure.
-fn of_procedure(mut error: SqlError) -> SqlError {
+/// Replaces the error for an undefined function with that for the procedure in `call`.
+fn of_procedure(mut error: SqlError, call: &str) -> SqlError {
     if error.state == SqlState::UNDEFINED_FUNCTION {
-        error.message = error.message.replacen("function", "procedure", 1);
-        error.hint = error.hint.map(|hint| hint.replacen("function", "procedure", 1));
+        let hint = "No procedure matches the given name and argument types. You might need to add explicit type casts.";
+        error.message = format!("procedure {call} does not exist");
+        error.hint = Some(hint.to_owned());
     }
     error
 }

@@ -162,7 +162,12 @@ fn places(
     places[..required].iter().all(Option::is_some).then_some(places)
 }
 
-fn undefined(call: &CallName<'_>, arguments: &BoundArguments<'_>, names: &[String]) -> SqlError {
+/// Formats a call with the types of its arguments, and the `names` of the last ones.
+pub(crate) fn shown(
+    call: &CallName<'_>,
+    arguments: &BoundArguments<'_>,
+    names: &[String],
+) -> String {
     let plain = arguments.values.len() - names.len();
     let shown: Vec<String> = arguments
         .values
@@ -174,7 +179,11 @@ fn undefined(call: &CallName<'_>, arguments: &BoundArguments<'_>, names: &[Strin
         })
         .collect();
     let schema = call.schema.map(|schema| format!("{schema}.")).unwrap_or_default();
-    let message = format!("function {schema}{}({}) does not exist", call.name, shown.join(", "));
+    format!("{schema}{}({})", call.name, shown.join(", "))
+}
+
+fn undefined(call: &CallName<'_>, arguments: &BoundArguments<'_>, names: &[String]) -> SqlError {
+    let message = format!("function {} does not exist", shown(call, arguments, names));
     SqlError::new(SqlState::UNDEFINED_FUNCTION, message)
         .with_hint(
             "No function matches the given name and argument types. You might need to add explicit type casts.",
