@@ -60,7 +60,7 @@
 // | `api` | The interfaces for embedding programs and for the server, and opening a database |
 // | `session` | Receives a client's statements and dispatches them |
 // | `statement` | Queries, writes, COPY, procedures, subscriptions and utility statements |
-// | `transaction` | The write path: submitting commands, and COMMIT |
+// | `transaction` | The write path: the open transaction, submitting commands, and COMMIT |
 // | `state` | The state of a session and of a node |
 //
 // The modules that are hidden from the documentation serve the package `rotabase`, which adds the PostgreSQL protocol,

@@ -17,7 +17,6 @@ use rotabase_queries::types::Datum;
 use super::server_defaults::AdoptedDefaults;
 use crate::state::node::channels::SessionChannels;
 use crate::state::node::session_registry::SessionEntry;
-use crate::state::session::access::Access;
 use crate::state::session::api::{
     ExecuteOptions, Execution, Prepared, SessionApi as _, Statements,
 };
@@ -45,6 +44,7 @@ use crate::statement::write::{
     can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
     run_all_parts, truncate, update_or_delete,
 };
+use crate::transaction::Access;
 use crate::transaction::idempotency::statements as idempotency;
 use crate::transaction::{check_writable, set_mode};
 
@@ -341,7 +341,12 @@ impl Session {
     pub(super) async fn after_write(&mut self) {
         if self.access.visibility.take_stored_time_zones() {
             let statement = self.running.begin(self.access.settings.statement_timeout());
-            Box::pin(time_zones::send_change(&self.access, &statement)).await;
+            Box::pin(time_zones::send_change(
+                &self.access.database,
+                &self.access.visibility,
+                &statement,
+            ))
+            .await;
         }
         self.report_verdict().await;
     }

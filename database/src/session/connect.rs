@@ -13,19 +13,19 @@ use crate::state::node::session_registry::Identity;
 use crate::state::node::{DATABASE_NAME, Database, is_database_name};
 use crate::state::roles::{Objects, PUBLIC_ROLE};
 use crate::state::scram::ScramVerifier;
-use crate::state::session::access::Access;
 use crate::state::session::api::{Backend, Login, SessionStart, Severity, Statements};
 use crate::state::session::catalog::SessionCatalog;
 use crate::state::session::cause::LastCause;
 use crate::state::session::notices::Notices;
-use crate::state::session::open_transaction::ReportedConflicts;
 use crate::state::session::parts::StatementParts;
 use crate::state::session::portals::Portals;
 use crate::state::session::running::CancelState;
 use crate::state::session::settings::{SessionSettings, check_default};
-use crate::state::session::transaction::Transaction;
 use crate::state::session::visibility::Visibility;
+use crate::transaction::Access;
+use crate::transaction::current::Transaction;
 use crate::transaction::follow_defaults;
+use crate::transaction::open::ReportedConflicts;
 
 /// The connection details of a client that uses a protocol other than PostgreSQL's, such as HTTP.
 #[derive(Clone, Debug, Default)]
@@ -145,7 +145,7 @@ impl Session {
             measuring: None,
             stored: None,
             reported_conflicts: ReportedConflicts::default(),
-            key: crate::state::session::access::KeyProgress::default(),
+            key: crate::transaction::access::KeyProgress::default(),
             has_written_seconds: false,
             import_report: None,
             cause: LastCause::default(),

@@ -21,9 +21,9 @@ use crate::state::session::api::{
 };
 use crate::state::session::bound::SessionStatement;
 use crate::state::session::portals::Portals;
-use crate::state::session::transaction::Status;
 use crate::state::session::wakeup::Wakeup;
 use crate::statement::bind::templates::parse_query_string;
+use crate::transaction::current::Status;
 
 /// The entry points that the protocol layer awaits. Their futures are boxed, because the server crate would otherwise
 /// compile the whole session again. Each converts a panic into an error.

@@ -12,12 +12,12 @@ use rotabase_queries::types::Datum;
 
 use super::client::Session;
 use crate::state::blocking::blocking_for;
-use crate::state::session::access::Measuring;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
 use crate::statement::bind::plan_part;
 use crate::statement::read::reading;
 use crate::statement::scope;
+use crate::transaction::access::Measuring;
 
 impl Session {
     /// Executes EXPLAIN. `bound` is the whole statement, including the EXPLAIN.

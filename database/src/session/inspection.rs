@@ -10,9 +10,9 @@ use super::client::Session;
 use super::embedded::Reply;
 use super::{Cause, Notice, Severity, TypedNotice};
 use crate::state::blocking::blocking;
-use crate::state::session::open_transaction::OpenTransaction;
-pub use crate::state::session::open_transaction::{Side, WrittenRows};
 use crate::statement::procedures::replay;
+use crate::transaction::open::OpenTransaction;
+pub use crate::transaction::open::{Side, WrittenRows};
 
 impl Session {
     /// Removes and returns the queued notices, each with the outcome that it reports.

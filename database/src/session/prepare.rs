@@ -14,11 +14,11 @@ use crate::state::blocking::blocking;
 use crate::state::session::api::{Execution, Prepared};
 use crate::state::session::bound::{BoundStatement, SessionStatement};
 use crate::state::session::settings::SessionSettings;
-use crate::state::session::transaction::Status;
 use crate::statement::bind::planning_thread::{before_statement, briefly, parse};
 use crate::statement::bind::templates::find_verbatim;
 use crate::statement::bind::{bind, bind_prepared, bound_form, is_current};
 use crate::statement::read::exec_context_on;
+use crate::transaction::current::Status;
 
 /// Wraps a statement of a simple query, which is bound just before it runs.
 pub(crate) fn unbound(statement: SessionStatement) -> Arc<Prepared<SessionStatement>> {

@@ -9,12 +9,12 @@ use rotabase_queries::sql::{Bound, TransactionModes, Utility};
 use crate::session::client::Session;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
-use crate::state::session::open_transaction::{Modes, OpenTransaction, SavepointState};
 use crate::state::session::running;
-use crate::state::session::transaction::Status;
 use crate::statement::scope::uses_tables;
+use crate::transaction::current::Status;
 use crate::transaction::idempotency::statements::{clear_if_spent, warn_if_unused};
 use crate::transaction::modes::{default_modes, set_modes, show_modes};
+use crate::transaction::open::{Modes, OpenTransaction, SavepointState};
 use crate::transaction::store::store_transaction;
 
 impl Session {

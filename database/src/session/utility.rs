@@ -8,11 +8,11 @@ use rotabase_queries::sql::{Discard, Utility};
 use crate::session::client::Session;
 use crate::state::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::portals::no_cursor;
 use crate::state::session::running;
 use crate::statement::utility::{define, settings};
+use crate::transaction::Access;
 use crate::transaction::idempotency::statements::explain_failure;
 use crate::transaction::{check_deferred, follow_defaults, set_characteristics, set_transaction};
 

@@ -11,8 +11,8 @@ use super::client::Session;
 use crate::state::blocking::{blocking_for, permit};
 use crate::state::node::Consistency;
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::api::Severity;
+use crate::transaction::Access;
 
 /// The maximum number of violations listed in the notice.
 const NAMED_MAX: usize = 10;

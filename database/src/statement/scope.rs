@@ -14,12 +14,12 @@ use rotabase_raft::RowLock;
 use super::read::{may_write_later, require_latest};
 use crate::state::blocking::{blocking, blocking_for};
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::api::Severity;
 use crate::state::session::bound::BoundStatement;
-use crate::state::session::open_transaction::{OpenTransaction, ScenarioBase, Scope};
 use crate::state::session::running;
 use crate::state::write_node::refusal::refusal;
+use crate::transaction::Access;
+use crate::transaction::open::{OpenTransaction, ScenarioBase, Scope};
 use crate::transaction::row_locks::{lock_rows, read_newest};
 
 /// Returns whether a statement itself reads or writes a table of the schedule. EXPLAIN and EXECUTE leave that to the

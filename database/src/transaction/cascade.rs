@@ -6,11 +6,11 @@ use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::Request;
 
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::References;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
+use crate::transaction::Access;
+use crate::transaction::open::References;
 use crate::transaction::row_locks::read_newest;
 
 /// Returns the commands that a fully decided write still needs, so that no airplane refers to a rotation that it

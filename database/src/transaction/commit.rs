@@ -37,14 +37,12 @@ use super::row_locks::lock_rows;
 use super::submit::note_stored;
 use crate::state::blocking::blocking;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::access::Access;
 use crate::state::session::api::Severity;
-use crate::state::session::open_transaction::{
-    CommitRequest, OpenTransaction, PendingEvent, command_of,
-};
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
+use crate::transaction::Access;
+use crate::transaction::open::{CommitRequest, OpenTransaction, PendingEvent, command_of};
 use crate::transaction::unique_keys;
 
 /// The maximum number of requests that a single-shard transaction submits in one step.

@@ -20,11 +20,11 @@ use super::open_write::{Attempt, AttemptResult, classify, failed, has_changed, i
 use super::{Commands, newest_snapshot, submit};
 use crate::state::blocking::blocking_for;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::access::Access;
 use crate::state::session::notices::TypedNotice;
-use crate::state::session::open_transaction::{OpenTransaction, References};
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
+use crate::transaction::Access;
+use crate::transaction::open::{OpenTransaction, References};
 
 /// The result of computing a change.
 #[derive(Default)]

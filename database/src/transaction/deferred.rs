@@ -12,12 +12,12 @@ use rotabase_raft::{Decided, Request, WriteError};
 use super::commit::serial_aggregate;
 use super::submit::{Commands, dispatch};
 use crate::state::node::COMMAND_DEADLINE;
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
+use crate::transaction::Access;
 use crate::transaction::assignments::table_of_last;
+use crate::transaction::open::OpenTransaction;
 
 /// Decides and stores the deferred commands of a transaction, either all or none.
 pub(super) async fn commit(

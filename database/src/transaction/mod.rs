@@ -1,15 +1,18 @@
 //! Layer 4: the write path. Every statement hands its commands to [`submit()`], and COMMIT stores those of a transaction
-//! ([`store`]). Only this layer sends commands to the shards.
+//! ([`store`]), whose uncommitted state is in [`open`]. Only this layer sends commands to the shards.
 
+pub(crate) mod access;
 pub(crate) mod assignments;
 pub(crate) mod cascade;
 mod commit;
 pub(crate) mod computed;
+pub(crate) mod current;
 mod deferred;
 pub(crate) mod idempotency;
 pub(crate) mod leg_id_repair;
 pub(crate) mod modes;
 mod new_leg_ids;
+pub(crate) mod open;
 pub(crate) mod open_write;
 pub(crate) mod row_locks;
 mod snapshot;
@@ -18,6 +21,7 @@ mod submit;
 mod time_zone_names;
 pub(crate) mod unique_keys;
 
+pub(crate) use access::Access;
 pub(crate) use deferred::{check_deferred, preview_versions};
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,

@@ -3,8 +3,8 @@
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Isolation, TransactionModes};
 
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::Modes;
+use crate::transaction::Access;
+use crate::transaction::open::Modes;
 
 /// Returns the session's default modes for a new transaction.
 pub(crate) fn default_modes(access: &Access) -> Modes {

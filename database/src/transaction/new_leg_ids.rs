@@ -9,10 +9,10 @@ use rotabase_raft::{Write, WriteError};
 use crate::state::blocking::blocking;
 use crate::state::node::leg_ids;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::CommitRequest;
 use crate::state::session::running;
 use crate::state::sqlstate;
+use crate::transaction::Access;
+use crate::transaction::open::CommitRequest;
 use crate::transaction::unique_keys;
 
 /// Checks the idempotency key of a decided transaction, and the ids of the legs that it inserts. The outer error ends the

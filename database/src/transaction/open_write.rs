@@ -21,12 +21,12 @@ use super::row_locks::{lock_wait_ended, read_newest};
 use super::submit::{Commands, note_stored};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::node::{COMMAND_DEADLINE, leg_ids};
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::References;
 use crate::state::session::parts::OpenWrite;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
+use crate::transaction::Access;
 use crate::transaction::assignments::check_assignments;
+use crate::transaction::open::References;
 use crate::transaction::unique_keys;
 
 /// The maximum time that deciding one chunk of a large write may wait for other statements.

@@ -7,9 +7,9 @@ use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::{LockError, RowLock};
 
-use crate::state::session::access::Access;
 use crate::state::session::running;
 use crate::state::sqlstate;
+use crate::transaction::Access;
 
 /// Returns the error that ends a wait for locks: a cancellation, `statement_timeout` or `lock_timeout`.
 pub(crate) async fn lock_wait_ended(access: &Access, statement: &running::Statement) -> SqlError {

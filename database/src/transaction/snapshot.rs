@@ -3,7 +3,7 @@
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
 
-use crate::state::session::access::Access;
+use crate::transaction::Access;
 
 /// Returns the latest snapshot, or the transaction's view if a transaction is open.
 pub(crate) fn newest_snapshot(access: &mut Access) -> Result<Snapshot> {

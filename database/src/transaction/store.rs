@@ -10,12 +10,12 @@ use tokio::time::Instant;
 use super::commit::commit_transaction;
 use crate::state::definitions::{CommitInfo, Pending};
 use crate::state::node::{Database, schedule_resolve_pending};
-use crate::state::session::access::Access;
 use crate::state::session::catalog::CatalogChanges;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::state::sqlstate;
+use crate::transaction::Access;
 use crate::transaction::idempotency::statements::{confirm_unused, explain_failure, record_key};
+use crate::transaction::open::OpenTransaction;
 
 /// The delay before retrying a catalog change that lost a race with another node.
 const RETRY: Duration = Duration::from_millis(20);

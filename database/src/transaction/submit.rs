@@ -17,12 +17,12 @@ use super::open_write::{self, Attempt, AttemptResult};
 use crate::state::blocking::blocking;
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::write_node::refusal::refusal;
+use crate::transaction::Access;
 use crate::transaction::assignments::is_assignment;
+use crate::transaction::open::OpenTransaction;
 use crate::transaction::time_zone_names::warn_if_ambiguous;
 use crate::transaction::unique_keys;
 

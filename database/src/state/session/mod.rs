@@ -1,13 +1,11 @@
-//! The state of one connection. Statements reach it through [`access::Access`].
+//! The state of one connection. Statements reach it through [`crate::transaction::Access`].
 
-pub(crate) mod access;
 pub mod api;
 pub mod bound;
 pub(crate) mod catalog;
 pub(crate) mod cause;
 pub(crate) mod cursor;
 pub(crate) mod notices;
-pub(crate) mod open_transaction;
 pub mod outcome;
 pub(crate) mod pace;
 pub(crate) mod parts;
@@ -16,6 +14,5 @@ pub(crate) mod redaction;
 pub(crate) mod running;
 pub(crate) mod settings;
 pub(crate) mod submit_error;
-pub(crate) mod transaction;
 pub(crate) mod visibility;
 pub(crate) mod wakeup;

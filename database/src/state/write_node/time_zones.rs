@@ -24,8 +24,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::state::node::{Database, DatabaseState};
-use crate::state::session::access::Access;
 use crate::state::session::running;
+use crate::state::session::visibility::Visibility;
 
 /// The interval at which a full node looks for changed time zones and for newly connected write nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -102,15 +102,18 @@ pub(crate) async fn wait_for_first_copy(
 
 /// Sends a time zone change that a session has stored to the connected write nodes. The change is already committed, so a
 /// failure is ignored: the background task delivers it later.
-pub(crate) async fn send_change(access: &Access, statement: &running::Statement) {
-    let database = &access.database;
+pub(crate) async fn send_change(
+    database: &Database,
+    visibility: &Visibility,
+    statement: &running::Statement,
+) {
     let nodes = connected_write_nodes(database);
     if nodes.is_empty() {
         return;
     }
     // The barrier keeps a node that is still rebuilding its projections from sending an incomplete copy.
     let Ok(Ok(positions)) = statement.wait(database.read_barrier()).await else { return };
-    if access.visibility.wait_for(&positions, statement).await.is_ok() {
+    if visibility.wait_for(&positions, statement).await.is_ok() {
         let _ = statement.wait(deliver(database, &nodes)).await;
     }
 }

@@ -16,11 +16,11 @@ use rotabase_queries::types::{Datum, PgType};
 
 use super::bind::planning_thread::{before_statement, briefly, in_background};
 use super::bind::templates::remember_verbatim;
-use crate::state::session::access::Access;
 use crate::state::session::api::PLAN_CHANGED;
 use crate::state::session::bound::{BoundStatement, PlannedTemplate, SessionStatement};
 use crate::state::session::running;
 use crate::state::session::running::CancelState;
+use crate::transaction::Access;
 
 /// Binds and plans a statement against the session's current catalog.
 pub(crate) async fn bind(

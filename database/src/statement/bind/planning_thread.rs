@@ -11,9 +11,9 @@ use rotabase_queries::error::Result;
 use rotabase_queries::sql::{self, Statement};
 
 use crate::state::blocking::blocking_for;
-use crate::state::session::access::Access;
 use crate::state::session::running;
 use crate::state::session::running::CancelState;
+use crate::transaction::Access;
 
 /// Runs `work` on the current thread. Returns `None` if it needs more than a few milliseconds.
 pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Option<Result<T>> {

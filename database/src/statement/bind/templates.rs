@@ -7,9 +7,9 @@ use rotabase_queries::sql::{Shape, Statement, Template};
 use rotabase_queries::types::{Datum, PgType};
 
 use super::planning_thread::{briefly, parse};
-use crate::state::session::access::Access;
 use crate::state::session::bound::{BoundStatement, PlannedTemplate, SessionStatement};
 use crate::state::session::running::CancelState;
+use crate::transaction::Access;
 
 /// Parses a query string into unbound statements, omitting empty ones. A text that fits a template is not parsed.
 pub(crate) async fn parse_query_string(

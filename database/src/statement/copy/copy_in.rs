@@ -22,7 +22,6 @@ use crate::state::blocking::blocking;
 use crate::state::node::copy_progress::Entry;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::api::{CopyInFormat, Notice, Severity};
 use crate::state::session::cause::LastCause;
 use crate::state::session::notices::TypedNotice;
@@ -30,6 +29,7 @@ use crate::state::session::running;
 use crate::state::sqlstate;
 use crate::statement::read::wait_until_latest;
 use crate::statement::write::target_of;
+use crate::transaction::Access;
 use crate::transaction::newest_snapshot;
 
 /// The number of commands per chunk. It is large so that the shards get similar shares, although the records of one

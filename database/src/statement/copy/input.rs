@@ -32,7 +32,6 @@ use super::spool::disk_error;
 use super::table::{TableRecords, layouts};
 use super::warnings::{SuspiciousValues, is_ambiguous_date};
 use crate::state::node::copy_progress::Entry;
-use crate::state::session::access::Access;
 use crate::state::session::api::Notice;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
@@ -40,6 +39,7 @@ use crate::statement::read::exec_context;
 use crate::statement::ssim_merge;
 use crate::statement::ssim_merge::LoadOptions;
 use crate::statement::write::{SEVERAL_ROTATIONS_FEATURE, target_of};
+use crate::transaction::Access;
 use crate::transaction::newest_snapshot;
 
 const READ_BYTES: usize = 256 << 10;

@@ -20,12 +20,12 @@ use rotabase_ssim::{FlightVersions, MessageWriter, SsimAttributes};
 use super::ssim::{Pieces, Written, stream, warning};
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::cause::LastCause;
 use crate::state::session::running;
 use crate::statement::read::{reading, snapshot_as_of, wait_until_current};
 use crate::statement::ssim_merge::{FiledAttributes, missing_zones, with_offsets};
+use crate::transaction::Access;
 
 /// The longest wait for an `UNTIL` that is in this node's future, because it comes from another clock.
 const UNTIL_WAIT_MAX: Duration = Duration::from_secs(2);

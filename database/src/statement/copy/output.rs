@@ -17,7 +17,6 @@ use super::binary::SIGNATURE;
 use super::messages::copy_messages_out;
 use super::ssim::copy_ssim_out;
 use crate::state::node::copy_progress::Entry;
-use crate::state::session::access::Access;
 use crate::state::session::api::{
     CopyOut, CopyRows, CopySource, CopyStep, Execution, ResultRows, RowsTag,
 };
@@ -27,6 +26,7 @@ use crate::statement::read::{Stream, reading};
 use crate::statement::subscriptions::entries::copy_entries;
 use crate::statement::subscriptions::events::copy_subscription;
 use crate::statement::subscriptions::legs::copy_leg_changes;
+use crate::transaction::Access;
 
 /// Starts a COPY TO STDOUT for a query, an SSIM export, schedule messages or a subscription.
 pub(crate) async fn copy_to(

@@ -13,7 +13,7 @@ use rotabase_raft::Request;
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 use rustc_hash::FxHashMap;
 
-use crate::state::session::open_transaction::stored_state;
+use crate::transaction::open::stored_state;
 
 /// The size limit of the aggregate states. Later commands are not checked. No transaction can change more state.
 const STATE_BYTES_MAX: usize = STATEMENT_BYTES_MAX;

@@ -14,11 +14,11 @@ use super::refusals::RefusalFinder;
 use super::warnings::Airports;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Effects;
-use crate::state::session::access::Access;
 use crate::state::session::api::{Notice, Severity};
 use crate::state::session::cause::LastCause;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Outcome;
+use crate::transaction::Access;
 
 /// The maximum number of skipped records listed in a warning.
 const SKIPPED_SHOWN: usize = 50;

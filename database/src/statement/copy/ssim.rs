@@ -20,13 +20,13 @@ use tokio::sync::mpsc;
 use crate::state::blocking::blocking;
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::api::{
     CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity,
 };
 use crate::state::session::running;
 use crate::statement::read::reading;
 use crate::statement::ssim_merge::FiledAttributes;
+use crate::transaction::Access;
 
 /// The number of legs scanned at a time.
 const SCAN_ROWS: usize = 4096;

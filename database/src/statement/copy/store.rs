@@ -10,10 +10,10 @@ use rotabase_raft::{AttemptError, Request, WriteError};
 
 use super::copy_in::{Chunk, CommandSource, CommandStream, with_line};
 use super::input::ReadRows;
-use crate::state::session::access::Access;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
+use crate::transaction::Access;
 use crate::transaction::open_write::{
     Attempt, AttemptResult, classify, failed, has_changed, in_one_write,
 };

@@ -20,9 +20,9 @@ use rotabase_ssim::SsimAttributes;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, hours_and_minutes, parse_code, rotation_ids};
-use crate::state::session::access::Access;
 use crate::state::session::outcome::{ChainOutcome, LinkSeries, Links, Listed, Outcome, count};
 use crate::state::sqlstate;
+use crate::transaction::Access;
 use crate::transaction::computed::{Computation, ComputedChange};
 
 /// Chains open legs into new rotations.

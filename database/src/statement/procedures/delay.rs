@@ -11,10 +11,10 @@ use rotabase_queries::types::Datum;
 use rotabase_queries::types::compare::span;
 
 use super::PLANNED_LEGS;
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::outcome::{DelayOutcome, Listed, Outcome, ShiftedLeg};
+use crate::transaction::Access;
 use crate::transaction::computed::{Computation, ComputedChange};
+use crate::transaction::open::OpenTransaction;
 
 /// The maximum number of delayed legs listed in the notice.
 const LEGS_SHOWN: usize = 10;

@@ -24,10 +24,10 @@ use rotabase_raft::Feature;
 
 pub(crate) use self::scenarios::replay;
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::running;
 use crate::statement::read::{exec_context, wait_until_latest};
+use crate::transaction::Access;
 use crate::transaction::computed::Origin;
 
 /// The origin of a change that reassigns or re-times legs.

@@ -9,8 +9,8 @@ use rotabase_queries::planning::{Fix, Repair, Repaired, Rerouting, repair};
 use rotabase_queries::types::Datum;
 
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, parse_code, rotation_ids};
-use crate::state::session::access::Access;
 use crate::state::session::outcome::{FixOutcome, Listed, Outcome, RepairOutcome, count};
+use crate::transaction::Access;
 use crate::transaction::computed::{Computation, ComputedChange};
 
 /// Applies a result of `suggest_fixes`.

@@ -13,12 +13,12 @@ use rotabase_queries::types::Datum;
 use rotabase_queries::undo::Limits;
 
 use crate::state::roles::Privilege::Select;
-use crate::state::session::access::Access;
 use crate::state::session::api::{Notice, Severity};
-use crate::state::session::open_transaction::{OpenTransaction, Scope, merge_effects, merge_note};
 use crate::state::session::outcome::{Listed, MergeOutcome, Outcome, count, counted};
 use crate::state::session::running;
+use crate::transaction::Access;
 use crate::transaction::computed::{Computation, ComputedChange, Origin};
+use crate::transaction::open::{OpenTransaction, Scope, merge_effects, merge_note};
 
 /// The maximum length of a name in bytes, as for PostgreSQL's identifiers.
 const NAME_BYTES_MAX: usize = 63;

@@ -12,11 +12,11 @@ use rotabase_queries::undo::{self, Obstacle, Statement};
 use uuid::Uuid;
 
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::cause::{Cause, LastCause};
-use crate::state::session::open_transaction::OpenTransaction;
+use crate::transaction::Access;
 use crate::transaction::computed::{ComputedChange, Origin};
 use crate::transaction::leg_id_repair::is_repair;
+use crate::transaction::open::OpenTransaction;
 
 /// Undoes the given changes atomically.
 pub(super) fn undo(access: &Access, arguments: &[Datum]) -> Result<ComputedChange> {

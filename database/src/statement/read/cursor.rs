@@ -12,12 +12,12 @@ use tokio::sync::Semaphore;
 
 use super::query::Stream;
 use super::snapshot::reading;
-use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::{BoundStatement, SessionStatement};
 use crate::state::session::cursor::{Backward, Cursor, CursorKind, Rerun};
 use crate::state::session::portals::{Formats, Portals, RowCursor};
 use crate::state::session::running;
+use crate::transaction::Access;
 
 /// Executes DECLARE.
 pub(crate) async fn declare_cursor(

@@ -14,8 +14,8 @@ use rotabase_queries::projection::Snapshot;
 use super::past::past_error;
 use crate::state::blocking::blocking;
 use crate::state::node::Consistency;
-use crate::state::session::access::Access;
 use crate::state::session::running;
+use crate::transaction::Access;
 
 /// The maximum number of timestamps to try. An attempt fails if too many writes arrive while the shards confirm it.
 const TRIES: usize = 8;

@@ -13,8 +13,8 @@ use rotabase_queries::projection::{PastError, Snapshot};
 
 use crate::state::blocking::{blocking, permit};
 use crate::state::node::Consistency;
-use crate::state::session::access::Access;
 use crate::state::session::running;
+use crate::transaction::Access;
 
 /// The maximum time between a leader's decision of a command and its commit. A more recent point in time may have
 /// changes that are not applied yet. A command that is still uncommitted after its client's timeout is usually lost

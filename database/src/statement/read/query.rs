@@ -26,12 +26,12 @@ use tokio::time::Instant;
 
 use super::snapshot::reading;
 use crate::state::blocking::{blocking_for, permit};
-use crate::state::session::access::{Access, Measuring};
 use crate::state::session::api::{Execution, ResultRows, RowSource, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::pace::time_limit;
 use crate::state::session::running;
 use crate::state::sqlstate;
+use crate::transaction::access::{Access, Measuring};
 
 /// The maximum number of input rows of one write. Their size is also limited, by [`STATEMENT_BYTES_MAX`].
 const COMMAND_ROWS_MAX: usize = 2_000_000;

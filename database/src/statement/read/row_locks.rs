@@ -21,13 +21,13 @@ use super::past::load_past_snapshots;
 use super::query::collect;
 use super::snapshot::{exec_context, read_snapshot, wait_until_current};
 use super::write_input::WriteInput;
-use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
+use crate::transaction::Access;
 use crate::transaction::check_writable;
+use crate::transaction::open::OpenTransaction;
 use crate::transaction::row_locks::{lock_rows, lock_wait_ended, read_newest};
 
 /// The rows that a statement has locked.

@@ -12,10 +12,10 @@ use rotabase_queries::types::Datum;
 
 use super::{fixed_snapshot, past};
 use crate::state::blocking::blocking;
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
+use crate::transaction::Access;
 use crate::transaction::newest_snapshot;
+use crate::transaction::open::OpenTransaction;
 
 /// Waits until the session's consistency level is satisfied and returns the execution context for a query. The context
 /// has the latest snapshot, or that of `rotabase.as_of`, and one snapshot for each AS OF clause.

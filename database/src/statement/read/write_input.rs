@@ -10,11 +10,11 @@ use rotabase_queries::exec::ExecContext;
 
 use super::snapshot::wait_until_current;
 use crate::state::node::Consistency;
-use crate::state::session::access::Access;
 use crate::state::session::bound::Planned;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
+use crate::transaction::Access;
 use crate::transaction::newest_snapshot;
+use crate::transaction::open::OpenTransaction;
 
 /// Returns whether the local log may lack acknowledged writes that the running statement has to see.
 fn may_lag(access: &Access) -> bool {

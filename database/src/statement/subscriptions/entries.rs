@@ -26,10 +26,10 @@ use super::start::parse_token;
 use crate::state::node::Database;
 use crate::state::replica::{HEARTBEAT_INTERVAL, Hello, Kind, StreamProgress};
 use crate::state::roles::Objects;
-use crate::state::session::access::Access;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
 use crate::statement::copy::output::Encoder;
+use crate::transaction::Access;
 
 /// The shard number that marks a control message.
 const NO_SHARD: i32 = -1;

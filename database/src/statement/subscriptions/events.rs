@@ -34,11 +34,11 @@ use super::start::{RequiredSelect, resume_token};
 use crate::state::blocking::blocking;
 use crate::state::node::Database;
 use crate::state::node::copy_progress::Entry;
-use crate::state::session::access::Access;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
 use crate::statement::copy::output::Encoder;
 use crate::statement::read::exec_context;
+use crate::transaction::Access;
 
 /// The maximum time that a subscriber waits for a row.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);

@@ -25,11 +25,11 @@ use super::start::{RequiredSelect, resume_token};
 use crate::state::blocking::blocking;
 use crate::state::node::Database;
 use crate::state::node::copy_progress::Entry;
-use crate::state::session::access::Access;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
 use crate::statement::copy::output::Encoder;
 use crate::statement::read::exec_context;
+use crate::transaction::Access;
 
 /// The minimum time between the starts of two rounds. Each round takes a read barrier and makes the projections apply a
 /// batch, so shorter rounds would slow writers down.

@@ -6,8 +6,8 @@ use rotabase_queries::subscription::PositionToken;
 
 use crate::state::node::Database;
 use crate::state::roles::Privilege;
-use crate::state::session::access::Access;
 use crate::state::session::running;
+use crate::transaction::Access;
 
 /// Parses the token of an `AFTER` clause. Without a token, a subscription starts at the beginning of the log.
 pub(super) fn parse_token(access: &Access, text: Option<&str>) -> Result<PositionToken> {

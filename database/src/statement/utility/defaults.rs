@@ -6,8 +6,8 @@ use rotabase_queries::sql::{DefaultsChange, RoleName};
 use super::roles::{require_role_admin, role_name};
 use crate::state::node::is_database_name;
 use crate::state::roles::PUBLIC_ROLE;
-use crate::state::session::access::Access;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
+use crate::transaction::Access;
 
 /// Changes the session defaults of one role, or of all roles if `role` is `None`.
 pub(super) fn alter_defaults(

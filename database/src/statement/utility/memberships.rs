@@ -5,8 +5,8 @@ use rotabase_queries::sql::{GrantRole, RoleName};
 
 use super::roles::{is_role_admin, role_name};
 use crate::state::roles::no_role;
-use crate::state::session::access::Access;
 use crate::state::session::api::Severity;
+use crate::transaction::Access;
 
 /// Grants or revokes role memberships.
 pub(super) fn grant_role(access: &mut Access, grant: &GrantRole) -> Result<()> {

@@ -10,7 +10,7 @@ pub(crate) use roles::create_view;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::sql::Utility;
 
-use crate::state::session::access::Access;
+use crate::transaction::Access;
 
 /// Changes roles, grants or views.
 pub(crate) fn define(access: &mut Access, utility: &Utility) -> Result<()> {

@@ -11,8 +11,8 @@ use rotabase_raft::Feature;
 use crate::state::roles;
 use crate::state::roles::{Attribute, Objects, Privilege, Role, StoredView};
 use crate::state::scram::{SALT_BYTES, ScramVerifier};
-use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, Severity};
+use crate::transaction::Access;
 
 /// The built-in relations whose names earlier releases left free.
 const LATER_RELATIONS: [&str; 5] = [

@@ -11,10 +11,10 @@ use rotabase_queries::sql::{Set, Utility};
 use rotabase_queries::types::{Datum, PgType};
 
 use crate::state::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
-use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::running;
 use crate::state::session::settings::SessionSettings;
+use crate::transaction::Access;
 use crate::transaction::{follow_defaults, set_mode};
 
 pub(crate) fn set(access: &mut Access, set: &Set) -> Result<()> {

@@ -5,8 +5,8 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{self, ViewChange};
 
 use crate::state::roles::Objects;
-use crate::state::session::access::Access;
 use crate::state::session::api::Severity;
+use crate::transaction::Access;
 
 /// The maximum size of a comment. Every change to a role or view rewrites the whole catalog, including its comments.
 const COMMENT_BYTES_MAX: usize = 64 * 1024;

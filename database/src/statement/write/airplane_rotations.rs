@@ -12,12 +12,12 @@ use rotabase_queries::types::Datum;
 
 use super::insert::insert_changes;
 use super::rows::StatementCommands;
-use crate::state::session::access::Access;
 use crate::state::session::cause::Cause;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::sqlstate;
+use crate::transaction::Access;
 use crate::transaction::assignments::prepare_assignments;
 use crate::transaction::newest_snapshot;
+use crate::transaction::open::OpenTransaction;
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
 pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";

@@ -8,10 +8,10 @@ use rotabase_queries::projection::Snapshot;
 use rustc_hash::FxHashSet;
 
 use super::rows::StatementCommands;
-use crate::state::session::access::Access;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
+use crate::transaction::Access;
 use crate::transaction::newest_snapshot;
+use crate::transaction::open::OpenTransaction;
 use crate::transaction::row_locks::read_newest;
 
 /// Omits the rows whose key exists or occurs in an earlier row. The first command of each row must create it.

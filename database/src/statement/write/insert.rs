@@ -24,10 +24,8 @@ use super::submit::{
 };
 use super::target::target_of;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::{BoundStatement, Planned};
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
@@ -36,6 +34,8 @@ use crate::statement::read::{
     legs_snapshot, load_past_snapshots, lock_written, locks_written, read_snapshot, require_latest,
     wait_until_current, wait_until_readable,
 };
+use crate::transaction::Access;
+use crate::transaction::open::OpenTransaction;
 use crate::transaction::{preview_versions, unique_keys};
 
 /// Executes an INSERT.

@@ -18,11 +18,11 @@ use super::insert::{insert_changes, submit_inserts};
 use super::rows::{StatementCommands, insert_rows, needs_time_zones};
 use super::submit::{row_error, warn_of_suspicious_values};
 use super::target::target_of;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::read::{collect, exec_context};
+use crate::transaction::Access;
 use crate::transaction::Pipeline;
 
 /// Returns whether a statement's executions may be pipelined. The session must not be in a transaction.

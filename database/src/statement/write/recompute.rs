@@ -8,11 +8,11 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::AttemptError;
 
 use super::with::run_all_parts;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::parts::Recomputation;
 use crate::state::session::running;
+use crate::transaction::Access;
 use crate::transaction::open_write::{self, Attempt, AttemptResult};
 
 /// Executes a write statement in an open write, and commits it after all result rows are computed.

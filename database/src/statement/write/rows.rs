@@ -19,10 +19,10 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
 
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::submit_error::SubmitError;
+use crate::transaction::Access;
+use crate::transaction::open::OpenTransaction;
 
 /// The commands of a statement, grouped by row.
 #[derive(Debug)]

@@ -9,13 +9,13 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
 
 use super::rows::StatementCommands;
-use crate::state::session::access::Access;
 use crate::state::session::api::Severity;
 use crate::state::session::parts::Recomputation;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::copy::{MaintenanceAirports, SuspiciousLegs, ground_times_given};
+use crate::transaction::Access;
 use crate::transaction::{self, Commands};
 
 /// Submits the commands of a statement and converts a failure into a SQL error.

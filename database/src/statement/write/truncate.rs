@@ -9,11 +9,11 @@ use rotabase_queries::sql::{Bound, Truncate};
 use super::recompute::{in_one_write, recompute_if_stale};
 use super::update_delete::update_or_delete;
 use super::with::needs_open_write;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
+use crate::transaction::Access;
 
 /// Executes a TRUNCATE.
 pub(crate) async fn truncate(

@@ -22,13 +22,13 @@ use super::submit::{
     note_maintenance_airports, request_recomputation, submit, warn_of_suspicious_values,
 };
 use super::target::target_of;
-use crate::state::session::access::Access;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::read::{
     LockedRows, WriteInput, collect, exec_context, load_past_snapshots, lock_written, locks_written,
 };
+use crate::transaction::Access;
 
 /// An UPDATE or a DELETE.
 #[derive(Clone, Copy)]

@@ -14,14 +14,14 @@ use rotabase_queries::types::Datum;
 
 use super::insert::insert;
 use super::update_delete::update_or_delete;
-use crate::state::session::access::Access;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
-use crate::state::session::open_transaction::OpenTransaction;
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::statement::read::{query, read_snapshot, wait_until_latest};
+use crate::transaction::Access;
 use crate::transaction::cascade::cascade_in_transaction;
+use crate::transaction::open::OpenTransaction;
 
 /// The number of a common table expression that has already run, and a plan that returns its rows.
 type MaterializedCte = (usize, Arc<Plan>);

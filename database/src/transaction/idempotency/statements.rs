@@ -16,10 +16,10 @@ use uuid::Uuid;
 use super::lookup::{check_locally, check_unused};
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::access::{Access, RunningWrite};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::sqlstate;
+use crate::transaction::access::{Access, RunningWrite};
 use crate::transaction::unique_keys;
 
 /// Records the start of a statement. Fails a write early if this node knows that its key is used.

@@ -26,9 +26,9 @@ use super::encoding::utf8;
 use super::spool::{Spooled, disk_error};
 use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
-use crate::state::session::access::Access;
 use crate::state::session::running;
 use crate::statement::read::wait_until_latest;
+use crate::transaction::Access;
 use crate::transaction::newest_snapshot;
 
 /// Returns whether the client is asked for a binary transfer, without which psql truncates a workbook. A text format keeps the

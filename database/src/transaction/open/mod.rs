@@ -49,9 +49,9 @@ use uuid::Uuid;
 use self::draft::{Basis, Draft};
 use self::memory::MemoryCharge;
 use self::view::View;
-use super::settings::SettingsSnapshot;
-use super::submit_error::SubmitError;
 use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::settings::SettingsSnapshot;
+use crate::state::session::submit_error::SubmitError;
 
 /// The maximum number of savepoints in a transaction.
 pub(crate) const SAVEPOINTS_MAX: usize = 10_000;

@@ -15,16 +15,17 @@ use rotabase_queries::undo::{self, Limits};
 use rotabase_raft::Feature;
 use uuid::Uuid;
 
-use super::catalog::SessionCatalog;
-use super::notices::Notices;
-use super::open_transaction::ReportedConflicts;
-use super::parts::StatementParts;
-use super::running;
-use super::settings::SessionSettings;
-use super::transaction::Transaction;
-use super::visibility::Visibility;
+use super::current::Transaction;
+use super::open::ReportedConflicts;
 use crate::state::node::Database;
 use crate::state::roles::Objects;
+use crate::state::session::catalog::SessionCatalog;
+use crate::state::session::cause::LastCause;
+use crate::state::session::notices::Notices;
+use crate::state::session::parts::StatementParts;
+use crate::state::session::running;
+use crate::state::session::settings::SessionSettings;
+use crate::state::session::visibility::Visibility;
 
 /// The session state that is passed to the code that executes statements.
 #[derive(Debug)]
@@ -52,7 +53,7 @@ pub(crate) struct Access {
     pub(crate) has_written_seconds: bool,
     /// The report of the last `COPY schedule`, until the caller takes it.
     pub(crate) import_report: Option<rotabase_sheets::Report>,
-    pub(crate) cause: super::cause::LastCause,
+    pub(crate) cause: LastCause,
 }
 
 /// The state with which [`crate::transaction::idempotency::statements`] applies the session's idempotency key.

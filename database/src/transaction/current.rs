@@ -5,7 +5,7 @@ use rotabase_queries::exec::AggregateKind;
 use rotabase_raft::{HeldRows, Node};
 use uuid::Uuid;
 
-use super::open_transaction::OpenTransaction;
+use super::open::OpenTransaction;
 use crate::state::node::advisory_locks::SessionLocks;
 
 /// The transaction status of a session, as reported to the client.
@@ -157,7 +157,7 @@ mod tests {
 
     use super::*;
     use crate::state::node::advisory_locks::AdvisoryLocks;
-    use crate::state::session::open_transaction::Modes;
+    use crate::transaction::open::Modes;
 
     fn transaction() -> Transaction {
         Transaction::new(Arc::<AdvisoryLocks>::default().of_session(1))
