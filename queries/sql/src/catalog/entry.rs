@@ -76,6 +76,17 @@ impl Catalog {
         self
     }
 
+    /// Removes a view, if it exists. A built-in object that the view shadowed is not restored.
+    #[must_use]
+    pub fn without_view(mut self, schema: &str, name: &str) -> Self {
+        if let Some(entries) = self.schemas.get_mut(schema)
+            && matches!(entries.get(name), Some(Entry::View(_)))
+        {
+            entries.remove(name);
+        }
+        self
+    }
+
     /// The functions that a statement may call.
     pub fn functions(&self) -> &'static Functions {
         self.functions

@@ -114,7 +114,7 @@ impl Functions {
     pub fn with_procedures(
         mut self,
         schema: &'static str,
-        all: impl Iterator<Item = &'static Procedure>,
+        all: impl IntoIterator<Item = &'static Procedure>,
     ) -> Self {
         for it in all {
             self.add(schema, Callee::Procedure(it));
