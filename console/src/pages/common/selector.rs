@@ -43,7 +43,7 @@ impl Selector {
                     div {
                         (self.form(visit, path))
                         ul {
-                            @if visit.scenario.is_some() { li { a href=(Address::in_plan(path)) { b { "The plan" } } } }
+                            @if visit.scenario.is_some() { li { a href=(in_plan(path)) { b { "The plan" } } } }
                             @for [name, _] in all.iter().take(LISTED_MAX) {
                                 li { a href=(Address::new(Some(name), path)) aria-current=[(visit.scenario.as_ref() == Some(name)).then_some("true")] { (name) } }
                             }
@@ -85,8 +85,13 @@ impl Selector {
                     }
                 }
                 @if matches!(found, Some(Some(_))) && path != "/changes" { a.button href=(visit.link("/changes")) { "Review and merge" } }
-                a.button href=(Address::in_plan(path)) { "Back to the plan" }
+                a.button href=(in_plan(path)) { "Back to the plan" }
             }
         }
     }
+}
+
+/// Returns the address of a page in the plan. The page for an unknown address has an empty path.
+fn in_plan(path: &str) -> Address {
+    Address::in_plan(if path.is_empty() { "/" } else { path })
 }

@@ -28,8 +28,8 @@ pub(crate) fn for_planners(refusal: &HttpError) -> SqlError {
     if let Some(fault) = refusal.cause.as_deref().and_then(of_key) {
         error.message =
             [fault].into_iter().chain(error.context.take()).collect::<Vec<_>>().join(" ");
-        // A detail of one line only repeats the key. A longer one lists the bad rows of a file.
-        error.detail.take_if(|detail| detail.lines().count() == 1);
+        // The first line repeats the key. Any others list the bad rows of a file.
+error.detail = error.detail.and_then(|it| Some(it.split_once('\n')?.1.to_owned()));
     }
     for text in [Some(&mut error.message), error.detail.as_mut(), error.context.as_mut()]
         .into_iter()
