@@ -80,11 +80,12 @@ function periodsAndLinksAreExact() {
     same(daysName(day('2025-12-02'), day('2026-08-31')), 'Tue 2 Dec 2025 – Mon 31 Aug 2026');
     same(daysName(day('2026-01-10'), day('2026-10-24')), 'Sat 10 Jan – Sat 24 Oct 2026');
     const reason = 'the next leg departs before the arrival';
-    const notices = [{
-        message: '90 legs chained into 2 rotations; 13 links not kept',
-        detail: `X120 to X120 at FRA, 12 days from 2005-10-03 to 2005-10-28: ${reason}
-X130 to X131 at MUC, 1 day from 2005-10-29 to 2005-10-29: ${reason}`,
-    }];
+    const items = [
+        { flight: 'X120', next_flight: 'X120', airport: 'FRA', days: 12, first_day: '2005-10-03', last_day: '2005-10-28', reason },
+        { flight: 'X130', next_flight: 'X131', airport: 'MUC', days: 1, first_day: '2005-10-29', last_day: '2005-10-29', reason },
+    ];
+    const outcome = { kind: 'chain', broken_links: { series: { items, count: 2 } }, short_turns: { series: { items: [], count: 0 } } };
+    const notices = [{ outcome, figures: [] }];
     const tables = resultOf({ counts: { rotations: { added: 0, assigned: 0 } }, rotations: [] }, { notices });
     same([...tables.at(-1).querySelectorAll('th, td')].map(it => it.textContent), [
         'Reason', 'Links', 'Series', 'The next leg departs before the arrival', '13',
