@@ -29,7 +29,7 @@ pub(crate) fn for_planners(refusal: &HttpError) -> SqlError {
         error.message =
             [fault].into_iter().chain(error.context.take()).collect::<Vec<_>>().join(" ");
         // The first line repeats the key. Any others list the bad rows of a file.
-error.detail = error.detail.and_then(|it| Some(it.split_once('\n')?.1.to_owned()));
+        error.detail = error.detail.and_then(|it| Some(it.split_once('\n')?.1.to_owned()));
     }
     for text in [Some(&mut error.message), error.detail.as_mut(), error.context.as_mut()]
         .into_iter()
