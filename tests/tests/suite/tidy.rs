@@ -310,7 +310,9 @@ fn console_modules_import_downward_and_form_no_cycle() {
     // Only the modules in a cycle, and those that import them, never become leaves.
     while let Some(leaf) = imports.iter().find(|it| it.1.is_empty()).map(|it| *it.0) {
         imports.remove(leaf);
-        imports.values_mut().for_each(|used| _ = used.remove(leaf));
+        for used in imports.values_mut() {
+            used.remove(leaf);
+        }
     }
     assert!(imports.is_empty(), "these imports contain a cycle: {imports:#?}");
 }
