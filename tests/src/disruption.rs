@@ -112,6 +112,15 @@ impl Disruption {
 
     /// Returns the call that repairs the window.
     pub fn repair(self) -> String {
-        format!("CALL repair_routing({}, {})", time(DAY + 60), time((self.days + 1) * DAY + 60))
+        self.repair_with("")
+    }
+
+    /// Returns that call with further arguments, each preceded by a comma.
+    pub fn repair_with(self, arguments: &str) -> String {
+        format!(
+            "CALL repair_routing({}, {}{arguments})",
+            time(DAY + 60),
+            time((self.days + 1) * DAY + 60)
+        )
     }
 }

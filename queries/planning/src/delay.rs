@@ -2,6 +2,8 @@
 //!
 //! An airplane needs its minimum ground time before the next leg. Each following leg therefore departs when that time
 //! has passed, or as planned if that is later. Propagation stops at the first leg that keeps its planned time.
+//!
+//! Without propagation, only the later legs of the same flight wait. The flights that the airplane then misses become open.
 
 use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
@@ -9,11 +11,14 @@ use std::collections::hash_map::Entry;
 use rotabase_engine::schedule::{
     AggregateId, BlockTime, Command, Leg, LegId, Registration, RotationId, UtcTime,
 };
+use rotabase_executor::tables::legs::move_leg;
 use rotabase_executor::tables::{CommandRequest, follow_clocks_of_leg};
 use rotabase_projection::{LegRow, RotationLeg, Snapshot, TimeZones};
 use rotabase_values::context::Cancel;
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
+
+use crate::ground::continues;
 
 /// The number of a rotation's legs that are read at a time. Most delays end within them.
 const LEGS_AT_ONCE: usize = 32;
@@ -25,12 +30,15 @@ pub struct Delay {
     pub leg: LegId,
     /// The delay in microseconds. A negative delay moves the leg earlier and affects no other leg.
     pub by: i64,
+    /// Whether the following flights are delayed too. Otherwise those that the airplane misses become open.
+    pub propagates: bool,
 }
 
 /// The legs that a delay moves: the delayed leg, then the following legs in departure order.
 #[derive(Clone, Debug)]
 pub struct Delayed {
     pub(super) legs: Vec<(LegRow, Leg)>,
+    opened: Vec<LegRow>,
 }
 
 impl Delayed {
@@ -39,10 +47,16 @@ impl Delayed {
         self.legs.iter().map(|(before, after)| (&before.leg, after))
     }
 
-    /// Returns the reschedule commands, last leg first, so that a delayed leg never overlaps a following leg that has
-    /// yet to move.
+    /// Returns the legs that become open, in departure order.
+    pub fn opened(&self) -> impl ExactSizeIterator<Item = &Leg> {
+        self.opened.iter().map(|row| &row.leg)
+    }
+
+    /// Returns the commands. They open legs first and then reschedule the last leg first, so that a delayed leg never
+    /// overlaps a following leg that has yet to move.
     pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
-        self.legs.iter().rev().map(|(before, after)| {
+        let open = |row: &LegRow| move_leg(&row.leg, row.rotation(), &row.leg, None);
+        self.opened.iter().flat_map(open).chain(self.legs.iter().rev().map(|(before, after)| {
             let (leg, expected) = (Box::new(*after), Some(Box::new(before.leg)));
             let (id, command) = match before.rotation() {
                 Some(rotation) => {
@@ -51,7 +65,7 @@ impl Delayed {
                 None => (before.leg.flight(), Command::RescheduleOpenLeg { leg, expected }),
             };
             CommandRequest { id, expected_version: None, command }
-        })
+        }))
     }
 }
 
@@ -64,9 +78,12 @@ pub fn delay(snapshot: &Snapshot, delay: Delay, cancel: &Cancel) -> Result<Optio
     let mut push = Propagation { snapshot, time_zones, rotations, first_legs };
     if delay.by <= 0 {
         let leg = departing(&row.leg, departure, &push.time_zones)?;
-        return Ok(Some(Delayed { legs: vec![(row, leg)] }));
+        return Ok(Some(Delayed { legs: vec![(row, leg)], opened: Vec::new() }));
     }
-    push.run(row.leg.id, departure, cancel).map(|legs| Some(Delayed { legs }))
+    if !delay.propagates {
+        return push.run_within_flight(row, departure, cancel).map(Some);
+    }
+    push.run(row.leg.id, departure, cancel).map(|legs| Some(Delayed { legs, opened: Vec::new() }))
 }
 
 /// Returns the leg moved to a new departure time, with the same block time.
@@ -125,6 +142,43 @@ impl Propagation<'_> {
             moved.push((row, leg));
         }
         Ok(moved)
+    }
+
+    /// Delays a leg and the rest of its flight, and opens the following flights that depart before its new arrival.
+    fn run_within_flight(
+        &mut self,
+        first: LegRow,
+        departure: i64,
+        cancel: &Cancel,
+    ) -> Result<Delayed> {
+        let leg = departing(&first.leg, departure, &self.time_zones)?;
+        let mut delayed = Delayed { legs: vec![(first, leg)], opened: Vec::new() };
+        let (mut arrival, mut waiting) = (leg.block.arrival(), BTreeMap::new());
+        // Each changed leg, and whether it is part of the delayed flight.
+        waiting.insert((first.leg.block.departure(), first.leg.id), (first, true));
+        while let Some((_, (row, is_delayed))) = waiting.pop_first() {
+            cancel.check()?;
+            delayed.opened.extend((!is_delayed).then_some(row));
+            let Some(rotation) = row.rotation() else { continue };
+            for (next, minimum) in self.successors(rotation, &row.leg)? {
+                let planned = (next.departure, next.id);
+                let next = self.snapshot.leg(next.id)?.filter(|_| !waiting.contains_key(&planned));
+                let Some(next) = next else { continue };
+                let (is_joined, ready) =
+                    (continues(&row.leg, &next.leg), arrival.0.saturating_add(minimum));
+                if is_delayed && is_joined {
+                    if planned.0.0 < ready {
+                        let leg = departing(&next.leg, ready, &self.time_zones)?;
+                        arrival = leg.block.arrival();
+                        delayed.legs.push((next, leg));
+                        waiting.insert(planned, (next, true));
+                    }
+                } else if is_joined || planned.0 < arrival {
+                    waiting.insert(planned, (next, false));
+                }
+            }
+        }
+        Ok(delayed)
     }
 
     /// Returns the legs that directly follow `leg`, each with the required ground time in microseconds. That is the

@@ -45,6 +45,14 @@ impl GroundMinimums {
     }
 }
 
+/// Returns whether `next` continues the flight of `leg` on the same day of origin.
+pub(super) fn continues(leg: &Leg, next: &Leg) -> bool {
+    let (one, other) = (leg.designator, next.designator);
+    (one.flight, one.day_of_origin, leg.arrival_airport)
+        == (other.flight, other.day_of_origin, other.departure_airport)
+        && leg.block.arrival() <= next.block.departure()
+}
+
 /// Receives the key and the value of a row.
 type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> rows::Result<()> + 'a;
 

@@ -32,6 +32,7 @@ pub use open_legs::{LegSelection, OpenLegs, needs_airplane};
 pub use proposals::{ChainInput, FiledLinks};
 pub use rotabase_engine::schedule::OnwardFlight;
 pub use routing::{
-    FUNCTIONS, Fix, MAX_DELAY_DEFAULT, REPAIR_SIZE_MAX, Repair, Repaired, Rerouting,
-    fixes_relation, repair, rotation_name,
+    FERRY_COST_DEFAULT, FUNCTIONS, FerryFlight, Fix, MAX_DELAY_DEFAULT, REPAIR_DELAY_MAX,
+    REPAIR_SIZE_MAX, Repair, Repaired, Rerouting, RoutingChanges, RoutingWindow, fit,
+    fixes_relation, repair, rotation_name, unknown_airplane,
 };

@@ -1,24 +1,21 @@
 //! Combines two valid plans into one that is at least as cheap as either.
 //!
-//! The flights that an airplane has in both plans cut its route into stretches. Two stretches are connected if a flight
-//! is in one of them in the first plan and in the other in the second. Each connected component can come from either
-//! plan, whatever the others do. A long window has many independent problems, and no single plan solves all at once.
+//! The flights that an airplane has at the same time in both plans cut its route into stretches. Two stretches are
+//! connected if a flight is in one of them in the first plan and in the other in the second. Each connected component can
+//! come from either plan, whatever the others do. A long window has many independent problems, and no single plan solves
+//! all at once.
 
-use crate::problem::{Plan, Problem};
-use crate::route::Network;
+use crate::rules::{Departure, Routes, Rules};
 
 /// Disjoint sets of stretches. The root of each has the cost that the other plan adds in it.
-#[derive(Default)]
 struct Components {
     parents: Vec<usize>,
     costs: Vec<i64>,
 }
 
 impl Components {
-    fn add(&mut self) -> usize {
-        self.parents.push(self.costs.len());
-        self.costs.push(0);
-        self.costs.len() - 1
+    fn new(stretches: usize) -> Self {
+        Self { parents: (0..stretches).collect(), costs: vec![0; stretches] }
     }
 
     fn root(&mut self, mut stretch: usize) -> usize {
@@ -39,42 +36,42 @@ impl Components {
 }
 
 /// Gives `best` the components in which `other` is cheaper, and returns the cost that this saves.
-pub(crate) fn improve(
-    problem: &Problem,
-    networks: &[Network],
-    best: &mut Plan,
-    other: &Plan,
-) -> i64 {
-    let mut components = Components::default();
-    let mut stretches: Vec<usize> = networks.iter().map(|_| components.add()).collect();
-    let mut last_flights = vec![[None; 2]; networks.len()];
-    let mut differing = Vec::new();
-    for (at, flight) in problem.flights.iter().enumerate() {
-        let airplanes = [best[at], other[at]];
-        for (plan, airplane) in airplanes.into_iter().enumerate() {
-            if let Some(airplane) = airplane {
-                last_flights[airplane][plan] = Some(flight);
+pub(crate) fn improve(rules: &[Rules<'_>], best: &mut Routes, other: &Routes) -> i64 {
+    let flights = rules.first().map_or(0, |it| it.problem.flights.len());
+    let differing: Vec<usize> = (0..rules.len()).filter(|at| best[*at] != other[*at]).collect();
+    let mut assigned = vec![[None; 2]; flights];
+    for (plan, routes) in [&*best, other].into_iter().enumerate() {
+        for airplane in &differing {
+            for departure in &routes[*airplane] {
+                assigned[departure.flight][plan] = Some((*airplane, departure.time));
             }
         }
-        let [was, is] = airplanes;
-        let Some((one, another)) = was.or(is).zip(is.or(was)) else { continue };
-        if was == is {
-            stretches[one] = components.add();
-            continue;
-        }
-        let [was, is] =
-            airplanes.map(|it| it.map_or(flight.cost(None), |it| networks[it].cost(at)));
-        components.join(stretches[one], stretches[another], is - was);
-        differing.push((at, stretches[one]));
     }
-    for ((network, stretch), [was, is]) in networks.iter().zip(stretches).zip(last_flights) {
-        components.join(stretch, stretch, network.end_cost(is) - network.end_cost(was));
-    }
-    for (at, stretch) in differing {
-        let root = components.root(stretch);
-        if components.costs[root] < 0 {
-            best[at] = other[at];
+    // A stretch has the number of the shared flight that it follows. The airplanes' first stretches come after those.
+    let mut components = Components::new(flights + rules.len());
+    let mut stretches = vec![None; flights];
+    for (routes, sign) in [(&*best, -1), (other, 1)] {
+        for airplane in &differing {
+            let mut stretch = flights + airplane;
+            let end = rules[*airplane].visit_costs(&routes[*airplane], |departure, cost| {
+                let flight = departure.flight;
+                components.join(*stretches[flight].get_or_insert(stretch), stretch, sign * cost);
+                if assigned[flight][0] == assigned[flight][1] {
+                    stretch = flight;
+                }
+            });
+            components.join(stretch, stretch, sign * end);
         }
+    }
+    let mut changes = |departure: &Departure| {
+        let root = stretches[departure.flight].map(|stretch| components.root(stretch));
+        root.is_some_and(|root| components.costs[root] < 0)
+    };
+    for airplane in differing {
+        let route = &mut best[airplane];
+        route.retain(|departure| !changes(departure));
+        route.extend(other[airplane].iter().filter(|departure| changes(departure)));
+        route.sort_by_key(|departure| departure.time);
     }
     components.costs.iter().map(|cost| -cost.min(&0)).sum()
 }

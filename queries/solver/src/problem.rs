@@ -1,4 +1,4 @@
-//! The input of the solver, and the exact cost of a plan. Times and durations have any one unit.
+//! The input and the output of the solver. Times and durations have any one unit.
 
 /// The cost of a violation. A leg that changes airplanes costs 1.
 pub const VIOLATION_COST: i64 = 10_000;
@@ -9,12 +9,23 @@ pub const OPEN_LEG_COST: i64 = 100;
 /// The number of an airport. The numbers of a problem should be dense.
 pub type Airport = u16;
 
-/// For each flight, the index of its airplane, or `None` if it is open.
-pub type Plan = Vec<Option<usize>>;
+/// For each flight, its airplane and delays, or `None` if it is open.
+pub type Plan = Vec<Option<Assignment>>;
+
+/// The airplane of a flight in a plan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assignment {
+    /// The index of the airplane.
+    pub airplane: usize,
+    /// The delay of each leg.
+    pub delays: Vec<i64>,
+}
 
 /// A nonstop leg.
 #[derive(Clone, Copy, Debug)]
 pub struct Leg {
+    /// A number that no other leg of the problem has.
+    pub id: usize,
     /// The departure time.
     pub departure: i64,
     /// The arrival time, which is later.
@@ -34,8 +45,11 @@ pub struct Flight {
     pub legs: Vec<Leg>,
     /// The index of the airplane that has the flight now, if any.
     pub owner: Option<usize>,
-    /// Whether the flight continues outside the window. It then stays with its owner, unless that causes a violation.
+    /// Whether the owner also flies a part of the flight outside the window. The flight then leaves its owner only to
+    /// avoid a violation.
     pub is_pinned: bool,
+    /// The departure of a leg that continues the flight but is not among `legs`. No delay may pass it.
+    pub continues_at: Option<i64>,
 }
 
 /// A time in which an airplane cannot fly.
@@ -54,21 +68,53 @@ pub struct Period {
 pub struct Airplane {
     /// Its minimum ground time.
     pub minimum: i64,
+    /// The minimum ground time of its type at each airport. Missing entries are zero.
+    pub type_minimums: Vec<i64>,
     /// Its last leg before the window.
     pub before: Option<Leg>,
     /// Its first leg after the window.
     pub after: Option<Leg>,
     /// Its maintenance periods. Those outside the time from `before` to `after` are ignored.
     pub periods: Vec<Period>,
+    /// Whether its existing violations are tolerated: they cost nothing, and do not get worse.
+    pub is_tolerant: bool,
 }
 
 /// The airplanes of a fleet, and its flights in a window of time.
 #[derive(Clone, Debug, Default)]
 pub struct Problem {
+    /// The start of the window.
+    pub start: i64,
     /// The airplanes.
     pub airplanes: Vec<Airplane>,
     /// The flights, ordered by first departure.
     pub flights: Vec<Flight>,
+}
+
+/// The limits and costs of a repair.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// The longest delay of a leg.
+    pub max_delay: i64,
+    /// The positive length of a leg's delay that costs 1. A started unit counts in full.
+    pub delay_unit: i64,
+    /// The cost of a break at the window's end, and of a missed maintenance airport.
+    pub ferry_cost: i64,
+}
+
+impl Options {
+    /// Returns the cost of one leg's delay.
+    pub fn delay_cost(&self, delay: i64) -> i64 {
+        if delay > 0 { (delay - 1) / self.delay_unit + 1 } else { 0 }
+    }
+}
+
+impl Leg {
+    pub(crate) fn delayed(&self, by: i64) -> Self {
+        let (departure, arrival) =
+            (self.departure.saturating_add(by), self.arrival.saturating_add(by));
+        Self { departure, arrival, ..*self }
+    }
 }
 
 impl Flight {
@@ -80,13 +126,9 @@ impl Flight {
         &self.legs[self.legs.len() - 1]
     }
 
-    /// Returns the cost of giving the flight to an airplane or leaving it open, without that of violations.
-    pub(crate) fn cost(&self, airplane: Option<usize>) -> i64 {
-        let per_leg = match airplane {
-            None => OPEN_LEG_COST,
-            Some(_) => i64::from(self.owner.is_some() && self.owner != airplane),
-        };
-        per_leg * count(self.legs.len())
+    /// Returns the cost of giving the flight to an airplane, without that of delays and violations.
+    pub(crate) fn move_cost(&self, airplane: usize) -> i64 {
+        i64::from(self.owner.is_some_and(|owner| owner != airplane)) * count(self.legs.len())
     }
 }
 
@@ -101,61 +143,49 @@ impl Period {
 }
 
 impl Airplane {
+    /// Returns the minimum ground time after a leg.
+    pub(crate) fn turn_time(&self, leg: &Leg) -> i64 {
+        let of_type = self.type_minimums.get(usize::from(leg.to)).copied().unwrap_or(0);
+        leg.minimum.max(self.minimum).max(of_type)
+    }
+
     /// Returns the earliest departure after a leg.
     pub(crate) fn ready(&self, leg: &Leg) -> i64 {
-        leg.arrival.saturating_add(leg.minimum.max(self.minimum))
-    }
-
-    /// Returns the airport at which the airplane must be during a period, if the route in the window decides that.
-    pub(crate) fn due_at(&self, period: &Period) -> Option<Airport> {
-        period.airport.filter(|_| {
-            self.before.is_none_or(|leg| leg.arrival <= period.starts)
-                && self.after.is_none_or(|leg| period.ends <= leg.departure)
-        })
-    }
-
-    /// Counts the violations that depend on the airplane's legs in the window, which must be in departure order.
-    pub fn violations(&self, legs: &[Leg]) -> i64 {
-        let all: Vec<&Leg> = self.before.iter().chain(legs).chain(&self.after).collect();
-        let turns = all.windows(2).map(|pair| {
-            i64::from(pair[0].to != pair[1].from)
-                + i64::from(pair[1].departure < self.ready(pair[0]))
-        });
-        let periods = self.periods.iter().map(|period| {
-            let earlier = &legs[..legs.partition_point(|leg| leg.departure < period.ends)];
-            let overlaps = earlier.iter().rev().take_while(|leg| period.overlaps(leg)).count();
-            let last = earlier.last().or(self.before.as_ref());
-            let position = last.map(|leg| leg.to).or(all.first().map(|leg| leg.from));
-            let is_elsewhere = self.due_at(period).zip(position).is_some_and(|(due, at)| due != at);
-            count(overlaps).max(i64::from(is_elsewhere))
-        });
-        turns.chain(periods).sum()
+        leg.arrival.saturating_add(self.turn_time(leg))
     }
 }
 
 impl Problem {
     /// Returns the plan in which every flight stays where it is.
     pub fn current(&self) -> Plan {
-        self.flights.iter().map(|flight| flight.owner).collect()
+        let on_time = |flight: &Flight| {
+            let delays = vec![0; flight.legs.len()];
+            Some(Assignment { airplane: flight.owner?, delays })
+        };
+        self.flights.iter().map(on_time).collect()
     }
 
-    /// Returns each airplane's legs in a plan.
-    pub fn legs(&self, plan: &[Option<usize>]) -> Vec<Vec<Leg>> {
+    /// Returns each airplane's legs in a plan, with their new times and in departure order.
+    pub fn legs(&self, plan: &[Option<Assignment>]) -> Vec<Vec<Leg>> {
         let mut legs = vec![Vec::new(); self.airplanes.len()];
-        for (flight, airplane) in self.flights.iter().zip(plan) {
-            if let Some(airplane) = airplane {
-                legs[*airplane].extend(&flight.legs);
+        for (flight, assignment) in self.flights.iter().zip(plan) {
+            if let Some(Assignment { airplane, delays }) = assignment {
+                let delayed = flight.legs.iter().zip(delays).map(|(leg, by)| leg.delayed(*by));
+                legs[*airplane].extend(delayed);
             }
+        }
+        for legs in &mut legs {
+            legs.sort_by_key(|leg| leg.departure);
         }
         legs
     }
 
-    /// Returns the cost of a plan in which no airplane's legs overlap.
-    pub fn cost(&self, plan: &[Option<usize>]) -> i64 {
-        let routes = self.airplanes.iter().zip(self.legs(plan));
-        let violations: i64 = routes.map(|(airplane, legs)| airplane.violations(&legs)).sum();
-        let flights =
-            self.flights.iter().zip(plan).map(|(flight, airplane)| flight.cost(*airplane));
-        VIOLATION_COST * violations + flights.sum::<i64>()
+    /// Returns a number above that of every leg's and period's airport.
+    pub(crate) fn airports(&self) -> usize {
+        let around = self.airplanes.iter().flat_map(|it| it.before.iter().chain(&it.after));
+        let legs = self.flights.iter().flat_map(|flight| &flight.legs).chain(around);
+        let due = self.airplanes.iter().flat_map(|it| &it.periods).filter_map(|it| it.airport);
+        let highest = legs.map(|leg| leg.from.max(leg.to)).chain(due).max();
+        highest.map_or(0, |airport| usize::from(airport) + 1)
     }
 }

@@ -4,8 +4,10 @@
 //! it open, and falls while several do. A *penalty* for sharing a flight grows during each pass, until the airplanes agree.
 
 use crate::crossover::improve;
-use crate::problem::{Plan, Problem, count};
-use crate::route::{Network, Sweep, real};
+use crate::network::{Network, real};
+use crate::problem::{Problem, count};
+use crate::rules::{Departure, Routes, Rules};
+use crate::sweep::Sweep;
 
 /// The maximum number of rounds in a pass. Each round reroutes every airplane.
 const ROUNDS_MAX: usize = 300;
@@ -20,18 +22,25 @@ const PENALTY_GROWTH: f64 = 1.015;
 /// The number of passes without improvement after which the search ends.
 const IDLE_PASSES_MAX: usize = 10;
 
-/// The number of sweep steps after which the search ends. Unlike a time limit, it keeps the result deterministic.
-const STEPS_MAX: usize = 1_000_000_000;
-
-/// Returns the cheapest plan that the search finds, or `None` once `stopped` returns true.
-///
-/// No route has a short ground time, overlaps a period, or breaks continuity before its end. The current plan can
-/// therefore be cheaper than the result.
-pub fn solve(problem: &Problem, stopped: &dyn Fn() -> bool) -> Option<Plan> {
+/// Returns the cheapest routes that the search finds within `steps_max` sweep steps, or `None` once `stopped` returns true.
+/// They cost no more than the `known` ones.
+pub(crate) fn search(
+    problem: &Problem,
+    rules: &[Rules<'_>],
+    known: Option<&Routes>,
+    steps_max: usize,
+    stopped: &dyn Fn() -> bool,
+) -> Option<Routes> {
     assert!(problem.flights.is_sorted_by_key(|it| it.first().departure), "the flights are sorted");
-    let mut search = Search::new(problem);
+    if rules.is_empty() {
+        return Some(Routes::new());
+    }
+    let mut search = Search::new(problem, rules, steps_max);
+    if let Some(known) = known {
+        search.cost -= improve(rules, &mut search.best, known);
+    }
     let mut idle_passes = 0;
-    while idle_passes < IDLE_PASSES_MAX && search.sweep.steps < STEPS_MAX && !search.is_optimal() {
+    while idle_passes < IDLE_PASSES_MAX && search.sweep.steps < steps_max && !search.is_optimal() {
         let before = search.cost;
         search.pass(stopped)?;
         idle_passes = if search.cost < before { 0 } else { idle_passes + 1 };
@@ -72,56 +81,50 @@ impl Market {
 }
 
 struct Search<'p> {
-    problem: &'p Problem,
-    networks: Vec<Network>,
+    rules: &'p [Rules<'p>],
+    networks: Vec<Network<'p>>,
     sweep: Sweep,
+    steps_max: usize,
     markets: Vec<Market>,
     random: Random,
     /// The airplanes in the order of the current round.
     order: Vec<usize>,
-    /// The best valid plan, and its cost in the networks.
-    best: Plan,
+    /// The best valid plan, and its cost.
+    best: Routes,
     cost: i64,
 }
 
 impl<'p> Search<'p> {
     /// Starts from the plan in which each airplane keeps as many of its own flights as it can.
-    fn new(problem: &'p Problem) -> Self {
-        let (mut sweep, order) = (Sweep::new(problem), (0..problem.airplanes.len()).collect());
-        let networks = (0..problem.airplanes.len()).map(|at| Network::new(problem, at, &sweep));
-        let networks: Vec<Network> = networks.collect();
-        let (mut best, mut route) = (vec![None; problem.flights.len()], Vec::new());
-        let mut cost = problem.flights.iter().map(|flight| flight.cost(None)).sum();
-        for (airplane, network) in networks.iter().enumerate() {
-            let own = problem.flights.iter().map(|flight| {
-                if flight.owner == Some(airplane) {
-                    -real(flight.cost(None))
-                } else {
-                    f64::INFINITY
-                }
+    fn new(problem: &Problem, rules: &'p [Rules<'p>], steps_max: usize) -> Self {
+        let (mut sweep, airports) = (Sweep::default(), problem.airports());
+        let networks: Vec<_> = rules.iter().map(|it| Network::new(it, airports)).collect();
+        let open_costs = problem.flights.iter().map(|flight| rules[0].objective.open_cost(flight));
+        let (mut best, mut cost) = (vec![Vec::new(); rules.len()], open_costs.clone().sum::<i64>());
+        for (airplane, (network, route)) in networks.iter().zip(&mut best).enumerate() {
+            let own = problem.flights.iter().zip(open_costs.clone()).map(|(flight, open_cost)| {
+                if flight.owner == Some(airplane) { -real(open_cost) } else { f64::INFINITY }
             });
-            network.cheapest(&own.collect::<Vec<_>>(), &mut sweep, &mut route);
-            cost += network.end_cost(route.last().map(|at| &problem.flights[*at]));
-            for at in &route {
-                best[*at] = Some(airplane);
-                cost += network.cost(*at) - problem.flights[*at].cost(None);
-            }
+            sweep.cheapest(network, &own.collect::<Vec<_>>(), route);
+            let end = network.rules.visit_costs(route, |_, more| cost += more);
+            cost += end;
         }
-        let markets = problem.flights.iter().map(|flight| {
-            let (legs, open_cost) = (real(count(flight.legs.len())), real(flight.cost(None)));
+        let markets = problem.flights.iter().zip(open_costs).map(|(flight, open_cost)| {
+            let (legs, open_cost) = (real(count(flight.legs.len())), real(open_cost));
             Market { legs, open_cost, price: 0.0, weight: 1.0, users: 0 }
         });
-        let (markets, random) = (markets.collect(), Random(0));
-        Self { problem, networks, sweep, markets, random, order, best, cost }
+        let (markets, random, order) = (markets.collect(), Random(0), (0..rules.len()).collect());
+        Self { rules, networks, sweep, steps_max, markets, random, order, best, cost }
     }
 
     /// Returns whether the prices prove that no plan is cheaper than the best one. They bound every plan's cost from below
-    /// by what the airplanes would pay if they could share flights.
+    /// by what the airplanes would pay if they could share flights. With delays the bound is a heuristic, because a
+    /// sweep can miss a route.
     fn is_optimal(&mut self) -> bool {
         let rewards: Vec<f64> = self.markets.iter().map(|market| -market.price).collect();
         let mut bound = -rewards.iter().sum::<f64>();
         for network in &self.networks {
-            bound += network.cheapest(&rewards, &mut self.sweep, &mut Vec::new());
+            bound += self.sweep.cheapest(network, &rewards, &mut Vec::new());
         }
         // Costs are integers. The margin covers rounding.
         real(self.cost) < bound + 0.99
@@ -129,13 +132,13 @@ impl<'p> Search<'p> {
 
     /// Runs rounds from the best plan until the airplanes agree. The prices carry over to the next pass.
     fn pass(&mut self, stopped: &dyn Fn() -> bool) -> Option<()> {
-        let mut routes = vec![Vec::new(); self.networks.len()];
-        for (flight, (market, airplane)) in self.markets.iter_mut().zip(&self.best).enumerate() {
+        let mut routes = self.best.clone();
+        for market in &mut self.markets {
             market.weight = 0.75 + real(count(self.random.below(1 << 20))) / f64::from(1 << 21);
-            market.users = i32::from(airplane.is_some());
-            if let Some(airplane) = airplane {
-                routes[*airplane].push(flight);
-            }
+            market.users = 0;
+        }
+        for departure in routes.iter().flatten() {
+            self.markets[departure.flight].users = 1;
         }
         let mut penalty = FIRST_PENALTY;
         for round in 1..=ROUNDS_MAX {
@@ -144,10 +147,10 @@ impl<'p> Search<'p> {
             }
             let is_last = self.round(&mut routes, penalty)
                 || round == ROUNDS_MAX
-                || self.sweep.steps >= STEPS_MAX;
+                || self.sweep.steps >= self.steps_max;
             if is_last || round % ROUNDS_PER_PLAN == 0 {
                 let plan = self.valid_plan(routes.clone());
-                self.cost -= improve(self.problem, &self.networks, &mut self.best, &plan);
+                self.cost -= improve(self.rules, &mut self.best, &plan);
             }
             if is_last {
                 break;
@@ -159,14 +162,14 @@ impl<'p> Search<'p> {
 
     /// Reroutes the airplanes in a random order and updates the prices. Returns whether no flight is shared and every
     /// unused one has its highest reward.
-    fn round(&mut self, routes: &mut [Vec<usize>], penalty: f64) -> bool {
+    fn round(&mut self, routes: &mut Routes, penalty: f64) -> bool {
         for end in (1..self.order.len()).rev() {
             self.order.swap(end, self.random.below(end + 1));
         }
         let markets = &mut self.markets;
         let mut costs: Vec<f64> = markets.iter().map(|market| market.cost(penalty)).collect();
-        let mut count_users = |route: &[usize], change: i32, costs: &mut [f64]| {
-            for flight in route {
+        let mut count_users = |route: &[Departure], change: i32, costs: &mut [f64]| {
+            for Departure { flight, .. } in route {
                 markets[*flight].users += change;
                 costs[*flight] = markets[*flight].cost(penalty);
             }
@@ -174,7 +177,7 @@ impl<'p> Search<'p> {
         for airplane in &self.order {
             let route = &mut routes[*airplane];
             count_users(route, -1, &mut costs);
-            self.networks[*airplane].cheapest(&costs, &mut self.sweep, route);
+            self.sweep.cheapest(&self.networks[*airplane], &costs, route);
             count_users(route, 1, &mut costs);
         }
         let mut is_settled = true;
@@ -188,14 +191,15 @@ impl<'p> Search<'p> {
 
     /// Keeps the routes that share no flight with an earlier one, and reroutes the other airplanes over the remaining
     /// flights. The first ones then get their turn too, because they may be able to take an open flight.
-    fn valid_plan(&mut self, mut routes: Vec<Vec<usize>>) -> Plan {
-        let mut plan = vec![None; self.markets.len()];
+    fn valid_plan(&mut self, mut routes: Routes) -> Routes {
+        // A flight that a route has is unavailable at an infinite cost.
+        let mut costs: Vec<f64> = self.markets.iter().map(|market| -market.open_cost).collect();
         let (mut rerouted, mut kept) = (Vec::new(), Vec::new());
         for airplane in &self.order {
             let route = &mut routes[*airplane];
-            if route.iter().all(|flight| plan[*flight].is_none()) {
-                for flight in route {
-                    plan[*flight] = Some(*airplane);
+            if route.iter().all(|departure| costs[departure.flight].is_finite()) {
+                for departure in route {
+                    costs[departure.flight] = f64::INFINITY;
                 }
                 kept.push(*airplane);
             } else {
@@ -203,20 +207,16 @@ impl<'p> Search<'p> {
                 rerouted.push(*airplane);
             }
         }
-        let cost = |(market, airplane): (&Market, &Option<usize>)| {
-            if airplane.is_some() { f64::INFINITY } else { -market.open_cost }
-        };
-        let mut costs: Vec<f64> = self.markets.iter().zip(&plan).map(cost).collect();
         for airplane in rerouted.into_iter().chain(kept) {
             let route = &mut routes[airplane];
-            for flight in route.iter() {
-                (plan[*flight], costs[*flight]) = (None, -self.markets[*flight].open_cost);
+            for Departure { flight, .. } in route.iter() {
+                costs[*flight] = -self.markets[*flight].open_cost;
             }
-            self.networks[airplane].cheapest(&costs, &mut self.sweep, route);
-            for flight in route.iter() {
-                (plan[*flight], costs[*flight]) = (Some(airplane), f64::INFINITY);
+            self.sweep.cheapest(&self.networks[airplane], &costs, route);
+            for departure in route.iter() {
+                costs[departure.flight] = f64::INFINITY;
             }
         }
-        plan
+        routes
     }
 }

@@ -11,7 +11,12 @@ fn tools_show_procedures() {
     let listed = server.run("\\df undo\n\\df delay_leg");
     let undo = "public|undo||VARIADIC changes uuid[]|proc";
     assert!(listed.contains(undo), "{listed}");
-    assert!(listed.contains("public|delay_leg||leg_id uuid, by interval|proc"), "{listed}");
+    assert!(
+        listed.contains(
+            "public|delay_leg||leg_id uuid, by interval, propagate boolean DEFAULT true|proc"
+        ),
+        "{listed}"
+    );
     let known = server.psql(
         "SELECT prokind, obj_description(oid, 'pg_proc') IS NOT NULL FROM pg_proc WHERE proname = 'undo';
          SELECT routine_type, data_type FROM information_schema.routines WHERE routine_name = 'undo';

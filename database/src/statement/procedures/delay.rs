@@ -1,4 +1,4 @@
-//! `CALL delay_leg(leg_id, by interval)`.
+//! `CALL delay_leg(leg_id, by, propagate)`.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::compare::span;
 
-use super::PLANNED_LEGS;
+use super::{EXPLANATIONS_MAX, PLANNED_LEGS};
 use crate::state::session::outcome::{DelayOutcome, Listed, Outcome, ShiftedLeg};
 use crate::transaction::Access;
 use crate::transaction::computed::{Computation, ComputedChange};
@@ -19,20 +19,21 @@ use crate::transaction::open::OpenTransaction;
 /// The maximum number of delayed legs listed in the notice.
 const LEGS_SHOWN: usize = 10;
 
-/// Re-times a leg, and delays the following legs as far as minimum ground times require.
+/// Re-times a leg, and delays the following legs as far as minimum ground times require, or opens the missed ones.
 pub(super) fn delay_leg(
     access: &Access,
     arguments: &[Datum],
     cancel: Cancel,
 ) -> Result<ComputedChange> {
-    let [Datum::Uuid(leg), Datum::Interval(by)] = arguments else {
+    let [Datum::Uuid(leg), Datum::Interval(by), optional @ ..] = arguments else {
         let message = "delay_leg requires a leg id and an interval";
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
     };
     // A day always has 24 hours here, because schedules are stored in UTC.
     let microseconds = i64::try_from(span(*by))
         .map_err(|_| SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
-    let asked = Delay { leg: LegId(*leg), by: microseconds };
+    let propagates = !matches!(optional, [Datum::Bool(false)]);
+    let asked = Delay { leg: LegId(*leg), by: microseconds, propagates };
     let reads = access.transaction.open().and_then(OpenTransaction::serializable_reads);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let Some(delayed) = delay(snapshot, asked, &cancel)? else {
@@ -49,9 +50,11 @@ pub(super) fn delay_leg(
             label: before.label().to_string(),
             microseconds: after.block.departure().0 - before.block.departure().0,
         });
+        let opened = delayed.opened().map(|leg| leg.label().to_string());
         let outcome = Outcome::Delay(DelayOutcome {
             leg: ShiftedLeg { label: leg.label().to_string(), microseconds },
             propagated: Listed::first(LEGS_SHOWN, pushed),
+            opened: (!propagates).then(|| Listed::first(EXPLANATIONS_MAX, opened)),
         });
         let commands: Vec<_> = delayed.commands().collect();
         Ok(Computation { notices: vec![outcome.into()], ..commands.into() })

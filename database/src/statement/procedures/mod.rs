@@ -61,6 +61,7 @@ pub(crate) async fn call(
         ProcedureId::RepairRouting => {
             routing::repair_routing(access, &arguments, statement.cancel())?
         }
+        ProcedureId::FitOpenLegs => routing::fit_open_legs(access, &arguments, statement.cancel())?,
         ProcedureId::CreateScenario => scenarios::create(access, &arguments)?,
         ProcedureId::DropScenario => scenarios::drop(&arguments)?,
         ProcedureId::DropScenarioChange => scenarios::drop_change(&arguments)?,

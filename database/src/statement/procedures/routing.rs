@@ -1,15 +1,23 @@
-//! `CALL apply_fix(fix)` and `CALL repair_routing(from_time, to_time, aircraft_types)`.
+//! `CALL apply_fix`, `CALL repair_routing` and `CALL fit_open_legs`. An optional argument that is null has its default.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AircraftType, UtcTime};
+use rotabase_engine::schedule::{Registration, UtcTime};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::planning::{Fix, Repair, Repaired, Rerouting, repair};
-use rotabase_queries::types::Datum;
+use rotabase_queries::planning::{
+    FERRY_COST_DEFAULT, FerryFlight, Fix, REPAIR_DELAY_MAX, Repair, Repaired, Rerouting,
+    RoutingWindow, fit, repair, unknown_airplane,
+};
+use rotabase_queries::types::compare::span;
+use rotabase_queries::types::{Datum, PgType};
 
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, parse_code, rotation_ids};
-use crate::state::session::outcome::{FixOutcome, Listed, Outcome, RepairOutcome, count};
+use crate::state::session::outcome::{
+    FitOutcome, FixOutcome, Listed, NeededFerryFlight, Outcome, RepairOutcome, ShiftedLeg, count,
+    minutes,
+};
+use crate::state::sqlstate;
 use crate::transaction::Access;
 use crate::transaction::computed::{Computation, ComputedChange};
 
@@ -36,17 +44,42 @@ pub(super) fn apply_fix(
     }))
 }
 
-/// Reassigns the legs in a window at the lowest cost.
+/// Reassigns and delays the legs in a window at the lowest cost.
 pub(super) fn repair_routing(
     access: &Access,
     arguments: &[Datum],
     cancel: Cancel,
 ) -> Result<ComputedChange> {
-    let (wanted, new_id) = (repair_of(arguments)?, rotation_ids(access));
+    let wanted = Repair {
+        window: window("repair_routing", "repair", arguments)?,
+        max_delay: max_delay(arguments.get(3))?,
+        registrations: codes("registrations", arguments.get(4), registration)?,
+        ferry_cost: ferry_cost(arguments.get(5))?,
+    };
+    let new_id = rotation_ids(access);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
-        let repaired = repair(snapshot, &wanted, &cancel, &mut &new_id)?;
-        let outcome = Outcome::Repair(outcome(&repaired));
-        Ok(computation(repaired.rerouting, outcome))
+        let (rerouting, repaired) = repair(snapshot, &wanted, &cancel, &mut &new_id)?;
+        Ok(computation(rerouting, Outcome::Repair(repair_outcome(&wanted, repaired))))
+    }))
+}
+
+/// Assigns the open legs in a window, without harm to other legs.
+pub(super) fn fit_open_legs(
+    access: &Access,
+    arguments: &[Datum],
+    cancel: Cancel,
+) -> Result<ComputedChange> {
+    let (window, new_id) = (window("fit_open_legs", "fit", arguments)?, rotation_ids(access));
+    Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
+        let (rerouting, changes) = fit(snapshot, &window, &cancel, &mut &new_id)?;
+        let outcome = FitOutcome {
+            assigned: count(changes.assigned),
+            moved: count(changes.moved),
+            still_open: count(changes.left_open),
+            skipped_airplanes: changes.skipped.iter().map(ToString::to_string).collect(),
+            unknown_types: changes.unknown_types.iter().map(ToString::to_string).collect(),
+        };
+        Ok(computation(rerouting, Outcome::Fit(outcome)))
     }))
 }
 
@@ -54,49 +87,99 @@ fn computation(Rerouting { commands, depends_on }: Rerouting, outcome: Outcome) 
     Computation { commands, depends_on, notices: vec![outcome.into()] }
 }
 
-fn repair_of(arguments: &[Datum]) -> Result<Repair> {
+fn invalid(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message.into())
+}
+
+/// Reads the first three arguments of a procedure. Errors describe its work with `verb`.
+fn window(procedure: &str, verb: &str, arguments: &[Datum]) -> Result<RoutingWindow> {
     let [Datum::TimestampTz(from), Datum::TimestampTz(to), optional @ ..] = arguments else {
-        let message = "repair_routing requires the start and the end of a window";
-        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        let message = format!("{procedure} requires the start and the end of a window");
+        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message)
+            .with_detail("The argument from_time or to_time is null.")
+            .with_hint("For a window without a start or an end, pass '-infinity' or 'infinity'."));
     };
     let (from, to) = (UtcTime(*from), UtcTime(*to));
     if from >= to {
-        return Err(SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            "the window to repair is empty",
-        )
-        .with_detail(format!("The window starts at {from} and ends at {to}."))
-        .with_hint("Pass a to_time that is after from_time."));
+        return Err(invalid(format!("the window to {verb} is empty"))
+            .with_detail(format!("The window starts at {from} and ends at {to}."))
+            .with_hint("Pass a to_time that is after from_time."));
     }
-    let aircraft_types = match optional {
-        [Datum::Array(types)] => Some(aircraft_types(&types.elements)?),
-        _ => None,
-    };
-    Ok(Repair { from, to, aircraft_types })
+    let aircraft_types = codes("aircraft_types", optional.first(), parse_code)?;
+    Ok(RoutingWindow { from, to, aircraft_types })
 }
 
-fn aircraft_types(codes: &[Datum]) -> Result<BTreeSet<AircraftType>> {
-    let invalid = || {
-        SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            "aircraft_types must not be empty or contain null",
-        )
-        .with_hint("Omit the argument to repair all types.")
+/// Parses the elements of an optional array.
+fn codes<T: Ord>(
+    name: &str,
+    argument: Option<&Datum>,
+    parse: fn(&str) -> Result<T>,
+) -> Result<Option<BTreeSet<T>>> {
+    let Some(Datum::Array(array)) = argument else { return Ok(None) };
+    let refuse = |detail: &str| {
+        invalid(format!("{name} must not be empty or contain null"))
+            .with_detail(detail)
+            .with_hint("Omit the argument to include all airplanes.")
     };
-    let parse =
-        |code: &Datum| if let Datum::Text(code) = code { parse_code(code) } else { Err(invalid()) };
-    if codes.is_empty() { Err(invalid()) } else { codes.iter().map(parse).collect() }
+    if array.elements.is_empty() {
+        return Err(refuse("The array has no elements."));
+    }
+    let element = |code: &Datum| match code {
+        Datum::Text(code) => parse(code),
+        _ => Err(refuse("An element of the array is null.")),
+    };
+    array.elements.iter().map(element).collect::<Result<_>>().map(Some)
 }
 
-fn outcome(repaired: &Repaired) -> RepairOutcome {
-    let opened = repaired.opened.iter().map(|leg| leg.label().to_string());
+fn registration(text: &str) -> Result<Registration> {
+    text.trim().parse().map_err(|_| unknown_airplane(text))
+}
+
+fn max_delay(argument: Option<&Datum>) -> Result<i64> {
+    let Some(datum @ Datum::Interval(interval)) = argument else { return Ok(0) };
+    let microseconds = i64::try_from(span(*interval)).ok();
+    microseconds.filter(|it| (0..=REPAIR_DELAY_MAX).contains(it)).ok_or_else(|| {
+        invalid("max_delay must be between 0 and 12 hours")
+            .with_detail(format!("The argument is {}.", sqlstate::text_of(datum, PgType::Interval)))
+            .with_hint("Pass the longest delay that a leg may get, such as '1 hour'.")
+    })
+}
+
+fn ferry_cost(argument: Option<&Datum>) -> Result<i64> {
+    match argument {
+        Some(Datum::Int4(cost)) if *cost <= 0 => Err(invalid("ferry_cost must be positive")
+            .with_detail(format!("The argument is {cost}."))
+            .with_hint("Pass 100 for each leg that a repair may open to avoid a ferry flight, such as 500.")),
+        Some(Datum::Int4(cost)) => Ok(i64::from(*cost)),
+        _ => Ok(FERRY_COST_DEFAULT),
+    }
+}
+
+fn repair_outcome(wanted: &Repair, repaired: Repaired) -> RepairOutcome {
+    let Repaired { changes, ferry_flights, remaining, tolerated, .. } = repaired;
+    let opened = changes.opened.iter().map(|leg| leg.label().to_string());
+    let delayed = changes.delayed.iter();
+    let delayed =
+        delayed.map(|(leg, by)| ShiftedLeg { label: leg.label().to_string(), microseconds: *by });
+    let ferry_flight = |it: &FerryFlight| NeededFerryFlight {
+        registration: it.registration.to_string(),
+        from: it.from.to_string(),
+        to: it.to.to_string(),
+        free: (it.free_from < it.free_until)
+            .then(|| [it.free_from, it.free_until].map(|time| time.to_string())),
+    };
     RepairOutcome {
-        moved: count(repaired.moved),
+        moved: count(changes.moved),
         opened: Listed::first(EXPLANATIONS_MAX, opened),
-        assigned: count(repaired.assigned),
-        still_open: count(repaired.left_open),
-        remaining: Listed::first(EXPLANATIONS_MAX, repaired.remaining.iter().cloned()),
-        skipped_airplanes: repaired.skipped.iter().map(ToString::to_string).collect(),
-        unknown_types: repaired.unknown_types.iter().map(ToString::to_string).collect(),
+        assigned: count(changes.assigned),
+        still_open: count(changes.left_open),
+        allows_delays: wanted.max_delay > 0,
+        delayed: Listed::first(EXPLANATIONS_MAX, delayed),
+        delay_minutes: minutes(changes.delayed.iter().map(|(_, by)| by).sum()),
+        ferry_flights: Listed::first(EXPLANATIONS_MAX, ferry_flights.iter().map(ferry_flight)),
+        remaining: Listed::first(EXPLANATIONS_MAX, remaining.into_iter().map(|(_, detail)| detail)),
+        tolerated: count(tolerated),
+        skipped_airplanes: changes.skipped.iter().map(ToString::to_string).collect(),
+        unknown_types: changes.unknown_types.iter().map(ToString::to_string).collect(),
     }
 }

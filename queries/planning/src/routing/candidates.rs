@@ -103,6 +103,20 @@ impl<'a> CheckedLine<'a> {
         self.violations_of(legs)
     }
 
+    /// Returns whether the airplane would start at an airport that it is not at, if `legs` replaced a run. It starts where
+    /// its first leg departs now, or at the airport of its last period before the new first leg.
+    fn jumps_with(&self, run: &Range<usize>, legs: &[RotationLeg]) -> bool {
+        let own = &self.line.legs;
+        let firsts = [own[..run.start].first(), legs.first(), own.get(run.end)];
+        let first = firsts.into_iter().flatten().min_by_key(|leg| leg.departure);
+        let Some((first, was)) = first.zip(own.first()) else { return false };
+        let past = self.line.periods.iter().filter(|it| it.ends() <= first.departure);
+        let position = || past.filter_map(|it| Some((it.starts(), it.airport?))).max();
+        self.line.airplane.is_some()
+            && first.departure_airport != was.departure_airport
+            && position().is_none_or(|(_, airport)| airport != first.departure_airport)
+    }
+
     fn is_cut(&self, at: usize) -> bool {
         self.are_cuts.get(at) == Some(&true)
     }
@@ -211,7 +225,8 @@ impl<'a> Goal<'a> {
             .with_hint("Pass a later not_before, or call repair_routing for a short window."))
     }
 
-    /// Returns whether an exchange ends the targets and adds no violation. Without `other`, the own run is opened.
+    /// Returns whether an exchange ends the targets, adds no violation and makes no airplane jump. Without `other`, the
+    /// own run is opened.
     fn is_met(
         &mut self,
         own: &CheckedLine<'_>,
@@ -228,7 +243,10 @@ impl<'a> Goal<'a> {
                         && legs[at - 1].departure <= last.departure
                 })
         };
-        if !self.turns.iter().all(may_end) {
+        if !self.turns.iter().all(may_end)
+            || own.jumps_with(given, gained)
+            || other.is_some_and(|it| it.jumps_with(taken, &legs[given.clone()]))
+        {
             return Ok(false);
         }
         let lines = || std::iter::once(own).chain(other);

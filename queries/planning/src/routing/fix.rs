@@ -9,7 +9,7 @@ use rotabase_values::error::{Result, SqlError, SqlState};
 use serde_json::{Value, json};
 
 use super::line::Line;
-use super::rerouting::{LegChange, Rerouting};
+use super::rerouting::{LegChange, Placement, Rerouting};
 
 /// The maximum number of violations that an error describes.
 const VIOLATIONS_SHOWN: usize = 10;
@@ -121,7 +121,7 @@ impl Fix {
                 airplanes.insert(airplane);
             }
             rotations.extend(step.rotation);
-            changes.push((row, step.change));
+            changes.push(Placement::of(&(row, step.change)));
         }
         for rotation in rotations {
             airplanes

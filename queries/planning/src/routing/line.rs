@@ -1,12 +1,14 @@
 //! An airplane's legs in a window of time, with everything that decides whether they are valid.
 
-use rotabase_engine::schedule::{AggregateId, Leg, LegId, Registration, RotationId, UtcTime};
+use rotabase_engine::schedule::{AggregateId, LegId, Registration, RotationId, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::row::corrupted;
 use rotabase_projection::{
     AirplaneLegs, AirplaneRow, AssignedRotation, Ends, LegRow, Period, RotationLeg, Snapshot,
 };
 use rotabase_values::error::Result;
+
+use crate::ground::continues;
 
 /// The legs that depart at or after the first time and before the second.
 pub(super) type Window = (UtcTime, UtcTime);
@@ -127,12 +129,4 @@ impl Line {
         let airports = self.legs.iter().map(|leg| AggregateId::Airport(leg.arrival_airport));
         self.registration().map(AggregateId::Airplane).into_iter().chain(rotations).chain(airports)
     }
-}
-
-/// Returns whether `next` continues the flight of `leg` on the same day of origin.
-pub(super) fn continues(leg: &Leg, next: &Leg) -> bool {
-    let (one, other) = (leg.designator, next.designator);
-    (one.flight, one.day_of_origin, leg.arrival_airport)
-        == (other.flight, other.day_of_origin, other.departure_airport)
-        && leg.block.arrival() <= next.block.departure()
 }

@@ -1,16 +1,24 @@
 //! Ends violations by moving legs between airplanes: the fixes for one violation, and the repair of a window of time.
 //!
 //! Both read the airplanes' legs into memory (`line`), search there, and turn their result into commands (`rerouting`).
+//! A repair reads whole fleets (`fleet`), and passes them to the solver (`model`).
 
 mod candidates;
 mod fix;
+mod fleet;
 mod function;
 mod line;
+mod model;
 mod repair;
 mod rerouting;
 mod suggest;
 
 pub use fix::Fix;
+pub use fleet::{REPAIR_SIZE_MAX, RoutingWindow};
 pub use function::{FUNCTIONS, MAX_DELAY_DEFAULT, fixes_relation};
-pub use repair::{REPAIR_SIZE_MAX, Repair, Repaired, repair};
+pub use model::FerryFlight;
+pub use repair::{
+    FERRY_COST_DEFAULT, REPAIR_DELAY_MAX, Repair, Repaired, RoutingChanges, fit, repair,
+    unknown_airplane,
+};
 pub use rerouting::{Rerouting, rotation_name};

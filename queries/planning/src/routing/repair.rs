@@ -1,73 +1,80 @@
-//! Repairs a window of time: reads each fleet into a problem for the solver, and reports what its plan changes.
+//! Repairs a window of time, or fits its open legs: solves each fleet, and reports what the plans change.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{
-    AggregateId, AircraftType, AirportCode, Leg, LegId, Registration, RotationId, UtcTime,
-};
+use rotabase_engine::schedule::{AircraftType, Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_executor::tables::findings_of;
 use rotabase_projection::finding::Finding;
-use rotabase_projection::key::{Key, table};
-use rotabase_projection::row::Fields;
-use rotabase_projection::rows::{Direction, Range, ReadRows as _};
-use rotabase_projection::{AirplaneRow, LegRow, MaintenanceProblem, Period, Snapshot};
-use rotabase_solver::{self as solver, Problem};
+use rotabase_projection::verdict::Identity;
+use rotabase_projection::{MaintenanceProblem, Period, Snapshot};
+use rotabase_solver as solver;
 use rotabase_values::context::Cancel;
+use rotabase_values::datetime::{HOUR, MINUTE};
 use rotabase_values::error::{Result, SqlError, SqlState};
 
-use super::line::{Line, Window, continues};
-use super::rerouting::{LegChange, Rerouting};
-use crate::ground::{GroundMinimums, all_rows};
-use crate::open_legs::needs_airplane;
+use super::fleet::{Fleets, Purpose, REPAIR_SIZE_MAX, RoutingWindow};
+use super::line::{Line, Window};
+use super::model::{FerryFlight, Model};
+use super::rerouting::{Destination, Placement, Rerouting};
+use crate::ground::GroundMinimums;
 
-/// The maximum product of a fleet's airplanes and its legs in the window.
-pub const REPAIR_SIZE_MAX: usize = 250_000;
+/// The longest delay that a repair can be allowed, in microseconds.
+pub const REPAIR_DELAY_MAX: i64 = 12 * HOUR;
 
-/// The number of departures that are read at a time.
-const DEPARTURES_BATCH: usize = 1 << 12;
+/// The cost of a ferry flight if none is given: that of any other violation.
+pub const FERRY_COST_DEFAULT: i64 = solver::VIOLATION_COST;
+
+/// The delay of one leg that costs as much as moving it.
+pub(super) const DELAY_UNIT: i64 = 5 * MINUTE;
 
 /// The arguments of `repair_routing`.
 #[derive(Clone, Debug)]
 pub struct Repair {
-    /// The earliest departure in the window.
-    pub from: UtcTime,
-    /// The first time after the window.
-    pub to: UtcTime,
-    /// The aircraft types that form the only fleet, or `None` for one fleet per type.
-    pub aircraft_types: Option<BTreeSet<AircraftType>>,
+    /// The legs that may change.
+    pub window: RoutingWindow,
+    /// The longest delay of a leg in microseconds, from zero to [`REPAIR_DELAY_MAX`].
+    pub max_delay: i64,
+    /// The airplanes whose violations to end, or `None` for all.
+    pub registrations: Option<BTreeSet<Registration>>,
+    /// The positive cost of a break at the window's end, and of a missed maintenance airport.
+    pub ferry_cost: i64,
 }
 
-/// The result of [`repair`].
+/// The changes of a repair or a fitting.
 #[derive(Clone, Debug, Default)]
-pub struct Repaired {
-    /// The commands.
-    pub rerouting: Rerouting,
+#[non_exhaustive]
+pub struct RoutingChanges {
     /// The number of legs that change airplanes.
     pub moved: usize,
     /// The legs that lose their airplane, in departure order.
     pub opened: Vec<Leg>,
     /// The number of open legs that get an airplane.
     pub assigned: usize,
-    /// The number of open legs in the window that stay open, without those in `opened`.
+    /// The delayed legs with their old times, in departure order, and their delays in microseconds.
+    pub delayed: Vec<(Leg, i64)>,
+    /// The number of open legs in the window that stay open, without those in `opened`. A repair with a scope does not
+    /// count them.
     pub left_open: usize,
-    /// The descriptions of the fleets' violations in the window after the repair.
-    pub remaining: Vec<String>,
     /// The airplanes that stay unchanged because their rotations conflict.
     pub skipped: Vec<Registration>,
     /// The requested aircraft types that no airplane has.
     pub unknown_types: BTreeSet<AircraftType>,
 }
 
-/// The airplanes and open legs that are solved together.
-#[derive(Default)]
-struct Fleet {
-    airplanes: Vec<AirplaneRow>,
-    open: Vec<LegRow>,
+/// The result of [`repair`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Repaired {
+    /// The changes.
+    pub changes: RoutingChanges,
+    /// The ferry flights that the airplanes need, in the order of time.
+    pub ferry_flights: Vec<FerryFlight>,
+    /// The fleets' violations in the window that are not tolerated, each with its `detail` in `schedule_violations`.
+    pub remaining: Vec<(Finding, String)>,
+    /// The number of violations in the window that airplanes outside the scope had before, and that still exist.
+    pub tolerated: usize,
 }
-
-/// The fleets by aircraft type. The only fleet of given types is under `None`.
-type Fleets = BTreeMap<Option<AircraftType>, Fleet>;
 
 /// Computes the cheapest routing of the legs in a window. `new_id` generates the ids of new rotations.
 pub fn repair(
@@ -75,227 +82,153 @@ pub fn repair(
     repair: &Repair,
     cancel: &Cancel,
     new_id: &mut dyn FnMut() -> RotationId,
-) -> Result<Repaired> {
-    let (window, minimums) = ((repair.from, repair.to), GroundMinimums::read(snapshot)?);
-    let mut repaired = Repaired::default();
-    let mut fleets = Vec::new();
-    // Read all fleets first, so that one above the limit fails the call at once.
-    for fleet in repair.fleets(snapshot, cancel, &mut repaired)?.into_values() {
-        let (mut lines, mut legs) = (Vec::new(), fleet.open.len());
-        for airplane in &fleet.airplanes {
-            cancel.check()?;
-            let line = Line::of_airplane(snapshot, *airplane, window)?;
-            legs += line.inside.len();
-            check_size(&fleet, legs)?;
-            lines.push(line);
+) -> Result<(Rerouting, Repaired)> {
+    let Repair { window, max_delay, registrations, ferry_cost } = repair;
+    for registration in registrations.iter().flatten() {
+        check_in_fleet(snapshot, window, *registration)?;
+    }
+    let purpose = registrations.as_ref().map_or(Purpose::Repair, Purpose::RepairOf);
+    let mut fleets = window.read(snapshot, purpose, cancel)?;
+    let options =
+        solver::Options { max_delay: *max_delay, delay_unit: DELAY_UNIT, ferry_cost: *ferry_cost };
+    let mut ferry_flights = Vec::new();
+    let (rerouting, changes) = reroute(snapshot, window, &mut fleets, cancel, new_id, |model| {
+        if let Some(scope) = registrations {
+            model.tolerate_others(scope);
         }
-        fleets.push((lines, fleet.open));
-    }
-    let (mut changes, mut depends_on) = (Vec::new(), BTreeSet::new());
-    for (lines, open) in &mut fleets {
-        let (skipped, lines): (Vec<&Line>, Vec<&Line>) =
-            lines.iter().partition(|it| it.has_conflict);
-        repaired.skipped.extend(skipped.iter().filter_map(|line| line.registration()));
-        repaired.left_open += open.len();
-        let (problem, rows) = problem(&lines, open, &minimums);
-        let plan = solver::solve(&problem, &|| cancel.check().is_err());
-        cancel.check()?;
-        let current = problem.current();
-        let Some(plan) = plan.filter(|plan| problem.cost(plan) < problem.cost(&current)) else {
-            continue;
-        };
-        let mut changed = BTreeSet::new();
-        for ((rows, was), is) in
-            rows.into_iter().zip(current).zip(plan).filter(|((_, was), is)| was != is)
-        {
-            match (was, is) {
-                (_, None) => repaired.opened.extend(rows.iter().map(|row| row.leg)),
-                (None, _) => repaired.assigned += rows.len(),
-                _ => repaired.moved += rows.len(),
-            }
-            changed.extend(was.into_iter().chain(is));
-            let change =
-                is.and_then(|it| lines[it].registration()).map_or(LegChange::Open, LegChange::Move);
-            depends_on.extend(rows.iter().map(|row| AggregateId::Airport(row.leg.arrival_airport)));
-            changes.extend(rows.iter().map(|row| (*row, change)));
+        if *max_delay > 0 {
+            model.read_continuations(snapshot, cancel)?;
         }
-        depends_on.extend(changed.into_iter().flat_map(|at| lines[at].aggregates()));
-    }
-    repaired.left_open -= repaired.assigned;
-    repaired.opened.sort_shared_by_key(|leg| (leg.block.departure(), leg.id));
-    repaired.rerouting =
-        Rerouting { depends_on, ..Rerouting::of(snapshot, changes, cancel, new_id)? };
-    let after = snapshot.with(snapshot.newest(), &repaired.rerouting.events()?)?;
-    for airplane in fleets.iter().flat_map(|(lines, _)| lines).filter_map(|line| line.airplane) {
-        cancel.check()?;
-        add_violations(
-            &after,
-            &Line::of_airplane(&after, airplane, window)?,
-            window,
-            cancel,
-            &mut repaired.remaining,
-        )?;
-    }
-    Ok(repaired)
+        let solution = solver::repair(&model.problem, options, &|| cancel.check().is_err());
+        let ferries = solution.iter().flat_map(|it| &it.ferries);
+        ferry_flights.extend(ferries.map(|ferry| model.ferry_flight(ferry)));
+        Ok(solution.map(|it| it.plan))
+    })?;
+    ferry_flights.sort_shared_by_key(|it| (it.free_from, it.registration));
+    let mut repaired = Repaired { changes, ferry_flights, ..Repaired::default() };
+    let after = snapshot.with(snapshot.newest(), &rerouting.events()?)?;
+    repaired.add_violations([snapshot, &after], repair, &fleets, cancel)?;
+    Ok((rerouting, repaired))
 }
 
-impl Repair {
-    /// Reads the airplanes and open legs of each fleet. Notes the types without airplanes, and their open legs, in `repaired`.
-    fn fleets(
-        &self,
-        snapshot: &Snapshot,
-        cancel: &Cancel,
-        repaired: &mut Repaired,
-    ) -> Result<Fleets> {
-        let fleet_of = |ty: Option<AircraftType>| match &self.aircraft_types {
-            None => Some(ty),
-            Some(types) => ty.filter(|ty| types.contains(ty)).map(|_| None),
-        };
-        let mut fleets = Fleets::new();
-        repaired.unknown_types = self.aircraft_types.clone().unwrap_or_default();
-        for airplane in all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)? {
-            repaired.unknown_types.retain(|ty| Some(*ty) != airplane.aircraft_type);
-            if let Some(fleet) = fleet_of(airplane.aircraft_type) {
-                fleets.entry(fleet).or_default().airplanes.push(airplane);
-            }
-        }
-        visit_departures(snapshot, (self.from, self.to), &mut |ids| {
-            cancel.check()?;
-            for row in snapshot.legs(ids)?.into_iter().flatten() {
-                let is_open = row.rotation().is_none() && needs_airplane(&row.leg);
-                let Some(fleet) = fleet_of(row.leg.aircraft_type).filter(|_| is_open) else {
-                    continue;
-                };
-                let Some(fleet) = fleets.get_mut(&fleet) else {
-                    repaired.left_open += 1;
-                    continue;
-                };
-                fleet.open.push(row);
-                check_size(fleet, fleet.open.len())?;
-            }
-            Ok(())
-        })?;
-        Ok(fleets)
-    }
+/// Assigns as many open legs of a window as possible. Opens and delays no leg, and adds no violation.
+pub fn fit(
+    snapshot: &Snapshot,
+    window: &RoutingWindow,
+    cancel: &Cancel,
+    new_id: &mut dyn FnMut() -> RotationId,
+) -> Result<(Rerouting, RoutingChanges)> {
+    let mut fleets = window.read(snapshot, Purpose::Fitting, cancel)?;
+    reroute(snapshot, window, &mut fleets, cancel, new_id, |model| {
+        Ok(solver::fit(&model.problem, REPAIR_SIZE_MAX, &|| cancel.check().is_err()))
+    })
 }
 
-fn check_size(fleet: &Fleet, legs: usize) -> Result<()> {
-    let airplanes = fleet.airplanes.len();
-    if airplanes.saturating_mul(legs) <= REPAIR_SIZE_MAX {
+/// Returns the error for an element of `registrations` that names no airplane.
+pub fn unknown_airplane(registration: &str) -> SqlError {
+    SqlError::new(SqlState::NO_DATA_FOUND, format!("airplane \"{registration}\" does not exist"))
+        .with_detail("Each element of registrations must name an airplane.")
+        .with_hint("Pass values of the column \"registration\" of the table \"airplanes\".")
+}
+
+fn check_in_fleet(
+    snapshot: &Snapshot,
+    window: &RoutingWindow,
+    registration: Registration,
+) -> Result<()> {
+    let airplane = snapshot.airplane(registration)?;
+    let airplane = airplane.ok_or_else(|| unknown_airplane(registration.as_str()))?;
+    let ty = airplane.aircraft_type;
+    if window.aircraft_types.as_ref().is_none_or(|types| ty.is_some_and(|ty| types.contains(&ty))) {
         return Ok(());
     }
-    let types: BTreeSet<String> = fleet
-        .airplanes
-        .iter()
-        .map(|it| it.aircraft_type.map_or("none".to_owned(), |ty| ty.to_string()))
-        .collect();
-    let (types, most) = (Vec::from_iter(types).join(", "), REPAIR_SIZE_MAX / airplanes);
-    Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the window has too many legs to repair")
-        .with_detail(format!("The fleet of type {types} has {airplanes} airplanes, so it can have at most {most} legs in the window."))
-        .with_hint("Shorten the window."))
+    let has = ty.map_or("no aircraft type".to_owned(), |ty| format!("type {ty}"));
+    Err(SqlError::new(
+        SqlState::INVALID_PARAMETER_VALUE,
+        format!("airplane {registration} is not in the fleet to repair"),
+    )
+    .with_detail(format!(
+        "It has {has}, and only airplanes of the given aircraft_types are repaired."
+    ))
+    .with_hint("Add its type to aircraft_types, or omit that argument."))
 }
 
-/// Visits the ids of the legs that depart in the window, in batches.
-fn visit_departures(
+/// Solves each fleet with `solve`, which returns no plan once the statement is cancelled.
+fn reroute(
     snapshot: &Snapshot,
-    (from, to): Window,
-    visit: &mut dyn FnMut(&[LegId]) -> Result<()>,
-) -> Result<()> {
-    let mut airports = Range::prefix(Key::table(table::DEPARTURES));
-    while let Some(airport) =
-        snapshot.first(&airports, Direction::Forward, |key, _| Ok(Key::from(&key[..4])))?
-    {
-        let mut departures =
-            Range { from: airport.clone().int8(from.0), to: Some(airport.clone().int8(to.0)) };
-        while !departures.is_empty() {
-            let id = |key: &[u8], _: &[u8]| Ok(LegId(Fields::at(key, 12).uuid()?));
-            visit(&snapshot.chunk(&mut departures, DEPARTURES_BATCH, id)?)?;
-        }
-        let Some(next) = airport.successor() else { break };
-        airports.from = next;
+    window: &RoutingWindow,
+    fleets: &mut Fleets,
+    cancel: &Cancel,
+    new_id: &mut dyn FnMut() -> RotationId,
+    mut solve: impl FnMut(&mut Model<'_>) -> Result<Option<solver::Plan>>,
+) -> Result<(Rerouting, RoutingChanges)> {
+    let minimums = GroundMinimums::read(snapshot)?;
+    let unknown_types = fleets.unknown_types.clone();
+    let mut changes = RoutingChanges { unknown_types, ..RoutingChanges::default() };
+    let (mut placements, mut depends_on) = (Vec::new(), BTreeSet::new());
+    for fleet in &mut fleets.fleets {
+        let skipped = fleet.lines.iter().filter(|line| line.has_conflict);
+        changes.skipped.extend(skipped.filter_map(Line::registration));
+        let mut model = Model::of(fleet, window, &minimums);
+        let plan = solve(&mut model)?;
+        cancel.check()?;
+        placements.extend(plan.iter().flat_map(|plan| model.placements(plan, &mut depends_on)));
     }
-    Ok(())
+    placements.sort_shared_by_key(|it| (it.row.leg.block.departure(), it.row.leg.designator));
+    for Placement { row, destination, delay } in &placements {
+        match destination {
+            Destination::Open => changes.opened.push(row.leg),
+            Destination::Airplane(_) if row.rotation().is_none() => changes.assigned += 1,
+            Destination::Airplane(_) => changes.moved += 1,
+            Destination::SameAirplane(_) | Destination::SameRotation => {}
+        }
+        changes.delayed.extend((*delay > 0).then_some((row.leg, *delay)));
+    }
+    changes.left_open = fleets.open_legs - changes.assigned;
+    Ok((Rerouting { depends_on, ..Rerouting::of(snapshot, placements, cancel, new_id)? }, changes))
 }
 
-/// Builds the solver's problem, and returns the legs of each of its flights.
-fn problem<'a>(
-    lines: &[&'a Line],
-    open: &'a mut [LegRow],
-    minimums: &GroundMinimums,
-) -> (Problem, Vec<&'a [LegRow]>) {
-    let together = |one: &LegRow, next: &LegRow| continues(&one.leg, &next.leg);
-    let mut flights: Vec<(&[LegRow], Option<usize>, bool)> = Vec::new();
-    for (owner, line) in lines.iter().enumerate() {
-        let mut start = line.inside.start;
-        for rows in line.rows[line.inside.clone()].chunk_by(together) {
-            flights.push((
-                rows,
-                Some(owner),
-                line.is_joined(start) || line.is_joined(start + rows.len()),
-            ));
-            start += rows.len();
+impl Repaired {
+    /// Adds the violations that the fleets have after the repair.
+    fn add_violations(
+        &mut self,
+        [before, after]: [&Snapshot; 2],
+        repair: &Repair,
+        fleets: &Fleets,
+        cancel: &Cancel,
+    ) -> Result<()> {
+        let window = (repair.window.from, repair.window.to);
+        let lines = || fleets.fleets.iter().flat_map(|fleet| &fleet.lines);
+        let is_tolerant = |line: &&Line| {
+            let scope = repair.registrations.as_ref().zip(line.registration());
+            scope.is_some_and(|(scope, registration)| !scope.contains(&registration))
+        };
+        let mut tolerated = BTreeSet::new();
+        for line in lines().filter(is_tolerant) {
+            tolerated.extend(violations(before, line, window, cancel)?.iter().map(Identity::of));
         }
+        for airplane in lines().filter_map(|line| line.airplane) {
+            cancel.check()?;
+            let line = Line::of_airplane(after, airplane, window)?;
+            for finding in violations(after, &line, window, cancel)? {
+                if tolerated.contains(&Identity::of(&finding)) {
+                    self.tolerated += 1;
+                } else {
+                    self.remaining.push((finding, finding.detail(after)?));
+                }
+            }
+        }
+        Ok(())
     }
-    open.sort_shared_by_key(|it| {
-        (
-            it.leg.designator.flight,
-            it.leg.designator.day_of_origin,
-            it.leg.block.departure(),
-            it.leg.id,
-        )
-    });
-    flights.extend(open.chunk_by(together).map(|rows| (rows, None, false)));
-    // Ties are broken without ids, so that equal schedules get equal plans.
-    flights.sort_shared_by_key(|(rows, owner, _)| {
-        (rows[0].leg.block.departure(), rows[0].leg.designator, *owner)
-    });
-    let mut numbers: BTreeMap<AirportCode, solver::Airport> = BTreeMap::new();
-    let mut number = |airport: AirportCode| {
-        let next = solver::Airport::try_from(numbers.len()).expect("there are 26^3 airport codes");
-        *numbers.entry(airport).or_insert(next)
-    };
-    let mut problem = Problem::default();
-    for line in lines {
-        let periods = line.periods.iter().map(|it| solver::Period {
-            starts: it.starts().0,
-            ends: it.ends().0,
-            airport: it.airport.map(&mut number),
-        });
-        problem.airplanes.push(solver::Airplane {
-            minimum: line.minimum(),
-            periods: periods.collect(),
-            ..Default::default()
-        });
-    }
-    let mut leg = |LegRow { leg, .. }: &LegRow| solver::Leg {
-        departure: leg.block.departure().0,
-        arrival: leg.block.arrival().0,
-        from: number(leg.designator.departure_airport),
-        to: number(leg.arrival_airport),
-        minimum: minimums.at(leg.arrival_airport, leg.aircraft_type),
-    };
-    for (airplane, line) in problem.airplanes.iter_mut().zip(lines) {
-        airplane.before = line.rows[..line.inside.start].last().map(&mut leg);
-        airplane.after = line.rows.get(line.inside.end).map(&mut leg);
-    }
-    for (rows, owner, is_pinned) in flights.iter().copied() {
-        problem.flights.push(solver::Flight {
-            legs: rows.iter().map(&mut leg).collect(),
-            owner,
-            is_pinned,
-        });
-    }
-    (problem, flights.into_iter().map(|(rows, ..)| rows).collect())
 }
 
-/// Describes the violations of a line that lie in its window, or that the legs in the window decide.
-fn add_violations(
+/// Returns the violations of a line that lie in its window, or that the legs in the window decide.
+fn violations(
     snapshot: &Snapshot,
     line: &Line,
     (from, to): Window,
     cancel: &Cancel,
-    lines: &mut Vec<String>,
-) -> Result<()> {
+) -> Result<Vec<Finding>> {
     let turning: BTreeSet<LegId> = line.legs[..line.inside.end].iter().map(|leg| leg.id).collect();
     let inside: BTreeSet<LegId> = line.legs[line.inside.clone()].iter().map(|leg| leg.id).collect();
     let is_own = |registration: Option<Registration>| {
@@ -303,7 +236,7 @@ fn add_violations(
     };
     let periods: BTreeSet<_> = line.periods.iter().map(|it| (it.registration, it.id)).collect();
     let has = |period: &Period| periods.contains(&(period.registration, period.id));
-    let mut seen = BTreeSet::new();
+    let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
     for rotation in line.rotations.iter().filter(|id| seen.insert(**id)) {
         for finding in findings_of(snapshot, *rotation)? {
             cancel.check()?;
@@ -320,10 +253,8 @@ fn add_violations(
                 Finding::Maintenance(it) => has(&it.period),
                 Finding::Designator(_) => false,
             };
-            if counts {
-                lines.push(finding.detail(snapshot)?);
-            }
+            found.extend(counts.then_some(finding));
         }
     }
-    Ok(())
+    Ok(found)
 }

@@ -17,7 +17,7 @@ use rotabase_values::error::{Result, SqlError};
 
 use crate::delay::departing;
 
-/// The change of one leg.
+/// The change of one leg in a fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LegChange {
     /// The leg moves to this airplane.
@@ -25,6 +25,40 @@ pub(super) enum LegChange {
     Open,
     /// The leg departs this many microseconds later.
     Delay(i64),
+}
+
+/// The rotation that holds a leg after a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Destination {
+    SameRotation,
+    /// The rotation that the leg's current airplane flies at its new departure.
+    SameAirplane(Registration),
+    /// The rotation that another airplane flies at the leg's new departure.
+    Airplane(Registration),
+    Open,
+}
+
+/// A leg with its new rotation, and its delay in microseconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Placement {
+    pub(super) row: LegRow,
+    pub(super) destination: Destination,
+    pub(super) delay: i64,
+}
+
+impl Placement {
+    pub(super) fn of(&(row, change): &(LegRow, LegChange)) -> Self {
+        let (destination, delay) = match change {
+            LegChange::Move(airplane) => (Destination::Airplane(airplane), 0),
+            LegChange::Open => (Destination::Open, 0),
+            LegChange::Delay(by) => (Destination::SameRotation, by),
+        };
+        Self { row, destination, delay }
+    }
+
+    fn departure(&self) -> i64 {
+        self.row.leg.block.departure().0.saturating_add(self.delay)
+    }
 }
 
 /// The commands that move, open and delay legs.
@@ -40,26 +74,25 @@ impl Rerouting {
     /// Builds the commands. `new_id` generates the id of the rotation that an airplane without legs gets.
     pub(super) fn of(
         snapshot: &Snapshot,
-        mut changes: Vec<(LegRow, LegChange)>,
+        mut placements: Vec<Placement>,
         cancel: &Cancel,
         new_id: &mut dyn FnMut() -> RotationId,
     ) -> Result<Self> {
-        changes.sort_shared_by_key(|(row, _)| (row.leg.block.departure(), row.leg.id));
+        placements.sort_shared_by_key(|it| (it.departure(), it.row.leg.id));
         let time_zones = snapshot.time_zones()?;
         let (mut commands, mut delays, mut additions) = (Vec::new(), Vec::new(), Vec::new());
         let (mut starts, mut names) = (BTreeMap::new(), BTreeSet::new());
-        for (row, change) in &changes {
+        for placement @ Placement { row, destination, delay } in &placements {
             cancel.check()?;
-            let (leg, from) = (&row.leg, row.rotation());
-            let to = match change {
-                LegChange::Delay(by) => {
-                    let delayed =
-                        departing(leg, leg.block.departure().0.saturating_add(*by), &time_zones)?;
-                    delays.extend(change_leg(leg, from, &delayed, from));
-                    continue;
-                }
-                LegChange::Open => None,
-                LegChange::Move(airplane) => {
+            let leg = &match delay {
+                0 => row.leg,
+                _ => departing(&row.leg, placement.departure(), &time_zones)?,
+            };
+            let from = row.rotation();
+            let to = match destination {
+                Destination::SameRotation => from,
+                Destination::Open => None,
+                Destination::SameAirplane(airplane) | Destination::Airplane(airplane) => {
                     let starts = match starts.entry(*airplane) {
                         Entry::Occupied(known) => known.into_mut(),
                         Entry::Vacant(unknown) => {
@@ -84,9 +117,11 @@ impl Rerouting {
                 }
             };
             if to != from {
-                let [removal, addition] = move_leg(leg, from, leg, to);
+                let [removal, addition] = move_leg(&row.leg, from, leg, to);
                 commands.push(removal);
                 additions.push(addition);
+            } else if *delay > 0 {
+                delays.extend(change_leg(&row.leg, from, leg, from));
             }
         }
         // In this order, no leg overlaps another one that has yet to move.

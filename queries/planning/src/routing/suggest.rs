@@ -17,7 +17,8 @@ use uuid::Uuid;
 
 use super::candidates::{CheckedLine, Exchange};
 use super::line::{Line, Window};
-use super::rerouting::{LegChange, Rerouting};
+use super::repair::DELAY_UNIT;
+use super::rerouting::{LegChange, Placement, Rerouting};
 use crate::delay::{Delay, delay};
 use crate::ground::{GroundMinimums, all_rows};
 
@@ -30,9 +31,6 @@ const FIXES_PER_ACTION: usize = 5;
 /// The maximum number of candidates that are verified for one action and airplane. One that passes the check in memory
 /// fails only if its airplane has conflicting rotations.
 const TRIALS_MAX: usize = 16;
-
-/// The delay of one leg that costs as much as moving it.
-const DELAY_UNIT: i64 = 5 * MINUTE;
 
 /// The arguments of `suggest_fixes`.
 pub(super) struct Wanted<'a> {
@@ -128,7 +126,7 @@ impl Search<'_> {
             let mut new_id = || RotationId(Uuid::max());
             let rerouting = Rerouting::of(
                 self.snapshot,
-                candidate.changes.clone(),
+                candidate.changes.iter().map(Placement::of).collect(),
                 self.limits.cancel(),
                 &mut new_id,
             )?;
@@ -180,7 +178,7 @@ impl Search<'_> {
         let open = |run: Range<usize>| {
             let rows = &self.own.line.rows[run];
             let changes = rows.iter().map(|row| (*row, LegChange::Open)).collect();
-            Suggestion { action: "open", description: format!("Open {}", legs(rows)), changes }
+            Suggestion { action: "open", description: format!("Unassign {}", legs(rows)), changes }
         };
         self.first_verified(self.own.openings(&self.targets, self.limits).map(|run| run.map(open)))
     }
@@ -200,11 +198,12 @@ impl Search<'_> {
         let Some((by, leg)) = delays.max().filter(|(by, _)| *by <= self.wanted.max_delay) else {
             return Ok(None);
         };
-        let delayed = match delay(self.snapshot, Delay { leg, by }, self.limits.cancel()) {
-            // No leg can wait for the end of an endless period.
-            Err(error) if error.state == SqlState::DATETIME_FIELD_OVERFLOW => None,
-            delayed => delayed?,
-        };
+        let delayed =
+            match delay(self.snapshot, Delay { leg, by, propagates: true }, self.limits.cancel()) {
+                // No leg can wait for the end of an endless period.
+                Err(error) if error.state == SqlState::DATETIME_FIELD_OVERFLOW => None,
+                delayed => delayed?,
+            };
         let mut changes = Vec::new();
         for (before, after) in delayed.iter().flat_map(|it| &it.legs) {
             let (was, is) = (before.leg.block.departure(), after.block.departure());

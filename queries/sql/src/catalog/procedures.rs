@@ -2,7 +2,7 @@
 
 use rotabase_executor::exec::AggregateKind::{self, Airplane, Airport, Flight, Rotation};
 use rotabase_values::PgType::{
-    Date, Int8, Interval, Jsonb, Text, TextArray, TimestampTz, Uuid, UuidArray,
+    Bool, Date, Int4, Int8, Interval, Jsonb, Text, TextArray, TimestampTz, Uuid, UuidArray,
 };
 use rotabase_values::functions::Procedure;
 
@@ -18,6 +18,7 @@ pub enum ProcedureId {
     AssignOpenRotations,
     ApplyFix,
     RepairRouting,
+    FitOpenLegs,
     CreateScenario,
     DropScenario,
     DropScenarioChange,
@@ -40,6 +41,9 @@ pub struct ProcedureDefinition {
     pub id: ProcedureId,
     /// The name and the parameters.
     pub signature: Procedure,
+    /// The optional parameters whose default is not null, each with its SQL. The implementation receives null for an
+    /// omitted argument, and applies the default itself.
+    pub defaults: &'static [(&'static str, &'static str)],
     /// The privileges on tables that every call requires. The commands of a call may require more.
     pub privileges: &'static [(Privilege, &'static str)],
     /// The feature that a rolling upgrade must have brought to all nodes.
@@ -57,6 +61,13 @@ pub(crate) fn signatures() -> impl Iterator<Item = &'static Procedure> {
     PROCEDURES.iter().map(|it| &it.signature)
 }
 
+/// Returns the SQL for the default of an optional parameter.
+pub(crate) fn default_of(procedure: &Procedure, parameter: &str) -> &'static str {
+    let definition = PROCEDURES.iter().find(|it| it.signature.oid == procedure.oid);
+    let mut defaults = definition.into_iter().flat_map(|it| it.defaults);
+    defaults.find(|(name, _)| *name == parameter).map_or("NULL", |(_, sql)| sql)
+}
+
 /// All procedures. They are in `public`, so that `\df` shows them.
 pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
     ProcedureDefinition {
@@ -70,6 +81,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: true,
             description: "Undoes changes by restoring the values that they replaced.",
         },
+        defaults: &[],
         privileges: &[],
         upgrade: Some(Upgrade::Planning("undo")),
         reads: WHOLE_PLAN,
@@ -80,12 +92,13 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         signature: Procedure {
             oid: 16951,
             name: "delay_leg",
-            arguments: &[Uuid, Interval],
-            argument_names: &["leg_id", "by"],
-            optional: 0,
+            arguments: &[Uuid, Interval, Bool],
+            argument_names: &["leg_id", "by", "propagate"],
+            optional: 1,
             variadic: false,
             description: "Moves a leg in time and propagates a delay to following legs as minimum ground times require.",
         },
+        defaults: &[("propagate", "true")],
         privileges: &[(Select, "legs"), (Update, "legs")],
         upgrade: None,
         reads: &[Airport, Airplane],
@@ -102,6 +115,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: false,
             description: "Chains open legs into new rotations.",
         },
+        defaults: &[],
         privileges: &[(Select, "legs"), (Update, "legs"), (Insert, "rotations")],
         upgrade: None,
         reads: WHOLE_PLAN,
@@ -118,6 +132,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: false,
             description: "Assigns rotations that have no airplane to available airplanes.",
         },
+        defaults: &[],
         privileges: &[(Select, "legs"), (Insert, "airplane_rotations")],
         upgrade: Some(Upgrade::Planning("assigning several rotations to an airplane")),
         reads: &[Airport, Airplane, Rotation],
@@ -134,6 +149,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: false,
             description: "Applies a fix that suggest_fixes has returned.",
         },
+        defaults: &[],
         privileges: &[(Select, "legs"), (Update, "legs")],
         upgrade: Some(Upgrade::Planning("applying a fix")),
         reads: &[],
@@ -144,14 +160,39 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         signature: Procedure {
             oid: 16955,
             name: "repair_routing",
+            arguments: &[TimestampTz, TimestampTz, TextArray, Interval, TextArray, Int4],
+            argument_names: &[
+                "from_time",
+                "to_time",
+                "aircraft_types",
+                "max_delay",
+                "registrations",
+                "ferry_cost",
+            ],
+            optional: 4,
+            variadic: false,
+            description: "Reassigns and delays the legs in a window of time, to end violations and to fit open legs.",
+        },
+        defaults: &[("max_delay", "'00:00:00'::interval"), ("ferry_cost", "10000")],
+        privileges: &[(Select, "legs"), (Update, "legs")],
+        upgrade: Some(Upgrade::Planning("repairing a routing")),
+        reads: WHOLE_PLAN,
+        runs_in_scenario: true,
+    },
+    ProcedureDefinition {
+        id: ProcedureId::FitOpenLegs,
+        signature: Procedure {
+            oid: 16960,
+            name: "fit_open_legs",
             arguments: &[TimestampTz, TimestampTz, TextArray],
             argument_names: &["from_time", "to_time", "aircraft_types"],
             optional: 1,
             variadic: false,
-            description: "Reassigns the legs in a window of time, to end violations and to fit open legs.",
+            description: "Assigns the open legs in a window of time to airplanes, without adding a violation.",
         },
+        defaults: &[],
         privileges: &[(Select, "legs"), (Update, "legs")],
-        upgrade: Some(Upgrade::Planning("repairing a routing")),
+        upgrade: Some(Upgrade::Planning("fitting open legs")),
         reads: WHOLE_PLAN,
         runs_in_scenario: true,
     },
@@ -166,6 +207,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: false,
             description: "Creates an empty scenario.",
         },
+        defaults: &[],
         privileges: &[(Insert, "scenarios")],
         upgrade: Some(Upgrade::Scenarios("creating a scenario")),
         reads: &[],
@@ -182,6 +224,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: false,
             description: "Removes a scenario and its changes.",
         },
+        defaults: &[],
         privileges: &[(Delete, "scenarios")],
         upgrade: None,
         reads: &[],
@@ -198,6 +241,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: false,
             description: "Removes the change of one row from a scenario.",
         },
+        defaults: &[],
         privileges: &[(Update, "scenarios")],
         upgrade: None,
         reads: &[],
@@ -214,6 +258,7 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             variadic: false,
             description: "Applies the changes of a scenario to the plan, and empties the scenario.",
         },
+        defaults: &[],
         privileges: &[(Update, "scenarios")],
         upgrade: None,
         reads: WHOLE_PLAN,

@@ -26,18 +26,16 @@ async fn fixes_are_ranked_and_each_is_one_change() {
         let columns = "rank, action, cost, legs_moved, legs_delayed, legs_opened";
         client.rows(&format!("SELECT {columns} FROM suggest_fixes({arguments})")).await
     };
-    let all = ["1|reassign|2|2|0|0", "2|swap|6|6|0|0", "3|delay|18|0|2|0", "4|open|100|0|0|1"];
+    let all = ["1|reassign|2|2|0|0", "2|swap|6|6|0|0", "3|delay|18|0|2|0", "4|open|200|0|0|2"];
     assert_eq!(listed(&first).await, all);
     assert_eq!(
         listed(&format!("{first}, '59 minutes'")).await,
-        [all[0], all[1], "3|open|100|0|0|1"]
+        [all[0], all[1], "3|open|200|0|0|2"]
     );
     assert_eq!(listed(&format!("{first}, not_before => {}", hour(9))).await, [""; 0]);
-    for (action, tails) in [
-        ("reassign", "1B 2B 3A 4A 5B 6B"),
-        ("swap", "1B 2B 3B 4B 5A 6A"),
-        ("open", "2A 3A 4A 5B 6B"),
-    ] {
+    for (action, tails) in
+        [("reassign", "1B 2B 3A 4A 5B 6B"), ("swap", "1B 2B 3B 4B 5A 6A"), ("open", "3A 4A 5B 6B")]
+    {
         client.run(&fix_of(&client, &first, action).await).await;
         assert_eq!(client.one(TAILS).await, tails);
         assert_eq!(client.one("SELECT count(*) FROM schedule_violations").await, "0");
@@ -53,6 +51,8 @@ async fn a_swap_can_exchange_runs_at_different_times() {
     // The turn at MUC is too short for D-A, but not after D-B's earlier flight there.
     let legs = [(7, "D-B", "FRA MUC", [2, 3]), (8, "D-B", "MUC FRA", [5, 6])].map(leg).concat();
     client.run(&format!("DELETE FROM legs WHERE flight_number > 4; {legs} UPDATE airports SET minimum_ground_time = '90 minutes'")).await;
+    // D-B may start at MUC, because a period records it there.
+    client.run(&period("D-B", "'MUC'", [0, 1])).await;
     client.run(&fix_of(&client, &format!("'ground_time', {}", id(1)), "swap").await).await;
     assert_eq!(client.one(TAILS).await, "1B 2A 3A 4A 7A 8B");
 }

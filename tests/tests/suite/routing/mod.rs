@@ -1,8 +1,12 @@
 //! Tests of maintenance periods, ground time rules, suggested fixes and repairs.
 
+mod delays;
 mod fixes;
+mod positions;
 mod repair;
+mod scope;
 mod tables;
+mod timetable;
 
 use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;

@@ -24,6 +24,8 @@ pub enum Outcome {
     Fix(FixOutcome),
     /// The result of `repair_routing`.
     Repair(RepairOutcome),
+    /// The result of `fit_open_legs`.
+    Fit(FitOutcome),
     /// The result of `merge_scenario`.
     Merge(MergeOutcome),
     /// The result of importing an SSIM file or schedule messages.
@@ -56,6 +58,11 @@ impl<T> Listed<T> {
 /// Converts a length to the type of the counts in outcomes.
 pub(crate) fn count(length: usize) -> u64 {
     u64::try_from(length).unwrap_or(u64::MAX)
+}
+
+/// Converts a delay in microseconds to started minutes.
+pub(crate) fn minutes(microseconds: i64) -> u64 {
+    microseconds.unsigned_abs().div_ceil(60_000_000)
 }
 
 /// The result of `chain_open_legs`.
@@ -138,6 +145,8 @@ pub struct DelayOutcome {
     pub leg: ShiftedLeg,
     /// The following legs that the delay propagated to.
     pub propagated: Listed<ShiftedLeg>,
+    /// The labels of the legs that lost their airplane, or `None` if the call asked for propagation.
+    pub opened: Option<Listed<String>>,
 }
 
 /// A leg that moved in time.
@@ -174,8 +183,49 @@ pub struct RepairOutcome {
     pub assigned: u64,
     /// The number of legs that were open and stay open.
     pub still_open: u64,
-    /// The descriptions of the violations that remain in the window.
+    /// Whether `max_delay` was positive.
+    pub allows_delays: bool,
+    /// The delayed legs.
+    pub delayed: Listed<ShiftedLeg>,
+    /// The total of all delays, rounded up to minutes.
+    pub delay_minutes: u64,
+    /// The ferry flights that the airplanes need. The repair does not add them.
+    pub ferry_flights: Listed<NeededFerryFlight>,
+    /// The descriptions of the violations that remain in the window, without the tolerated ones.
     pub remaining: Listed<String>,
+    /// The number of violations in the window that airplanes outside `registrations` had before, and that still exist.
+    pub tolerated: u64,
+    /// The airplanes that stay unchanged because their rotations overlap or are shared.
+    pub skipped_airplanes: Vec<String>,
+    /// The requested aircraft types that no airplane has.
+    pub unknown_types: Vec<String>,
+}
+
+/// A flight that an airplane needs to reach a maintenance airport or its next leg.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct NeededFerryFlight {
+    /// The airplane.
+    pub registration: String,
+    /// The code of the departure airport.
+    pub from: String,
+    /// The code of the arrival airport.
+    pub to: String,
+    /// The longest time in which the airplane is free for the flight, as two timestamps such as `2026-03-29T08:00:00Z`.
+    /// It is `None` if the airplane is never free.
+    pub free: Option<[String; 2]>,
+}
+
+/// The result of `fit_open_legs`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct FitOutcome {
+    /// The number of open legs that got an airplane.
+    pub assigned: u64,
+    /// The number of legs that changed airplanes.
+    pub moved: u64,
+    /// The number of legs in the window that stay open.
+    pub still_open: u64,
     /// The airplanes that stay unchanged because their rotations overlap or are shared.
     pub skipped_airplanes: Vec<String>,
     /// The requested aircraft types that no airplane has.

@@ -5,8 +5,8 @@ use rotabase_queries::types::{Datum, Interval, PgType};
 use serde::Serialize;
 
 use super::{
-    AssignOutcome, ChainOutcome, DelayOutcome, ImportOutcome, LinkSeries, Listed, Outcome,
-    RepairOutcome, count,
+    AssignOutcome, ChainOutcome, DelayOutcome, ImportOutcome, LinkSeries, Listed,
+    NeededFerryFlight, Outcome, RepairOutcome, count, minutes,
 };
 use crate::state::sqlstate;
 
@@ -75,6 +75,18 @@ impl Figures {
         self.clause("released", released.count, "removed from their rotations because of overlaps");
     }
 
+    fn of_repair(&mut self, it: &RepairOutcome) {
+        self.add("", "moved", it.moved, "leg(s) moved");
+        self.add(", ", "opened", it.opened.count, "opened");
+        self.add(", ", "assigned", it.assigned, "assigned");
+        if it.allows_delays {
+            let label = format!("delayed by {} min", it.delay_minutes);
+            self.add(", ", "delayed", it.delayed.count, &label);
+        }
+        let label = if it.remaining.count == 1 { "violation remains" } else { "violations remain" };
+        self.add("; ", "remaining", it.remaining.count, label);
+    }
+
     fn of_violations(&mut self, appeared: u64, ended: u64) {
         self.add("; ", "appeared", appeared, "violation(s) appeared");
         self.add(", ", "ended", ended, "ended");
@@ -102,13 +114,13 @@ impl Outcome {
                 figures.add(", ", "delayed", it.delayed, "delayed");
                 figures.add(", ", "opened", it.opened, "opened");
             }
-            Self::Repair(it) => {
-                figures.add("", "moved", it.moved, "leg(s) moved");
-                figures.add(", ", "opened", it.opened.count, "opened");
-                figures.add(", ", "assigned", it.assigned, "assigned");
+            Self::Repair(it) => figures.of_repair(it),
+            Self::Fit(it) => {
+                figures.add("", "assigned", it.assigned, "leg(s) assigned");
+                figures.add(", ", "moved", it.moved, "moved");
                 let label =
-                    if it.remaining.count == 1 { "violation remains" } else { "violations remain" };
-                figures.add("; ", "remaining", it.remaining.count, label);
+                    if it.still_open == 1 { "leg remains open" } else { "legs remain open" };
+                figures.add("; ", "still_open", it.still_open, label);
             }
             Self::Merge(it) => {
                 figures.add("", "rows", it.rows, "row(s) merged");
@@ -142,10 +154,19 @@ impl Outcome {
             }
             Self::Delay(it) => {
                 notice.message = delay_message(it);
-                it.propagated.lines(|it| format!("leg {} by {}", it.label, shift(it.microseconds)))
+                let mut lines = it
+                    .propagated
+                    .lines(|it| format!("leg {} by {}", it.label, shift(it.microseconds)));
+                lines.extend(it.opened.iter().flat_map(opened_lines));
+                lines
             }
             Self::Fix(_) | Self::Merge(_) => Vec::new(),
-            Self::Repair(it) => repair_lines(it),
+            Self::Repair(it) => {
+                let hint = "To keep more flights by delaying them, pass max_delay.";
+                notice.hint = (it.opened.count > 0 && !it.allows_delays).then(|| hint.to_owned());
+                repair_lines(it)
+            }
+            Self::Fit(it) => fleet_lines(&it.unknown_types, &it.skipped_airplanes),
             Self::Import(it) => {
                 let hint =
                     "To list the overruled edits, pass the id of this change to overruled_edits().";
@@ -179,22 +200,47 @@ fn link_line(series: &LinkSeries) -> String {
     )
 }
 
-fn delay_message(DelayOutcome { leg, propagated }: &DelayOutcome) -> String {
+fn delay_message(DelayOutcome { leg, propagated, opened }: &DelayOutcome) -> String {
     let direction = if leg.microseconds < 0 { "earlier" } else { "later" };
-    let message = format!("leg {} departs {} {direction}", leg.label, shift(leg.microseconds));
-    if leg.microseconds > 0 {
-        return format!("{message}; delay propagated to {}", counted(propagated.count, "leg"));
+    let mut message = format!("leg {} departs {} {direction}", leg.label, shift(leg.microseconds));
+    if leg.microseconds > 0 && (opened.is_none() || propagated.count > 0) {
+        message.extend(["; delay propagated to ", &counted(propagated.count, "leg")]);
+    }
+    if let Some(opened) = opened.as_ref().filter(|_| leg.microseconds > 0) {
+        message.extend(["; ", &counted(opened.count, "leg"), " opened"]);
     }
     message
 }
 
-fn repair_lines(it: &RepairOutcome) -> Vec<String> {
-    let mut lines: Vec<String> =
-        it.unknown_types.iter().map(|ty| format!("no airplane has type {ty}")).collect();
+fn opened_lines(opened: &Listed<String>) -> Vec<String> {
+    opened.lines(|leg| format!("opened: leg {leg}"))
+}
+
+fn fleet_lines(unknown_types: &[String], skipped_airplanes: &[String]) -> Vec<String> {
     let skipped = |it| format!("skipped: airplane {it} has overlapping or shared rotations");
-    lines.extend(it.skipped_airplanes.iter().map(skipped));
-    lines.extend(it.opened.lines(|leg| format!("opened: leg {leg}")));
+    let unknown = unknown_types.iter().map(|ty| format!("no airplane has type {ty}"));
+    unknown.chain(skipped_airplanes.iter().map(skipped)).collect()
+}
+
+fn ferry_line(NeededFerryFlight { registration, from, to, free }: &NeededFerryFlight) -> String {
+    let time = free.as_ref().map(|[start, end]| format!("free from {start} to {end}"));
+    let time = time.as_deref().unwrap_or("without free time");
+    format!("ferry: airplane {registration} from {from} to {to}, {time}")
+}
+
+fn repair_lines(it: &RepairOutcome) -> Vec<String> {
+    let mut lines = fleet_lines(&it.unknown_types, &it.skipped_airplanes);
+    lines.extend(opened_lines(&it.opened));
+    lines.extend(it.ferry_flights.lines(ferry_line));
+    lines.extend(
+        it.delayed.lines(|leg| {
+            format!("delayed: leg {} by {} min", leg.label, minutes(leg.microseconds))
+        }),
+    );
     lines.extend(it.remaining.lines(|violation| format!("remains: {violation}")));
+    if it.tolerated > 0 {
+        lines.push(format!("tolerated: {} of other airplanes", counted(it.tolerated, "violation")));
+    }
     lines.extend(
         (it.still_open > 0).then(|| format!("still open: {}", counted(it.still_open, "leg"))),
     );

@@ -10,6 +10,7 @@ use rotabase_values::{Datum, ObjectNames};
 
 use super::context::{objects, relation, system, text_or_null};
 use crate::catalog::objects::ClassOrIndex;
+use crate::catalog::procedures::default_of;
 use crate::catalog::{PUBLIC, all_functions, definitions};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -164,13 +165,14 @@ fn inputs(callee: Callee) -> String {
     callee.arguments().iter().enumerate().map(argument).collect::<Vec<_>>().join(", ")
 }
 
-/// Formats a procedure's arguments, with `DEFAULT NULL` on the optional ones.
+/// Formats a procedure's arguments, with the defaults of the optional ones.
 fn with_defaults(procedure: &Procedure) -> String {
     let required = procedure.arguments.len() - procedure.optional;
     let argument = |(place, ty): (usize, &PgType)| {
         let variadic = if procedure.variadic { "VARIADIC " } else { "" };
         let name = names::quote(procedure.argument_names[place]);
-        let default = if place < required { "" } else { " DEFAULT NULL" };
+        let default = default_of(procedure, procedure.argument_names[place]);
+        let default = if place < required { String::new() } else { format!(" DEFAULT {default}") };
         format!("{variadic}{name} {}{default}", ty.name())
     };
     procedure.arguments.iter().enumerate().map(argument).collect::<Vec<_>>().join(", ")

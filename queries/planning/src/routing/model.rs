@@ -1,0 +1,202 @@
+//! A fleet as a problem for the solver, and the translation of the solver's plan back into legs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{
+    AggregateId, AirportCode, FlightDesignator, Registration, UtcTime,
+};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_projection::{LegRow, Snapshot};
+use rotabase_solver::{self as solver, Plan, Problem};
+use rotabase_values::context::Cancel;
+use rotabase_values::error::Result;
+
+use super::fleet::{Fleet, RoutingWindow};
+use super::line::Line;
+use super::rerouting::{Destination, Placement};
+use crate::ground::{GroundMinimums, continues};
+
+/// A flight that an airplane needs to reach a maintenance airport or its next leg, and that is not in the schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FerryFlight {
+    /// The airplane.
+    pub registration: Registration,
+    /// The departure airport.
+    pub from: AirportCode,
+    /// The arrival airport.
+    pub to: AirportCode,
+    /// The start of the longest time in which the airplane is free for the flight.
+    pub free_from: UtcTime,
+    /// The end of that time. It equals the start if the airplane is never free.
+    pub free_until: UtcTime,
+}
+
+pub(super) struct Model<'a> {
+    pub(super) problem: Problem,
+    /// The line of each of the problem's airplanes. Airplanes with conflicting rotations are left out.
+    lines: Vec<(Registration, &'a Line)>,
+    /// The legs of each of its flights.
+    rows: Vec<&'a [LegRow]>,
+    /// The code of each of its airports.
+    airports: Vec<AirportCode>,
+}
+
+impl<'a> Model<'a> {
+    pub(super) fn of(
+        fleet: &'a mut Fleet,
+        window: &RoutingWindow,
+        minimums: &GroundMinimums,
+    ) -> Self {
+        let Fleet { lines, open, .. } = fleet;
+        let lines = lines.iter().filter(|line| !line.has_conflict);
+        let lines: Vec<_> = lines.filter_map(|it| Some((it.registration()?, it))).collect();
+        let (flights, mut airports, mut numbers) =
+            (flights(&lines, open), Vec::new(), BTreeMap::new());
+        let mut number = |airport: AirportCode| {
+            *numbers.entry(airport).or_insert_with(|| {
+                airports.push(airport);
+                solver::Airport::try_from(airports.len() - 1).expect("there are 26^3 airport codes")
+            })
+        };
+        let mut problem = Problem { start: window.from.0, ..Problem::default() };
+        for (_, line) in &lines {
+            let periods = line.periods.iter().map(|it| solver::Period {
+                starts: it.starts().0,
+                ends: it.ends().0,
+                airport: it.airport.map(&mut number),
+            });
+            let (minimum, periods) = (line.minimum(), periods.collect());
+            problem.airplanes.push(solver::Airplane { minimum, periods, ..Default::default() });
+        }
+        let mut id = 0;
+        let mut leg = |LegRow { leg, .. }: &LegRow| {
+            id += 1;
+            solver::Leg {
+                id,
+                departure: leg.block.departure().0,
+                arrival: leg.block.arrival().0,
+                from: number(leg.designator.departure_airport),
+                to: number(leg.arrival_airport),
+                minimum: minimums.at(leg.arrival_airport, leg.aircraft_type),
+            }
+        };
+        for (airplane, (_, line)) in problem.airplanes.iter_mut().zip(&lines) {
+            airplane.before = line.rows[..line.inside.start].last().map(&mut leg);
+            airplane.after = line.rows.get(line.inside.end).map(&mut leg);
+        }
+        for (rows, owner, is_pinned) in flights.iter().copied() {
+            let legs = rows.iter().map(&mut leg).collect();
+            problem.flights.push(solver::Flight { legs, owner, is_pinned, continues_at: None });
+        }
+        if window.is_pooled() {
+            for (airplane, (_, line)) in problem.airplanes.iter_mut().zip(&lines) {
+                let ty = line.airplane.and_then(|it| it.aircraft_type);
+                airplane.type_minimums = airports.iter().map(|it| minimums.at(*it, ty)).collect();
+            }
+        }
+        Self {
+            problem,
+            lines,
+            rows: flights.into_iter().map(|(rows, ..)| rows).collect(),
+            airports,
+        }
+    }
+
+    /// Tolerates the violations of all airplanes outside `scope`.
+    pub(super) fn tolerate_others(&mut self, scope: &BTreeSet<Registration>) {
+        for (airplane, (registration, _)) in self.problem.airplanes.iter_mut().zip(&self.lines) {
+            airplane.is_tolerant = !scope.contains(registration);
+        }
+    }
+
+    /// Looks up the legs that continue each flight after the window, on another airplane or on none.
+    pub(super) fn read_continuations(
+        &mut self,
+        snapshot: &Snapshot,
+        cancel: &Cancel,
+    ) -> Result<()> {
+        for (flight, rows) in self.problem.flights.iter_mut().zip(&self.rows) {
+            cancel.check()?;
+            let Some(LegRow { leg, .. }) = rows.last() else { continue };
+            let onward =
+                FlightDesignator { departure_airport: leg.arrival_airport, ..leg.designator };
+            let onward = snapshot.legs_by_designator(&onward)?.into_iter();
+            let onward = onward.filter(|next| continues(leg, &next.leg));
+            flight.continues_at = onward.map(|next| next.leg.block.departure().0).min();
+        }
+        Ok(())
+    }
+
+    /// Returns the legs that a plan changes, and adds the aggregates that its validity depends on to `depends_on`.
+    pub(super) fn placements(
+        &self,
+        plan: &Plan,
+        depends_on: &mut BTreeSet<AggregateId>,
+    ) -> Vec<Placement> {
+        let (mut placements, mut changed) = (Vec::new(), BTreeSet::new());
+        for ((flight, rows), assignment) in self.problem.flights.iter().zip(&self.rows).zip(plan) {
+            let airplane = assignment.as_ref().map(|it| it.airplane);
+            for (at, row) in rows.iter().enumerate() {
+                let delay = assignment.as_ref().map_or(0, |it| it.delays[at]);
+                if airplane == flight.owner && delay == 0 {
+                    continue;
+                }
+                let destination = match airplane.map(|it| self.lines[it].0) {
+                    None => Destination::Open,
+                    Some(own) if airplane == flight.owner => Destination::SameAirplane(own),
+                    Some(other) => Destination::Airplane(other),
+                };
+                placements.push(Placement { row: *row, destination, delay });
+                changed.extend(flight.owner.into_iter().chain(airplane));
+                depends_on.insert(AggregateId::Airport(row.leg.arrival_airport));
+            }
+        }
+        depends_on.extend(changed.into_iter().flat_map(|at| self.lines[at].1.aggregates()));
+        placements
+    }
+
+    pub(super) fn ferry_flight(&self, ferry: &solver::Ferry) -> FerryFlight {
+        FerryFlight {
+            registration: self.lines[ferry.airplane].0,
+            from: self.airports[usize::from(ferry.from)],
+            to: self.airports[usize::from(ferry.to)],
+            free_from: UtcTime(ferry.free.0),
+            free_until: UtcTime(ferry.free.1),
+        }
+    }
+}
+
+/// Returns the legs of each flight in departure order, with its owner and whether it continues outside the window.
+fn flights<'a>(
+    lines: &[(Registration, &'a Line)],
+    open: &'a mut [LegRow],
+) -> Vec<(&'a [LegRow], Option<usize>, bool)> {
+    let together = |one: &LegRow, next: &LegRow| continues(&one.leg, &next.leg);
+    let mut flights: Vec<(&[LegRow], Option<usize>, bool)> = Vec::new();
+    for (owner, (_, line)) in lines.iter().enumerate() {
+        let mut start = line.inside.start;
+        for rows in line.rows[line.inside.clone()].chunk_by(together) {
+            flights.push((
+                rows,
+                Some(owner),
+                line.is_joined(start) || line.is_joined(start + rows.len()),
+            ));
+            start += rows.len();
+        }
+    }
+    open.sort_shared_by_key(|it| {
+        (
+            it.leg.designator.flight,
+            it.leg.designator.day_of_origin,
+            it.leg.block.departure(),
+            it.leg.id,
+        )
+    });
+    flights.extend(open.chunk_by(together).map(|rows| (rows, None, false)));
+    // Ties are broken without ids, so that equal schedules get equal plans.
+    flights.sort_shared_by_key(|(rows, owner, _)| {
+        (rows[0].leg.block.departure(), rows[0].leg.designator, *owner)
+    });
+    flights
+}

@@ -1,0 +1,144 @@
+//! The two uses of the search: repairing a window, and fitting open flights into a window of any length.
+
+use std::ops::Range;
+
+use crate::ferry::{Ferry, ferries};
+use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem};
+use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns, tolerated_turns};
+use crate::search::search;
+
+/// The number of sweep steps after which a search ends, without and with delays. Unlike a time limit, they keep the
+/// result deterministic.
+const STEPS_MAX: usize = 1_000_000_000;
+const STEPS_WITH_DELAYS_MAX: usize = 500_000_000;
+
+/// Consecutive parts of a long window share one in this many flights, so that a round trip lies wholly in one of them.
+const OVERLAP_DIVISOR: usize = 4;
+
+/// The result of [`repair`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Solution {
+    /// The plan. It is the current one if the search found none that is better.
+    pub plan: Plan,
+    /// The ferry flights that the plan needs.
+    pub ferries: Vec<Ferry>,
+}
+
+/// Returns the cheapest plan that the search finds, or `None` once `stopped` returns true.
+///
+/// Except where that is tolerated, no new route has a short ground time, overlaps a period, or breaks continuity before
+/// its end. The current plan can therefore be cheaper. It then stays, unless one of its legs overlaps a period.
+pub fn repair(problem: &Problem, options: Options, stopped: &dyn Fn() -> bool) -> Option<Solution> {
+    let current = problem.legs(&problem.current());
+    let turns = tolerated_turns(problem, &current);
+    let on_time = Objective::of_repair(Options { max_delay: 0, ..options });
+    let on_time = rules_of(problem, on_time, &turns, &current);
+    let rules = rules_of(problem, Objective::of_repair(options), &turns, &current);
+    let is_broken = |(rules, legs): (&Rules<'_>, &Vec<Leg>)| {
+        !rules.airplane.is_tolerant && rules.is_blocked(legs)
+    };
+    let mut plans = Vec::new();
+    if !rules.iter().zip(&current).any(is_broken) {
+        plans.push(problem.current());
+    }
+    let routes = search(problem, &on_time, None, STEPS_MAX, stopped)?;
+    plans.push(plan_of(problem, &rules, &routes));
+    if options.max_delay > 0 {
+        let routes = search(problem, &rules, Some(&routes), STEPS_WITH_DELAYS_MAX, stopped)?;
+        plans.push(plan_of(problem, &rules, &routes));
+    }
+    let plan = plans.into_iter().min_by_key(|plan| cost(problem, &rules, plan))?;
+    let routes = rules.iter().zip(problem.legs(&plan));
+    Some(Solution { ferries: routes.flat_map(|(it, legs)| ferries(it, &legs)).collect(), plan })
+}
+
+/// Assigns as many open flights as the search can, or returns `None` once `stopped` returns true. It tolerates all
+/// violations, adds none, and neither opens nor delays a flight.
+///
+/// It solves the window in overlapping parts, in each of which the airplanes times the legs stay within `size_max`.
+pub fn fit(problem: &Problem, size_max: usize, stopped: &dyn Fn() -> bool) -> Option<Plan> {
+    let (mut fitted, legs_max) = (problem.clone(), size_max / problem.airplanes.len().max(1));
+    let mut start = 0;
+    while start < fitted.flights.len() {
+        let sizes = fitted.flights[start..].iter().scan(0, |legs, flight| {
+            *legs += flight.legs.len();
+            Some(*legs)
+        });
+        let end = start + sizes.take_while(|legs| *legs <= legs_max).count().max(1);
+        if fitted.flights[start..end].iter().any(|flight| flight.owner.is_none()) {
+            let plan = fit_whole(&part_of(&fitted, start..end), stopped)?;
+            for (flight, assignment) in fitted.flights[start..end].iter_mut().zip(plan) {
+                flight.owner = assignment.map(|it| it.airplane);
+            }
+        }
+        let is_last = end == fitted.flights.len();
+        start = if is_last { end } else { end - (end - start) / OVERLAP_DIVISOR };
+    }
+    Some(fitted.current())
+}
+
+fn fit_whole(problem: &Problem, stopped: &dyn Fn() -> bool) -> Option<Plan> {
+    let current = problem.legs(&problem.current());
+    let turns = tolerated_turns(problem, &current);
+    let rules = rules_of(problem, Objective::of_fitting(problem), &turns, &current);
+    let plan = plan_of(problem, &rules, &search(problem, &rules, None, STEPS_MAX, stopped)?);
+    [problem.current(), plan].into_iter().min_by_key(|plan| cost(problem, &rules, plan))
+}
+
+/// Returns the problem in which only some flights can change, and every airplane is tolerant.
+fn part_of(problem: &Problem, part: Range<usize>) -> Problem {
+    let tolerant = |it: &Airplane| Airplane { is_tolerant: true, ..it.clone() };
+    let mut airplanes: Vec<Airplane> = problem.airplanes.iter().map(tolerant).collect();
+    for flight in &problem.flights[..part.start] {
+        if let Some(owner) = flight.owner {
+            airplanes[owner].before = Some(*flight.last());
+        }
+    }
+    for flight in problem.flights[part.end..].iter().rev() {
+        if let Some(owner) = flight.owner {
+            airplanes[owner].after = Some(*flight.first());
+        }
+    }
+    Problem { start: problem.start, airplanes, flights: problem.flights[part].to_vec() }
+}
+
+fn rules_of<'p>(
+    problem: &'p Problem,
+    objective: Objective,
+    turns: &'p ToleratedTurns,
+    current: &[Vec<Leg>],
+) -> Vec<Rules<'p>> {
+    let airplanes = current.iter().map(Vec::as_slice).enumerate();
+    airplanes.map(|own| Rules::new(problem, objective, turns, own)).collect()
+}
+
+fn plan_of(problem: &Problem, rules: &[Rules<'_>], routes: &Routes) -> Plan {
+    let mut plan = vec![None; problem.flights.len()];
+    for (airplane, route) in routes.iter().enumerate() {
+        for departure @ Departure { flight, .. } in route {
+            let mut delays = Vec::new();
+            rules[airplane].fly(*departure, |delay| delays.push(delay));
+            plan[*flight] = Some(Assignment { airplane, delays });
+        }
+    }
+    plan
+}
+
+/// Returns the cost of a plan in which only tolerated legs overlap a period. Pinned flights have no extra cost in it.
+fn cost(problem: &Problem, rules: &[Rules<'_>], plan: &Plan) -> i64 {
+    let Some(Rules { objective, .. }) = rules.first() else { return 0 };
+    let flight_cost = |(flight, assignment): (&Flight, &Option<Assignment>)| match assignment {
+        None => objective.open_cost(flight),
+        Some(Assignment { airplane, delays }) => {
+            let delays = delays.iter().map(|delay| objective.options.delay_cost(*delay));
+            flight.move_cost(*airplane) + delays.sum::<i64>()
+        }
+    };
+    let mut cost = problem.flights.iter().zip(plan).map(flight_cost).sum();
+    for (rules, legs) in rules.iter().zip(problem.legs(plan)) {
+        let earlier = [rules.airplane.before.as_ref()].into_iter().chain(legs.iter().map(Some));
+        let stops = earlier.zip(&legs).map(|(leg, next)| rules.ground_cost(leg, Some(next)));
+        cost += stops.sum::<i64>() + rules.end_cost(legs.last());
+    }
+    cost
+}

@@ -1,0 +1,80 @@
+//! Tests of where airplanes can be and what they can fly after a repair or a fix, and of ferry flights.
+
+use super::timetable::{DAY, Timetable, at, leg_id};
+
+const ROUND_TRIP: &str = "A: 9 MUC FRA -0300 -0200, 1 FRA MUC 0800 0900, 2 MUC FRA 0930 1030";
+
+fn repair(more: &str) -> String {
+    format!("repair_routing({DAY}{more})")
+}
+
+#[test]
+fn airplane_starts_where_its_first_leg_departs() {
+    for first in ["B: 3 JFK FRA 1800 2300", "B: 3 JFK FRA 3000 3700"] {
+        let plan = Timetable::of(&[ROUND_TRIP, first]).with_period("A 0700 1200");
+        plan.check(&repair(", ferry_cost => 500"), "1- 2- 3B 9A", &["0 violations remain"]);
+    }
+    // Before it, no leg of another airplane may lead there either.
+    let plan = Timetable::of(&["A: 1 FRA JFK 0800 1500", "B: 3 JFK FRA 1800 2300"])
+        .with_period("A 0700 1200");
+    plan.check(&repair(""), "1- 3B", &[]);
+    let fixes = format!("SELECT action FROM suggest_fixes('maintenance', {})", leg_id("1", "0800"));
+    assert_eq!(plan.run(&fixes), "open");
+}
+
+#[test]
+fn spare_starts_anywhere_unless_a_past_period_records_its_position() {
+    let plan = Timetable::of(&[ROUND_TRIP, "B:"]).with_period("A 0700 1200");
+    plan.check(&repair(""), "1B 2B 9A", &[]);
+    let plan = plan.with_period("B -0900 -0800 JFK");
+    plan.check(&repair(", ferry_cost => 1"), "1- 2- 9A", &[]);
+    plan.with_period("B -0500 -0400 FRA").check(&repair(", ferry_cost => 1"), "1B 2B 9A", &[]);
+}
+
+#[test]
+fn broken_airplane_never_flies_even_if_that_costs_more() {
+    let plan =
+        Timetable::of(&["A: 9 MUC FRA -0300 -0200, 1 FRA MUC 0800 0900, 2 MUC FRA 3000 3100"]);
+    let ferry = "ferry: airplane D-A from FRA to MUC, free from 2026-11-02T14:00";
+    plan.with_period("A 0800 1400").check(&repair(""), "1- 2A 9A", &["1 violation remains", ferry]);
+}
+
+#[test]
+fn substitute_needs_the_larger_of_both_turn_times() {
+    let plan = Timetable::of(&[ROUND_TRIP, "B:"]).with_period("A 0700 1200");
+    plan.run(
+        "UPDATE airplanes SET aircraft_type = '321' WHERE registration = 'D-B'; INSERT INTO airports (code) VALUES ('MUC');
+         INSERT INTO ground_time_rules VALUES ('MUC', '321', '45 minutes')",
+    );
+    let pooled = repair(", ARRAY['320', '321'], '1 hour'");
+    plan.check(&pooled, "1B 2B+15 9A", &[]);
+    plan.run("INSERT INTO ground_time_rules VALUES ('MUC', '320', '50 minutes')");
+    plan.check(&pooled, "1B 2B+20 9A", &[]);
+}
+
+#[test]
+fn another_airplane_continues_a_through_flight_after_a_breakdown_at_its_stop() {
+    let plan =
+        Timetable::of(&["A: 1 FRA MUC 0800 0900, 1 MUC VIE 0940 1040", "B: 9 FRA MUC 0500 0600"]);
+    let call = format!("repair_routing({}, {})", at("0900"), at("2400"));
+    plan.with_period("A 0900 1500").check(&call, "1A 1B 9B", &["1 leg moved, 0 opened"]);
+}
+
+#[test]
+fn ferry_cost_limits_the_flights_given_up_for_a_distant_check() {
+    let shuttle = |number: i32| {
+        let route = if number % 2 == 1 { "FRA MUC" } else { "MUC FRA" };
+        format!("{number} {route} {:02}00 {:02}00", 2 * number, 2 * number + 1)
+    };
+    let legs = Vec::from_iter((2..=7).map(shuttle)).join(",");
+    let plan = Timetable::of(&[&format!("A: 1 FRA LHR 0000 0100, 8 LHR MUC 0200 0300, {legs}")]);
+    let plan = plan.with_period("A 24000 24800 LHR");
+    plan.check(&repair(""), "1A 2- 3- 4- 5- 6- 7- 8-", &["0 violations remain"]);
+    let ferry = "ferry: airplane D-A from MUC to LHR, free from 2026-11-02T15:00:00Z to 2026-11-12T00:00:00Z";
+    plan.check(
+        &repair(", ferry_cost => 500"),
+        "1A 2A 3A 4A 5A 6A 7A 8A",
+        &["1 violation remains", ferry],
+    );
+    plan.check(&repair(", ferry_cost => 701"), "1A 2- 3- 4- 5- 6- 7- 8-", &[]);
+}
