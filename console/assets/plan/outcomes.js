@@ -10,12 +10,17 @@
  * @typedef {Record<'flight'|'next_flight'|'airport'|'first_day'|'last_day'|'reason', string> & { days: number }} LinkSeries
  */
 /**
+ * A flight that an aircraft needs after a repair. `free` is the start and the end of its free time, if it has any.
+ * @typedef {Record<'registration'|'from'|'to', string> & { free: [string, string]|null }} FerryFlight
+ */
+/**
  * The fields that forms read, by the kind of outcome.
  * @typedef {{
  *    chain: Record<'broken_links'|'short_turns', { count: number, series: Listed<LinkSeries> }>,
  *    assign: { unassigned: Listed<{ name: string, reason: string }> },
- *    repair: Record<'moved'|'assigned'|'still_open', number> & Record<'opened'|'remaining', Listed<string>>
- *        & Record<'skipped_airplanes'|'unknown_types', string[]> }} Outcomes
+ *    repair: Record<'moved'|'delay_minutes', number> & Record<'opened'|'remaining', Listed<string>>
+ *        & { delayed: Listed<unknown>, ferry_flights: Listed<FerryFlight>, skipped_airplanes: string[] },
+ *    fit: Record<'assigned'|'moved'|'still_open', number> & { skipped_airplanes: string[] } }} Outcomes
  */
 /**
  * `figures` has the numbers and words of the message of an outcome.

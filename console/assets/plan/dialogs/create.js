@@ -157,7 +157,7 @@ class Target {
         const placed = await this.overlaps.resolve(makesRoom ? [] : moves, isUtc);
         if (typeof placed === 'string') return placed;
         const stored = makesRoom ? moves : placed.moves;
-        return [...creation(stored), insertLegs(stored), ...this.select.value === ANY ? await fitting(this.board, moves) : placed.after];
+        return [...creation(stored), insertLegs(stored), ...this.select.value === ANY ? fitting(moves) : placed.after];
     }
 }
 

@@ -88,7 +88,7 @@ class Extension {
             const [departureOffset, arrivalOffset] = [offsetAt(fields.stations.of(leg.from), departure), offsetAt(fields.stations.of(leg.to), arrival)];
             return { ...leg, day, departure, arrival, departureOffset, arrivalOffset, rotation: null };
         });
-        return [insertLegs(legs), ...this.select.value === 'fit' ? await fitting(board, legs.map(it => ({ ...it, leg: it }))) : []];
+        return [insertLegs(legs), ...this.select.value === 'fit' ? fitting(legs.map(it => ({ ...it, leg: it }))) : []];
     }
 }
 

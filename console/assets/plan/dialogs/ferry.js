@@ -1,9 +1,11 @@
-// Inserts a ferry flight at a station mismatch. The schedule provides its number, its times and its aircraft type.
+// Inserts a ferry flight at a station mismatch, or one that a repair needs. The schedule provides its number, its
+// times and its aircraft type.
 
 import { ApiError } from '../../board/fetch.js';
+import { allLines } from '../../board/lines.js';
 import { MINUTE, clock, dayName, dayOf, duration } from '../../board/time.js';
 import { report } from '../messages.js';
-import { hold } from '../statements.js';
+import { hold, instant, quoted } from '../statements.js';
 import { addition, minimumGroundTime, openCreate } from './create.js';
 import { openEdit } from './edit.js';
 import { routeName } from './leg.js';
@@ -12,6 +14,7 @@ import { Stations, offsetAt } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
+/** @typedef {import('../outcomes.js').FerryFlight} FerryFlight */
 
 /** The step to which times are rounded, and the block time of a route without any estimate. */
 const STEP = 5 * MINUTE;
@@ -48,12 +51,12 @@ async function blockTime(board, from, to) {
  * Plans the ferry flight between two legs. It departs after the minimum ground time. It fits if the next leg keeps its
  * minimum ground time too.
  * @param {Board} board
- * @param {Leg} before
- * @param {Leg} next
+ * @param {import('../../board/lines.js').Line|null} line
+ * @param {Pick<Leg, 'to'|'arrival'|'arrivalOffset'|'type'|'carrier'|'rotation'>} before
+ * @param {Pick<Leg, 'from'|'departure'|'departureOffset'>} next
  */
-async function plan(board, before, next) {
+async function plan(board, line, before, next) {
     const [from, to] = [before.to, next.from];
-    const line = board.lineOf(before);
     /** @param {string} code */
     const minimumAt = code => minimumGroundTime(board, line, { to: code, type: code === from ? before.type : line?.type ?? before.type });
     const { block, isEstimate } = await blockTime(board, from, to);
@@ -68,7 +71,48 @@ async function plan(board, before, next) {
         rotation: before.rotation, carrier: before.carrier, number: Number(row?.[0] ?? 9999), suffix: '', day, from, to, departure,
         arrival: departure + block, departureOffset, arrivalOffset, type: line?.type ?? before.type, service: POSITIONING,
     };
-    return { leg, line, isEstimate, fits: slack >= 0 };
+    return { leg, isEstimate, fits: slack >= 0 };
+}
+
+/** @param {string} block */
+const estimateNotice = block => `The schedule has no flight on this route. The block time of ${block} is an estimate.`;
+
+/**
+ * Returns the time in which an aircraft is free for a ferry flight, or null if it has none with a start.
+ * @param {FerryFlight} flight
+ */
+export function freeTimeOf({ free }) {
+    const [start, end] = (free ?? []).map(time => Date.parse(time) * 1000);
+    return start === undefined || Number.isNaN(start) ? null : { start, end: end || Infinity };
+}
+
+/**
+ * Opens the form for a ferry flight that a saved repair needs.
+ * @param {Board} board
+ * @param {import('../changes.js').Changes} changes
+ * @param {FerryFlight} flight
+ */
+export async function openFerry(board, changes, flight) {
+    const [{ registration, from, to }, free] = [flight, freeTimeOf(flight)];
+    if (!free) return;
+    try {
+        // The nearest leg provides the carrier. An aircraft without legs takes it from any other.
+        const [near] = await readLegs(board, `id = coalesce((SELECT id FROM airplane_legs WHERE registration = ${quoted(registration)}
+            ORDER BY abs(extract(epoch FROM departure_time - ${instant(free.start)}::timestamptz)) LIMIT 1), (SELECT id FROM legs LIMIT 1))`);
+        const line = allLines(board.schedule).find(it => it.registration === registration) ?? null;
+        const stations = new Stations(board, []);
+        await stations.load([from, to], dayOf(free.start));
+        const offset = (/** @type {string} */ code) => offsetAt(stations.of(code), free.start);
+        const before = { to: from, arrival: free.start, arrivalOffset: offset(from), type: line?.type ?? '', carrier: near?.carrier ?? '', rotation: null };
+        const { leg, isEstimate, fits } = await plan(board, line, before, { from: to, departure: free.end, departureOffset: offset(to) });
+        const block = duration((leg.arrival - leg.departure) / MINUTE);
+        const notice = !fits ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but ${registration} is free for only ${duration((free.end - free.start) / MINUTE)}.`
+            : isEstimate ? estimateNotice(block) : '';
+        openCreate(board, changes, { title: 'Insert ferry flight', leg, line, notice });
+    } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        board.fail(error);
+    }
 }
 
 /**
@@ -84,12 +128,13 @@ export async function insertFerry(board, changes, id, asks) {
         const legs = violation?.[0] ? await readLegs(board, withIds([id, violation[0]])) : [];
         const [before, next] = legs;
         if (!before || !next) return report(board, 'warning', 'There is no station mismatch after this leg.');
-        const { leg, line, isEstimate, fits } = await plan(board, before, next);
+        const line = board.lineOf(before);
+        const { leg, isEstimate, fits } = await plan(board, line, before, next);
         const block = duration((leg.arrival - leg.departure) / MINUTE);
         if (asks || !fits) {
             const gap = duration((next.departure - before.arrival) / MINUTE);
             const notice = !fits ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but the next leg departs ${gap} after the arrival.`
-                : isEstimate ? `The schedule has no flight on this route. The block time of ${block} is an estimate.` : '';
+                : isEstimate ? estimateNotice(block) : '';
             openCreate(board, changes, { title: 'Insert ferry flight', leg, line, rotation: before.rotation, notice, next });
             return;
         }

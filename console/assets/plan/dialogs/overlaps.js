@@ -70,7 +70,7 @@ export class Overlaps {
             return { moves: moves.filter(it => !dates.has(it.occurrence)), after };
         }
         if (!this.#unassign.input.checked && !this.#refit.input.checked) return `Legs would overlap on ${counted(dates.size, 'date')}. Choose how to make room.`;
-        const after = this.#refit.input.checked ? await fitting(this.board, blocked) : [];
+        const after = this.#refit.input.checked ? fitting(blocked) : [];
         return { moves: moves.map(it => (dates.has(it.occurrence) ? { ...it, rotation: null } : it)), after };
     }
 }

@@ -1,132 +1,65 @@
-// The forms that run `repair_routing`: taking an aircraft out of service, and fitting unassigned legs into rotations.
+// The forms that take an aircraft out of service with `repair_routing`, and fit unassigned legs with `fit_open_legs`.
 
 import { make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
 import { formZone } from '../../board/theme.js';
-import { DAY, HOUR, MINUTE } from '../../board/time.js';
-import { linesOf, outcomesOf } from '../outcomes.js';
+import { DAY, MINUTE, duration } from '../../board/time.js';
 import { periodChange } from '../periods.js';
 import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
-import { counted, worded } from '../words.js';
+import { counted } from '../words.js';
+import { openFerry } from './ferry.js';
 import { field, fieldRow, readTime, selectInput, timeInput } from './fields.js';
 import { Form } from './form.js';
 import { newPeriod, periodFields } from './period.js';
-import { changesOf, table } from './preview.js';
+import { fitPreview, repairPreview } from './repair-preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Changes} Changes */
 /** @typedef {import('../rules.js').Leg} Leg */
-
-/** The limit of `repair_routing` for a fleet's airplanes times its legs in the window. */
-const SIZE_MAX = 250_000;
-
-/** The unit of time in which a period is split into windows. */
-const SLOT = 3 * HOUR;
-
-/** Returns for each slot the greatest product of a fleet's airplanes and its legs that depart in the slot. */
-const SIZES = `SELECT slot, max(legs * airplanes) FROM (
-        SELECT floor(extract(epoch FROM l.departure_time - $1::timestamptz) / ${SLOT / 1e6})::int8 AS slot, count(*) AS legs,
-            coalesce(CASE WHEN l.rotation_id IS NULL THEN l.aircraft_type ELSE p.aircraft_type END, '') AS fleet
-        FROM legs l LEFT JOIN airplane_rotations r ON r.rotation_id = l.rotation_id LEFT JOIN airplanes p ON p.registration = r.registration
-        WHERE l.departure_time >= $1::timestamptz AND l.departure_time < $2::timestamptz GROUP BY 1, 3) slots
-    JOIN (SELECT coalesce(aircraft_type, '') AS fleet, count(*) AS airplanes FROM airplanes GROUP BY 1) fleets USING (fleet)
-    GROUP BY 1 ORDER BY 1`;
+/** @typedef {import('../outcomes.js').FerryFlight} FerryFlight */
 
 /** The maximum number of separate periods in which one change fits legs. */
 const PERIODS_MAX = 60;
 
-/** The longest period of a repair. It keeps the slots within the rows of one response. */
-const PERIOD_MAX = 1000 * DAY;
+/** The cost of a ferry flight. A repair unassigns at most five legs to avoid one. */
+const FERRY_COST = 500;
+
+/** The choices for the longest delay, and the initial one, in minutes. */
+const DELAYS = [0, 15, 30, 60, 120, 180, 360, 720];
+const DEFAULT_DELAY = 60;
+
+/** Returns the start of the next minute. */
+const nextMinute = () => Math.ceil(Date.now() / 60e3) * MINUTE;
 
 /**
- * Splits a period into windows within the solver's limit. Consecutive windows overlap by up to a day, so that a round
- * trip at their boundary lies wholly in one of them.
- * @param {[number, number]} period
- * @param {[number, number][]} sizes the start and the size of each slot with legs, in order
- * @returns {[number, number][]}
+ * Returns the SQL for the start of a window. Unless the planner has asked for the past, it excludes the legs that have
+ * departed by the time the statement runs.
+ * @param {number} from
+ * @param {boolean} isPast whether the planner has asked for the past
  */
-function windowsOf([from, to], sizes) {
-    /** @type {[number, number][]} */
-    const windows = [];
-    let [first, size] = [0, 0];
-    const startOf = () => (windows.length ? sizes[first]?.[0] ?? from : from);
-    sizes.forEach(([time, more], at) => {
-        if (size > 0 && size + more > SIZE_MAX) {
-            windows.push([startOf(), time]);
-            for (; first < at && (size + more > SIZE_MAX / 2 || (sizes[first]?.[0] ?? 0) < time - DAY); first++) size -= sizes[first]?.[1] ?? 0;
-        }
-        size += more;
-    });
-    return [...windows, [startOf(), to]];
-}
+const windowStart = (from, isPast) => (isPast ? instant(from) : `greatest(${instant(from)}, now())`);
 
 /**
- * Returns the calls that repair a period.
- * @param {Board} board
- * @param {[number, number]} period
- * @param {string|null} type the only aircraft type to repair
- */
-async function repairs(board, period, type) {
-    const rows = await board.remote.rows(SIZES, period.map(it => instant(it).slice(1, -1)));
-    const windows = windowsOf(period, rows.map(([slot, size]) => [period[0] + Number(slot) * SLOT, Number(size)]));
-    const types = type ? `, ARRAY[${quoted(type)}]` : '';
-    return windows.map(([from, to]) => ({ sql: `CALL repair_routing(${instant(from)}, ${instant(to)}${types})` }));
-}
-
-/**
- * Returns the statements that fit unassigned legs onto aircraft. They repair only the days around these legs.
- * @param {Board} board
+ * Returns the statements that fit unassigned legs onto aircraft. They change only the days around these legs.
  * @param {readonly { departure: number, arrival: number, leg: { type: string } }[]} moves
  */
-export async function fitting(board, moves) {
-    /** @type {[number, number][]} */
+export function fitting(moves) {
+    /** @type {{ from: number, to: number, isPast: boolean }[]} */
     const periods = [];
     for (const { departure, arrival } of [...moves].sort((a, b) => a.departure - b.departure)) {
         // The extra day lets aircraft that have swapped legs return to their own.
         const [from, to] = [Math.floor(departure / DAY) * DAY, Math.ceil(arrival / DAY) * DAY + DAY];
         const last = periods.at(-1);
-        if (last && (from <= last[1] || periods.length >= PERIODS_MAX)) last[1] = Math.max(last[1], to);
-        else periods.push([from, to]);
+        if (last && (from <= last.to || periods.length >= PERIODS_MAX)) last.to = Math.max(last.to, to);
+        else periods.push({ from, to, isPast: departure < Date.now() * 1000 });
     }
-    const types = new Set(moves.map(it => it.leg.type));
-    const calls = [];
-    for (const period of periods) calls.push(...await repairs(board, period, (types.size === 1 && [...types][0]) || null));
-    return [LONGER_TIMEOUT, ...calls];
+    const [type, ...others] = new Set(moves.map(it => it.leg.type));
+    const types = type && !others.length ? `, ARRAY[${quoted(type)}]` : '';
+    return [LONGER_TIMEOUT, ...periods.map(({ from, to, isPast }) => ({ sql: `CALL fit_open_legs(${windowStart(from, isPast)}, ${instant(to)}${types})` }))];
 }
 
 /**
- * Returns the procedure's own account of a repair, and the table of the changed legs.
- * @param {Board} board
- * @param {import('../effects.js').Effects} effects
- * @param {import('../changes.js').Answer} answer
- */
-function resultOf(board, effects, { notices }) {
-    const calls = outcomesOf(notices, 'repair');
-    /** @param {string} title @param {(call: import('../outcomes.js').Outcomes['repair']) => string[]} lines */
-    const list = (title, lines) => {
-        const rows = [...new Set(calls.flatMap(lines))].map(it => [make('span', { class: 'wraps' }, worded(it))]);
-        return rows.length ? [table(title, [title], rows)] : [];
-    };
-    const totals = calls.map(({ moved, opened, assigned, remaining, still_open }, at) => {
-        const label = calls.length > 1 ? `Window ${at + 1} of ${calls.length}: ` : '';
-        const legs = `${counted(moved, 'leg')} moved, ${opened.count.toLocaleString('en')} unassigned, ${assigned.toLocaleString('en')} assigned`;
-        const left = still_open ? `; no place for ${counted(still_open, 'leg')}` : '';
-        return make('p', {}, `${label}${legs}; ${counted(remaining.count, 'violation remains', 'violations remain')}${left}`);
-    });
-    return [
-        ...totals,
-        ...list('Legs that become unassigned', it => linesOf(it.opened, leg => `leg ${leg}`)),
-        ...list('Remaining violations', it => linesOf(it.remaining, violation => violation)),
-        ...list('Notes', it => [
-            ...it.unknown_types.map(type => `no aircraft has type ${type}`),
-            ...it.skipped_airplanes.map(registration => `skipped: aircraft ${registration} has overlapping or shared rotations`),
-        ]),
-        ...changesOf(board, effects),
-    ];
-}
-
-/**
- * Opens the form that adds a maintenance period and repairs the routing around it, as one change.
+ * Opens the form that adds a maintenance period and repairs its consequences, as one change.
  * @param {Board} board
  * @param {Changes} changes
  * @param {Leg|undefined} leg
@@ -135,20 +68,36 @@ function resultOf(board, effects, { notices }) {
 export function openOutOfService(board, changes, leg, context) {
     const period = newPeriod(board, leg, context, DAY);
     if (!period) return;
-    const { elements, read } = periodFields(board, { ...period, description: 'Out of service' });
-    const choices = [1, 2, 3, 7, 14].map(days => /** @type {const} */ ([String(days), `${counted(days, 'day')} after the end`]));
-    const days = selectInput('days', choices, '2');
-    const fields = [...elements, field('Repair until', days, 'By then, every aircraft must be back on its own legs.'),
-        make('p', { class: 'quiet' }, 'The repair also ends the other violations of this aircraft type in that time, if necessary by unassigning legs.')];
-    new Form(board, changes, 'Take out of service', fields, async () => {
+    // If the period has begun and the planner has not clicked on its start, start it now.
+    const [openedAt, now] = [Date.now() * 1000, nextMinute()];
+    const hasBegun = context.time === undefined && period.start < now && now < Math.max(period.end, leg ? 0 : board.span[1]);
+    const times = hasBegun ? { start: now, end: now + DAY } : {};
+    const { elements, read } = periodFields(board, { ...period, ...times, description: 'Out of service' });
+    const days = selectInput('days', [1, 2, 3, 7, 14].map(it => [String(it), `${counted(it, 'day')} after the end`]), '2');
+    const delay = selectInput('max_delay', DELAYS.map(it => [String(it), it ? duration(it) : 'No delays']), String(DEFAULT_DELAY));
+    const limits = fieldRow(
+        field('Longest delay', delay, 'Curfews, slots and crews are not checked.'),
+        field('Repair until', days, 'By then, all aircraft are back on their own legs.'));
+    /** @type {FerryFlight|null} */
+    let ferry = null;
+    /** @param {FerryFlight} chosen */
+    const saveAndAdd = chosen => {
+        ferry = chosen;
+        form.form.requestSubmit();
+    };
+    const form = new Form(board, changes, 'Take out of service', [...elements, limits], () => {
+        ferry = null;
         const entered = read();
         if (typeof entered === 'string') return entered;
         const { registration, start, end } = entered;
-        if (end - start > PERIOD_MAX) return 'The period is too long to repair.';
-        const calls = await repairs(board, [start, end + Number(days.value) * DAY], board.airplanes.get(registration)?.type ?? null);
-        const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, ...calls];
-        return { title: `${registration} out of service, ${periodTimes(entered)}`, statements, moves: [], isLong: true };
-    }, { details: (effects, answer) => resultOf(board, effects, answer) }).open();
+        const window = `${windowStart(start, start < openedAt)}, ${instant(end + Number(days.value) * DAY)}`;
+        const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}`;
+        const call = { sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})` };
+        const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, call];
+        const onSaved = () => void (ferry && openFerry(board, changes, ferry));
+        return { title: `${registration} out of service, ${periodTimes(entered)}`, statements, moves: [], isLong: true, onSaved };
+    }, { details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) });
+    form.open();
 }
 
 /**
@@ -161,17 +110,16 @@ export function openFit(board, changes, legs) {
     const [first, last] = [legs[0]?.departure ?? board.span[0] + 2 * board.scale.perPixel, legs.at(-1)?.arrival ?? board.span[1]];
     const [firstDay, initialTo] = [Math.floor(first / DAY) * DAY, Math.ceil(last / DAY) * DAY];
     // If the period has begun, start it now, so that departed legs keep their aircraft.
-    const now = Math.ceil(Date.now() / 60e3) * MINUTE;
+    const [openedAt, now] = [Date.now() * 1000, nextMinute()];
     const initialFrom = now > firstDay && now < initialTo ? now : firstDay;
     const [start, end] = [timeInput('start', initialFrom), timeInput('end', initialTo)];
-    const hint = make('p', { class: 'quiet' }, 'Other legs change aircraft only to make room or to end a violation.');
+    const hint = make('p', { class: 'quiet' }, 'Other legs change aircraft only to make room. None is delayed or unassigned, and no violation is added.');
     const period = fieldRow(field(`Departures from (${formZone().name})`, start), field('Until', end));
-    new Form(board, changes, 'Fit unassigned legs', [period, hint], async () => {
+    new Form(board, changes, 'Fit unassigned legs', [period, hint], () => {
         const [from, to] = [readTime(start, initialFrom), readTime(end, initialTo)];
         if (from === null || to === null) return 'Complete the start and the end.';
         if (to <= from) return 'The end must be later than the start.';
-        if (to - from > PERIOD_MAX) return 'The period is too long to repair.';
-        const statements = [LONGER_TIMEOUT, ...await repairs(board, [from, to], null)];
+        const statements = [LONGER_TIMEOUT, { sql: `CALL fit_open_legs(${windowStart(from, from < openedAt)}, ${instant(to)})` }];
         return { title: `Unassigned legs fitted, ${periodTimes({ start: from, end: to })}`, statements, moves: [], isLong: true };
-    }, { details: (effects, answer) => resultOf(board, effects, answer) }).open();
+    }, { details: (effects, answer) => fitPreview(board, effects, answer) }).open();
 }

@@ -5,7 +5,7 @@ use rotabase_tests::server::Server;
 
 use super::files::{assert_rejected, export, import, upload};
 use super::previews::{await_saving, open_with, preview, select};
-use super::{BOARD, asked, bar, empty, line, minute, with_board};
+use super::{BOARD, asked, bar, empty, line, look, minute, with_board};
 use crate::suite::routing::schedule;
 
 const VIEW: &str = "from=2026-11-02T00:00";
@@ -92,6 +92,7 @@ fn fixes_are_previewed_and_applied_on_the_board_and_the_violations_page() {
     browser.click("nav a[href='/violations']");
     browser.press("Show fixes");
     browser.wait_for_text("Delay RB1/02NOV26 FRA-MUC by 60 min");
+    browser.wait_for_text("Unassign RB1/02NOV26 FRA-MUC and RB2/02NOV26 MUC-FRA");
     browser.press("Apply");
     browser.wait_for_text("Saved: 2 legs change aircraft (D-A → D-B)");
     assert_eq!(asked(&server, "SELECT count(*) FROM schedule_violations"), "0");
@@ -107,7 +108,7 @@ fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_chan
     preview(&browser, "1 maintenance period changed");
     browser.wait_for_text("Legs that become unassigned");
     set_time(&browser, "end", "2026-11-02T12:00");
-    browser.wait_for_text("2 legs moved, 0 unassigned, 0 assigned; 0 violations remain");
+    browser.wait_for_text("2 legs moved, 0 unassigned; 0 violations remain");
     assert_eq!(asked(&server, PERIODS), "");
     save(&browser);
     assert_eq!(asked(&server, PERIODS), "D-A||08:00:00|12:00:00|Out of service");
@@ -116,7 +117,52 @@ fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_chan
 }
 
 #[test]
-fn fitting_splits_a_period_above_the_limit_into_windows_of_one_change() {
+fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() {
+    // D-B is away. Its short turn is not a consequence of the breakdown.
+    let (server, browser) = board_with(
+        "UPDATE legs SET departure_airport = 'LHR' WHERE flight_number = 5;
+         UPDATE legs SET arrival_airport = 'LHR', departure_time = '2026-11-02 14:05Z' WHERE flight_number = 6;
+         UPDATE airplanes SET minimum_ground_time = '30 minutes';
+         UPDATE legs SET departure_time = departure_time + interval '5 days', arrival_time = arrival_time + interval '5 days' WHERE flight_number = 4;",
+    );
+    select(&server, &browser, 3);
+    open_with(&browser, "a");
+    set_time(&browser, "end", "2026-11-02T14:20");
+    browser.wait_for_text("0 legs moved, 0 unassigned, 1 delayed by 20 min; 0 violations remain");
+    set_time(&browser, "end", "2026-11-02T20:00");
+    browser.wait_for_text("0 legs moved, 1 unassigned; 1 violation remains");
+    let headings = "[...document.querySelectorAll('dialog[open] .details h3')].map(it => it.textContent).join()";
+    assert_eq!(browser.wait(headings), "Legs that become unassigned (1),Needed ferry flights (1)");
+    await_saving(&browser, || browser.press("Save and add"));
+    preview(&browser, "1 leg added");
+    save(&browser);
+    let ferry = "SELECT registration, departure_airport, arrival_airport, departure_time FROM airplane_legs WHERE flight_number > 9000";
+    assert_eq!(asked(&server, ferry), "D-A|FRA|HAM|2026-11-02 20:30:00+00");
+    assert_eq!(asked(&server, "SELECT kind FROM schedule_violations"), "ground_time");
+}
+
+#[test]
+fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
+    let (server, browser) = board_with(
+        "UPDATE legs SET departure_time = departure_time + shift, arrival_time = arrival_time + shift
+         FROM (SELECT date_trunc('hour', now()) - timestamptz '2026-11-02 11:00Z' AS shift) s;
+         UPDATE legs SET rotation_id = NULL WHERE flight_number IN (1, 2, 5, 6);",
+    );
+    let hours_from_now = |hours: i32| {
+        asked(
+            &server,
+            &format!("SELECT to_char(now() + interval '{hours} hours', 'YYYY-MM-DD\"T\"HH24:00')"),
+        )
+    };
+    look(&server, &browser, &format!("from={}", hours_from_now(-6)));
+    open_with(&browser, "u");
+    browser.wait_for_text("2 legs assigned, 0 moved");
+    set_time(&browser, "start", &hours_from_now(-6));
+    browser.wait_for_text("4 legs assigned, 0 moved");
+}
+
+#[test]
+fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
     // 500 airplanes times 600 legs exceed the limit of one window.
     let (server, browser) = board_with(
         "INSERT INTO airplanes (registration, aircraft_type) SELECT 'N' || g, '320' FROM generate_series(1, 498) g;
@@ -129,7 +175,7 @@ fn fitting_splits_a_period_above_the_limit_into_windows_of_one_change() {
     browser.wait("document.querySelector('dialog[open]')");
     set_time(&browser, "end", "2027-10-01T00:00");
     preview(&browser, "600 legs");
-    browser.wait_for_text("Window 2 of 2");
+    browser.wait_for_text("600 legs assigned, 0 moved");
     save(&browser);
     assert_eq!(
         asked(

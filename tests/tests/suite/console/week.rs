@@ -147,7 +147,7 @@ impl Planner {
                 ("description", "C check"),
             ],
         );
-        browser.wait_for_text("0 unassigned, 0 assigned; 0 violations remain");
+        browser.wait_for_text("0 unassigned; 0 violations remain");
         self.picture("check");
         await_saving(browser, || browser.click("dialog[open] button[type=submit]"));
         let period = "SELECT starts_at, ends_at - starts_at FROM maintenance_periods";

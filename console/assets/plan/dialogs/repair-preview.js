@@ -1,0 +1,89 @@
+// Renders the outcomes of `repair_routing` and `fit_open_legs` in a form's preview, with the worst news first.
+
+import { button, make } from '../../board/page.js';
+import { periodTimes } from '../../board/periods.js';
+import { linesOf, outcomesOf } from '../outcomes.js';
+import { counted, worded } from '../words.js';
+import { freeTimeOf } from './ferry.js';
+import { changesOf, table } from './preview.js';
+
+/** @typedef {import('../../board/board.js').Board} Board */
+/** @typedef {import('../changes.js').Answer} Answer */
+/** @typedef {import('../effects.js').Effects} Effects */
+/** @typedef {import('../outcomes.js').FerryFlight} FerryFlight */
+
+/**
+ * Returns a table with one column, or nothing if there are no lines.
+ * @param {string} title
+ * @param {string[]} lines
+ */
+const list = (title, lines) => (lines.length ? [table(title, [title], lines.map(it => [make('span', { class: 'wraps' }, worded(it))]))] : []);
+
+/** @param {{ skipped_airplanes: string[] }} outcome */
+const skippedOf = outcome => list('Aircraft that stay unchanged', outcome.skipped_airplanes.map(it => `${it} has overlapping or shared rotations`));
+
+/**
+ * Returns a heading and the table of some changed legs, or nothing if there are none.
+ * @param {Board} board
+ * @param {Effects} effects
+ * @param {string} title
+ * @param {number} total the number of such legs, including those that the effects do not list
+ * @param {(leg: Effects['legs'][number]) => boolean} isListed
+ */
+function section(board, { counts, legs, ...others }, title, total, isListed) {
+    const part = { ...others, counts: { ...counts, legs: { ...counts.legs, total } }, legs: legs.filter(isListed) };
+    return total ? [make('h3', {}, `${title} (${total.toLocaleString('en')})`), ...changesOf(board, part)] : [];
+}
+
+/**
+ * @param {FerryFlight[]} flights
+ * @param {(flight: FerryFlight) => void} add
+ */
+function ferryFlightsOf(flights, add) {
+    const rows = flights.map(flight => {
+        const free = freeTimeOf(flight);
+        const action = free ? button('Save and add', () => add(flight), 'Saves the repair, and opens the form for this ferry flight') : '';
+        return [flight.registration, `${flight.from}–${flight.to}`, free ? periodTimes(free) : 'Never', action];
+    });
+    const title = 'Needed ferry flights';
+    return rows.length ? [make('h3', {}, `${title} (${rows.length})`), table(title, ['Aircraft', 'Route', 'Aircraft is free', 'Ferry flight'], rows)] : [];
+}
+
+/**
+ * Lists the lost flights of a repair, then its ferry flights, delays and changes of aircraft.
+ * @param {Board} board
+ * @param {Effects} effects
+ * @param {Answer} answer
+ * @param {(flight: FerryFlight) => void} addFerry called when the planner chooses a needed ferry flight
+ */
+export function repairPreview(board, effects, { notices }, addFerry) {
+    return outcomesOf(notices, 'repair').flatMap(outcome => {
+        const { moved, opened, delayed, delay_minutes, ferry_flights, remaining } = outcome;
+        const delays = delayed.count ? `, ${delayed.count.toLocaleString('en')} delayed by ${delay_minutes} min` : '';
+        const legs = `${counted(moved, 'leg')} moved, ${opened.count.toLocaleString('en')} unassigned${delays}`;
+        return [
+            make('p', {}, `${legs}; ${counted(remaining.count, 'violation remains', 'violations remain')}`),
+            ...section(board, effects, 'Legs that become unassigned', opened.count, it => !it.after?.rotation),
+            ...ferryFlightsOf(ferry_flights.items, addFerry),
+            ...section(board, effects, 'Delays', delayed.count, it => it.before?.departure !== it.after?.departure),
+            ...section(board, effects, 'Changes of aircraft', moved, ({ before, after }) =>
+                Boolean(after?.rotation) && before?.aircraft[0]?.registration !== after?.aircraft[0]?.registration),
+            ...list('Remaining violations', linesOf(remaining, it => it)),
+            ...skippedOf(outcome),
+        ];
+    });
+}
+
+/**
+ * Returns the totals of a fitting, and the table of the changed legs.
+ * @param {Board} board
+ * @param {Effects} effects
+ * @param {Answer} answer
+ */
+export function fitPreview(board, effects, { notices }) {
+    const outcomes = outcomesOf(notices, 'fit').flatMap(outcome => {
+        const left = outcome.still_open ? `; no place for ${counted(outcome.still_open, 'leg')}` : '';
+        return [make('p', {}, `${counted(outcome.assigned, 'leg')} assigned, ${outcome.moved.toLocaleString('en')} moved${left}`), ...skippedOf(outcome)];
+    });
+    return [...outcomes, ...changesOf(board, effects)];
+}
