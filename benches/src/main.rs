@@ -23,6 +23,7 @@
 
 mod bare;
 mod baseline;
+mod breakdowns;
 mod build_check;
 mod charts;
 mod cluster;
@@ -69,7 +70,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 27] = [
+const PARTS: [&str; 28] = [
     "footprint",
     "commands",
     "lookup",
@@ -92,6 +93,7 @@ const PARTS: [&str; 27] = [
     "sheets",
     "planning",
     "routing",
+    "breakdowns",
     "scenarios",
     "feed",
     "latency",
@@ -136,9 +138,12 @@ struct Options {
     /// The Python interpreter with DuckDB for the `scans` comparison.
     #[arg(long, default_value = "python3")]
     duckdb: PathBuf,
-    /// The directory with TAP's schedule of 2009, which the `routing` benchmark then also repairs.
+    /// The directory with TAP's schedule of 2009, which the `routing` and `breakdowns` benchmarks then repair.
     #[arg(long, value_name = "DIRECTORY")]
     tap: Option<PathBuf>,
+    /// SSIM files in which the `breakdowns` benchmark grounds airplanes. Without these and `--tap`, it generates a schedule.
+    #[arg(long, value_name = "FILE", num_args = 1..)]
+    ssim: Vec<PathBuf>,
     /// Connect over TCP instead of Unix sockets in the benchmarks from `commands` to `validate` and from `statements`
     /// to `feed`, except `planning`.
     #[arg(long)]
@@ -283,6 +288,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("routing", &mut report) {
         routing::run(options, &mut report);
+    }
+    if options.begin("breakdowns", &mut report) {
+        breakdowns::run(options, &mut report);
     }
     if options.begin("scenarios", &mut report) {
         what_if::run(options, &mut report);

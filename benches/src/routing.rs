@@ -5,9 +5,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use rotabase_tests::disruption::{Disruption, VIOLATIONS_AND_OPEN_LEGS};
+use rotabase_tests::server::Server;
 
 use crate::Options;
 use crate::connection::Connection;
+use crate::process::cpu_seconds;
 use crate::report::{Report, number};
 
 /// The generated instances: the airplanes, the days and the breakdowns. The last is near the solver's size limit.
@@ -31,7 +33,15 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
             format!("{airplanes} airplanes, {days} days"),
         );
         measure_fixes(&client, &name, report);
-        measure_repair(&client, &name, &instance.repair(), options.rounds, report);
+        measure_repair((&server, &client), &name, &instance.repair(), options.rounds, report);
+        let with_delays = instance.repair_with(", max_delay => '1 hour'");
+        measure_repair(
+            (&server, &client),
+            &format!("{name}, with delays"),
+            &with_delays,
+            options.rounds,
+            report,
+        );
     }
     let Some(directory) = &options.tap else { return };
     let server = options.start_server();
@@ -45,7 +55,13 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     measure_fixes(&client, "TAP", report);
     for (from, to) in TAP_WINDOWS {
         let call = format!("CALL repair_routing('2009-09-0{from}Z', '2009-09-0{to}Z')");
-        measure_repair(&client, &format!("TAP, {} days", to - from), &call, options.rounds, report);
+        measure_repair(
+            (&server, &client),
+            &format!("TAP, {} days", to - from),
+            &call,
+            options.rounds,
+            report,
+        );
     }
 }
 
@@ -64,7 +80,13 @@ fn measure_fixes(client: &Connection, name: &str, report: &mut Report) {
 }
 
 /// Times a repair in transactions that are rolled back, and reports its outcome.
-fn measure_repair(client: &Connection, name: &str, call: &str, rounds: usize, report: &mut Report) {
+fn measure_repair(
+    (server, client): (&Server, &Connection),
+    name: &str,
+    call: &str,
+    rounds: usize,
+    report: &mut Report,
+) {
     let airplanes = || -> BTreeMap<_, _> {
         let rows = client.query("SELECT id, registration FROM airplane_legs").rows;
         rows.into_iter().map(|row| (row[0].clone(), row[1].clone())).collect()
@@ -77,7 +99,9 @@ fn measure_repair(client: &Connection, name: &str, call: &str, rounds: usize, re
     let mut seconds = Vec::new();
     for round in 0..rounds {
         client.query("BEGIN");
-        seconds.push(client.milliseconds(&[call]) / 1000.0);
+        let start = cpu_seconds(server.pid());
+        client.query(call);
+        seconds.push(cpu_seconds(server.pid()) - start);
         if round == 0 {
             let moved = airplanes()
                 .into_iter()
@@ -92,11 +116,11 @@ fn measure_repair(client: &Connection, name: &str, call: &str, rounds: usize, re
         }
         client.query("ROLLBACK");
     }
-    report.cost(&format!("repair_routing, {name}"), "s", seconds, None);
+    report.cost(&format!("repair_routing, {name}"), "CPU s", seconds, None);
 }
 
 /// Returns the psql script that loads the three files of TAP's schedule, with one rotation for each airplane.
-fn tap_script(directory: &Path) -> std::io::Result<String> {
+pub(crate) fn tap_script(directory: &Path) -> std::io::Result<String> {
     let read = |name: &str| std::fs::read_to_string(directory.join(format!("tap_2009_{name}.csv")));
     let (airplanes, legs, checks) = (read("airplanes")?, read("legs")?, read("maintenance")?);
     let mut script = format!(
