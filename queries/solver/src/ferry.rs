@@ -1,7 +1,7 @@
 //! Lists the ferry flights that would end the breaks and the missed checks of a route.
 
 use crate::problem::{Airport, Leg};
-use crate::rules::Rules;
+use crate::rules::{Check, Rules};
 
 /// A flight that an airplane needs, and that is not in the schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,12 @@ fn add_ferries(rules: &Rules<'_>, leg: Option<&Leg>, next: Option<&Leg>, all: &m
     // A recorded position is itself one of the checks.
     let origin = rules.first.filter(|_| rules.position.is_none()).map(|it| (it.from, i64::MIN));
     let mut position = leg.map(|leg| (leg.to, leg.arrival)).or(origin);
-    let checks = rules.checks_between(leg, next).map(|it| (it.airport, it.starts, it.ends));
+    // No flight can reach a check that has ended before the window.
+    let is_relevant = |it: &&Check| leg.is_none() || rules.problem.start < it.ends;
+    let checks = rules
+        .checks_between(leg, next)
+        .filter(is_relevant)
+        .map(|it| (it.airport, it.starts, it.ends));
     for (to, until, ends) in checks.chain(next.map(|leg| (leg.from, leg.departure, leg.departure)))
     {
         if let Some((from, since)) = position.filter(|(from, _)| *from != to) {

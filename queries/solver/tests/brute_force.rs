@@ -399,9 +399,9 @@ fn only_fitting_leads_an_airplane_to_its_first_leg() {
 }
 
 #[test]
-fn missed_check_needs_a_ferry_flight_each_way_outside_other_periods() {
+fn missed_future_check_needs_a_ferry_flight_each_way_outside_other_periods() {
     let period = |starts, ends, airport| Period { starts, ends, airport };
-    let periods = vec![period(0, 20, None), period(30, 40, Some(2))];
+    let periods = vec![period(-8, -4, Some(1)), period(0, 20, None), period(30, 40, Some(2))];
     let (before, after) = (Some(hop(-20, 1, 0)), Some(hop(60, 0, 1)));
     let problem =
         problem_of(vec![Airplane { before, after, periods, ..Airplane::default() }], vec![]);

@@ -14,9 +14,10 @@ import { changesOf, warningsOf } from './preview.js';
 /** @typedef {import('../effects.js').Effects} Effects */
 /**
  * `save` is the label of the button. A destructive change cannot be confirmed before its preview is
- * shown. `details` replaces the table of changed legs. `remedies` returns controls that help after an error.
+ * shown. `details` replaces the table of changed legs and, with `listsViolations`, the new violations above it. `remedies`
+ * returns controls that help after an error.
  * @typedef {{ save?: string, isDestructive?: boolean, details?: (effects: Effects, answer: Answer) => Node[],
- *    remedies?: (error: ApiError) => Node[] }} Options
+ *    listsViolations?: boolean, remedies?: (error: ApiError) => Node[] }} Options
  */
 
 /** The delay between the last input and the preview, in milliseconds. */
@@ -145,7 +146,7 @@ export class Form {
             const warnings = answer.notices.filter(it => it.severity === 'WARNING')
                 .map(it => make('p', { class: 'notice' }, `${capitalised(it.message)}. ${it.detail?.split('\n')[0] ?? ''}`));
             if (change.warning) warnings.unshift(make('p', { class: 'notice' }, change.warning));
-            this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warnings, ...warningsOf(effects), ...details]);
+            this.#show('', outcomeOf(effects).slice(0, this.#previewed ? 2 : 1).join(' · '), [...warnings, ...this.options.listsViolations ? [] : warningsOf(effects), ...details]);
             if (this.#isWanted && !change.warning) this.#submit();
         } catch (error) {
             if (signal.aborted) return;

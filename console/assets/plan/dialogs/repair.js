@@ -96,7 +96,7 @@ export function openOutOfService(board, changes, leg, context) {
         const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, call];
         const onSaved = () => void (ferry && openFerry(board, changes, ferry));
         return { title: `${registration} out of service, ${periodTimes(entered)}`, statements, moves: [], isLong: true, onSaved };
-    }, { details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) });
+    }, { details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd), listsViolations: true });
     form.open();
 }
 

@@ -1,4 +1,4 @@
-//! Repairs a window of time, or fits its open legs: solves each fleet, and reports what the plans change.
+//! Repairs a window of time, or fits its open legs: solves each fleet, and reports the changed legs.
 
 use std::collections::BTreeSet;
 

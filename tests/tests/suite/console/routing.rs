@@ -143,7 +143,9 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
 
 #[test]
 fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
-    let (server, browser) = board_with(
+    let (server, browser) = board_with("");
+    asked(
+        &server,
         "UPDATE legs SET departure_time = departure_time + shift, arrival_time = arrival_time + shift
          FROM (SELECT date_trunc('hour', now()) - timestamptz '2026-11-02 11:00Z' AS shift) s;
          UPDATE legs SET rotation_id = NULL WHERE flight_number IN (1, 2, 5, 6);",

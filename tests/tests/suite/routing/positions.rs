@@ -1,4 +1,4 @@
-//! Tests of where airplanes can be and what they can fly after a repair or a fix, and of ferry flights.
+//! Tests of the airplanes' positions, periods and turn times in repairs and fixes, and of ferry flights.
 
 use super::timetable::{DAY, Timetable, at, leg_id};
 
