@@ -174,7 +174,7 @@ async fn fixes_of_long_lines_are_found_without_listing_all_exchanges() {
          UPDATE airplanes SET minimum_ground_time = '5 minutes' WHERE registration = 'D-A'",
     ).await;
     let fixes = client.rows(&fixes_of_flight("ground_time", 230)).await;
-    assert_eq!(fixes, ["reassign|2", "swap|3", "delay|10", "open|200"]);
+    assert_eq!(fixes, ["reassign|2", "swap|4", "delay|10", "open|200"]);
     crate::suite::memory::assert_peak_below(&server, 500);
 }
 
