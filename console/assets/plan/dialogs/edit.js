@@ -77,9 +77,9 @@ class Extension {
 
     /**
      * Returns the statements that add a leg like `leg` on each of the days.
-     * @param {Board} board @param {number[]} days @param {StoredLeg} leg @param {import('./leg.js').Values} values @param {LegFields} fields
+     * @param {number[]} days @param {StoredLeg} leg @param {import('./leg.js').Values} values @param {LegFields} fields
      */
-    async statements(board, days, leg, values, fields) {
+    statements(days, leg, values, fields) {
         this.element.hidden = !days.length;
         this.element.firstElementChild?.replaceChildren(`The period extends the series by ${counted(days.length, 'leg')}`);
         if (!days.length || this.select.value === 'none') return [];
@@ -124,7 +124,7 @@ export function openEdit(board, changes, selected, preset) {
         if (moves.some(it => it.arrival <= it.departure)) return fields.reversed;
         const placed = await overlaps.resolve(moves, fields.isUtc);
         if (typeof placed === 'string') return placed;
-        const added = await extension.statements(board, selection.extension, { ...current, ...edited }, values, fields);
+        const added = extension.statements(selection.extension, { ...current, ...edited }, values, fields);
         // A new date and its times take one statement, because the database warns if they are far apart.
         const written = edited.day === undefined ? [...update(legs, edited, offsets(edited, fields)), ...place(placed.moves)]
             : [hold(current), ...update(legs, edited, [...offsets(edited, fields), ...placed.moves.flatMap(assignmentsOf)])];

@@ -66,7 +66,7 @@ fn ferry_cost_limits_the_flights_given_up_for_a_distant_check() {
         let route = if number % 2 == 1 { "FRA MUC" } else { "MUC FRA" };
         format!("{number} {route} {:02}00 {:02}00", 2 * number, 2 * number + 1)
     };
-    let legs = Vec::from_iter((2..=7).map(shuttle)).join(",");
+    let legs = (2..=7).map(shuttle).collect::<Vec<_>>().join(",");
     let plan = Timetable::of(&[&format!("A: 1 FRA LHR 0000 0100, 8 LHR MUC 0200 0300, {legs}")]);
     let plan = plan.with_period("A 24000 24800 LHR");
     plan.check(&repair(""), "1A 2- 3- 4- 5- 6- 7- 8-", &["0 violations remain"]);

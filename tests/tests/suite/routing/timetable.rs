@@ -52,7 +52,7 @@ impl Timetable {
             }
             for leg in legs.split_terminator(',') {
                 let [number, from, to, departure, arrival] =
-                    Vec::from_iter(leg.split_whitespace()).try_into().unwrap();
+                    leg.split_whitespace().collect::<Vec<_>>().try_into().unwrap();
                 let _ = write!(
                     sql,
                     "INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
@@ -69,7 +69,7 @@ impl Timetable {
 
     /// Adds a period such as `A 0800 0820`, or `A 0800 0820 FRA` with an airport.
     pub(super) fn with_period(self, period: &str) -> Self {
-        let fields = Vec::from_iter(period.split(' '));
+        let fields: Vec<&str> = period.split(' ').collect();
         let airport = fields.get(3).map_or("NULL".to_owned(), |code| format!("'{code}'"));
         self.run(&format!(
             "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) VALUES ('D-{}', {airport}, {}, {})",
