@@ -4,6 +4,7 @@
 
 mod examples;
 mod links;
+mod lists;
 mod page;
 mod programs;
 mod reference;

@@ -2,9 +2,11 @@
 //!
 //! A comment `<!-- generated: SOURCE -->` marks the table below it. The server supplies the set of rows and every
 //! column except the last. The page supplies the order of the rows and their descriptions, so one source can fill
-//! several tables. A new row starts with the server's own description.
+//! several tables. A new row starts with the server's own description. It is added only if its source has one table,
+//! because the server does not know the sections of a page.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use rotabase_tests::cluster::free_port;
@@ -59,6 +61,13 @@ fn regenerate(page: &Page, mut sources: Sources) -> Vec<String> {
     for (name, rows) in sources.iter().filter(|(_, rows)| !rows.is_empty()) {
         let end = ends.get(name.as_str());
         let end = end.unwrap_or_else(|| panic!("{} has no table for \"{name}\"", page.name));
+        let marker = format!("<!-- generated: {name} -->");
+        assert!(
+            page.lines.iter().filter(|line| **line == marker).count() == 1,
+            "{}: add each of these rows to the section that fits it:\n{}",
+            page.name,
+            rows.iter().map(|row| render(row)).collect::<Vec<_>>().join("\n")
+        );
         additions.insert(*end, rows);
     }
     for (end, rows) in additions.into_iter().rev() {
@@ -72,6 +81,15 @@ fn check(name: &str, sources: Sources) {
     if let Some(problem) = page.check_or_update(&regenerate(&page, sources)) {
         panic!("{problem}");
     }
+}
+
+#[test]
+#[should_panic(expected = "the section that fits it:\n| `memory` | Bytes. |")]
+fn a_new_row_does_not_default_to_the_last_of_several_sections() {
+    let lines = ["<!-- generated: settings -->", "", "<!-- generated: settings -->"];
+    let page = Page { name: "settings.md".to_owned(), lines: lines.map(str::to_owned).into() };
+    let row = vec![code("memory"), "Bytes.".to_owned()];
+    regenerate(&page, [("settings".to_owned(), vec![row])].into());
 }
 
 /// Runs a query and formats its first `code_cells` columns as code.
@@ -184,7 +202,8 @@ fn help_entries(help: &str, section: &str) -> Vec<(String, String)> {
 /// Adds the rows of a command and its subcommands. Options in `inherited` are listed with the parent.
 fn describe(command: &str, summary: &str, inherited: &BTreeSet<String>, sources: &mut Sources) {
     let mut program = Command::new(binary());
-    program.args(command.split(' ').skip(1)).arg("--help");
+    // The usage lines contain the program's name, and `ROTABASE` can name a file with another one.
+    program.arg0("rotabase").args(command.split(' ').skip(1)).arg("--help");
     let help = tool::run(&mut program, "").expect_success();
     let usage = help.lines().find_map(|line| line.strip_prefix("Usage: ")).expect("a usage line");
     let row = vec![code(usage), summary.trim().to_owned()];
