@@ -12,8 +12,14 @@ use std::process::{Command, exit};
 /// The oldest RocksDB version that has every API in use. Debian 12 has 7.8.3.
 const OLDEST: [u32; 3] = [7, 8, 0];
 
+/// The flag with which RocksDB uses `F_FULLFSYNC` on macOS, whose `fsync` leaves data in the drive's cache.
+/// `librocksdb-sys` does not pass it.
+const FULL_SYNC: &str = "-DHAVE_FULLFSYNC";
+
 fn main() {
-    for name in ["ROCKSDB_COMPILE", "ROCKSDB_LIB_DIR", "ROCKSDB_INCLUDE_DIR"] {
+    for name in
+        ["ROCKSDB_COMPILE", "ROCKSDB_LIB_DIR", "ROCKSDB_INCLUDE_DIR", "ROCKSDB_STATIC", "CXXFLAGS"]
+    {
         println!("cargo:rerun-if-env-changed={name}");
     }
     println!("cargo:rerun-if-changed=build.rs");
@@ -37,7 +43,7 @@ fn main() {
         Some((version, header)) => {
             println!("cargo:rerun-if-changed={}", header.display());
             complete_interface();
-            (version, "of the system")
+            (version, if variable("ROCKSDB_STATIC").is_some() { "static" } else { "of the system" })
         }
         None if is_compiled_already => (bundled, "bundled"),
         None => {
@@ -45,6 +51,10 @@ fn main() {
             (bundled, "bundled")
         }
     };
+    let has_flag = variable("CXXFLAGS").is_some_and(|flags| flags.contains(FULL_SYNC));
+    if origin == "bundled" && (has_flag || !is_compiled_already) {
+        println!("cargo:rustc-env=ROTABASE_FULL_SYNC=1");
+    }
     let [major, minor, patch] = found;
     println!("cargo:rustc-env=ROTABASE_ROCKSDB={major}.{minor}.{patch} {origin}");
 }
@@ -90,12 +100,17 @@ fn compile(reason: &str) {
     let own = PathBuf::from(variable("OUT_DIR").expect("cargo sets this variable"));
     // `OUT_DIR` is `TARGET/PROFILE/build/PACKAGE/out`. All profiles share this directory, so RocksDB is compiled once.
     let out = own.ancestors().nth(4).unwrap_or(&own).join("rotabase-rocksdb");
+    let mut flags = variable("CXXFLAGS").unwrap_or_default();
+    if variable("CARGO_CFG_TARGET_OS").is_some_and(|system| system == "macos") {
+        flags = format!("{flags} {FULL_SYNC}");
+    }
     let built = Command::new(variable("CARGO").expect("cargo sets this variable"))
         .args(["build", "--release", "--quiet", "--package", "librocksdb-sys", "--target-dir"])
         .arg(&out)
         // The outer cargo holds the lock of its own build directory.
         .env("CARGO_BUILD_BUILD_DIR", &out)
         .env("ROCKSDB_COMPILE", "1")
+        .env("CXXFLAGS", flags)
         .status();
     if !built.is_ok_and(|status| status.success()) {
         eprintln!("could not compile the bundled RocksDB, which is needed because {reason}");

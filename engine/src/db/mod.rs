@@ -59,7 +59,7 @@ pub use self::ingest::{CompleteFile, INGESTED_FILES_MAX, Ingestion, IngestionWri
 pub use self::memory::{DiskFaults, MemoryDisk};
 pub use self::options::{
     BLOCK_CACHE_BYTES_DEFAULT, DbOptions, FamilyOptions, OPEN_FILES_DEFAULT, ROCKSDB_VERSION,
-    WRITE_BUFFER_BYTES_DEFAULT,
+    SYNCS_FLUSH_THE_DRIVE, WRITE_BUFFER_BYTES_DEFAULT,
 };
 pub use self::reserve::{Disk, DiskReserve, DiskSpace, RESERVE_BYTES_DEFAULT};
 pub use self::snapshot::{Cursor, DbSnapshot, RowBuffer};

@@ -14,6 +14,10 @@ use crate::memory_scale::MemoryScale;
 /// The version of the RocksDB library, and whether it is the system's or the bundled one.
 pub const ROCKSDB_VERSION: &str = env!("ROTABASE_ROCKSDB");
 
+/// Whether a synchronous write is known to flush the drive's cache. On macOS, that depends on a flag of RocksDB's build.
+pub const SYNCS_FLUSH_THE_DRIVE: bool =
+    !cfg!(target_os = "macos") || option_env!("ROTABASE_FULL_SYNC").is_some();
+
 /// Options that apply to all column families of a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DbOptions {

@@ -8,7 +8,7 @@ use clap::Args;
 use rotabase_engine::env::Clock as _;
 
 use super::error::CliError;
-use super::serve::stop_signal;
+use super::signals::stop_signal;
 use super::{directory, logging, print, runtime};
 use crate::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,

@@ -1,6 +1,6 @@
 //! Describes how this executable was built.
 
-use rotabase_engine::db::ROCKSDB_VERSION;
+use rotabase_engine::db::{ROCKSDB_VERSION, SYNCS_FLUSH_THE_DRIVE};
 
 /// The remedy for a development build.
 pub(super) const RELEASE_HINT: &str =
@@ -15,8 +15,14 @@ fn development_build() -> Option<&'static str> {
     }
 }
 
-/// Logs a warning if this is a development build.
-pub(super) fn warn_if_slow() {
+/// Logs a warning if this build is unfit for production.
+pub(super) fn warn_if_unfit() {
+    if !SYNCS_FLUSH_THE_DRIVE {
+        tracing::warn!(
+            "this server's RocksDB may not flush the drive's cache on macOS, so a power failure can lose acknowledged \
+             changes; build it with ROCKSDB_COMPILE=1 and CXXFLAGS=-DHAVE_FULLFSYNC"
+        );
+    }
     if let Some(build) = development_build() {
         tracing::warn!("this server is a {build}, and several times slower; {RELEASE_HINT}");
     }

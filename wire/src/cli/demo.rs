@@ -14,7 +14,8 @@ use tracing::subscriber::NoSubscriber;
 use super::directory::TemporaryDirectory;
 use super::error::CliError;
 use super::reload::Source;
-use super::serve::{Serving, free_port, stop_signal_or_hangup};
+use super::serve::{Serving, free_port, listen};
+use super::signals::stop_signal_or_hangup;
 use super::start::database_config;
 use super::{ServerArguments, demo_schedule, directory, logging, print, runtime};
 use crate::database::Database;
@@ -92,8 +93,9 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
         let database = Database::open_for_server(database_config(data, &config, &random)).await?;
         // Role creation is logged at every log level. Suppress that noise for the demo's roles.
         load(&database, day).with_subscriber(NoSubscriber::new()).await?;
-        let serving = Serving::start(database, &config, &source, random).await?;
-        print(&serving.connection_instructions())?;
+        let listeners = listen(&config).await?;
+        let serving = Serving::start(database, listeners, &config, &source, random).await?;
+        print(&serving.endpoints().to_string())?;
         print(SUGGESTIONS)?;
         serving.run(asked_to_stop, None).await
     })

@@ -9,6 +9,7 @@ mod cluster;
 mod demo;
 mod demo_schedule;
 mod directory;
+mod endpoints;
 mod error;
 mod exposure;
 mod generator;
@@ -21,6 +22,7 @@ mod promote;
 mod reload;
 mod runtime;
 mod serve;
+mod signals;
 mod start;
 mod workload;
 
@@ -143,6 +145,26 @@ struct StartArguments {
     node_type: Option<String>,
     #[command(flatten)]
     replica: ReplicaArguments,
+    /// Accept PostgreSQL clients only on the Unix socket in `unix_socket_directory`. The port of --listen names the
+    /// socket. The HTTP port stays open.
+    #[arg(long)]
+    no_tcp: bool,
+    /// Stop cleanly when standard input closes, as a pipe does when the parent process ends.
+    #[arg(long)]
+    stop_on_stdin_close: bool,
+    /// Print the server's addresses as one line of JSON: `host`, `port`, `metrics_url` and `console_url`.
+    #[arg(long)]
+    json: bool,
+}
+
+impl StartArguments {
+    /// Returns the settings from all flags, as name and value pairs.
+    fn settings(&self) -> Vec<(String, String)> {
+        let mut settings = self.server.settings();
+        settings.extend(self.peer.iter().map(|peer| ("peer".to_owned(), peer.clone())));
+        settings.extend(self.node_type.iter().map(|it| ("node_type".to_owned(), it.clone())));
+        settings
+    }
 }
 
 /// The arguments that configure a read replica.

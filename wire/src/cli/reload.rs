@@ -42,6 +42,8 @@ pub(crate) struct Reloader {
     pub(crate) control: ServerControl,
     pub(crate) database: Database,
     pub(crate) address: SocketAddr,
+    /// Whether the server listens on `address`, or only on its Unix socket.
+    pub(crate) has_tcp: bool,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) console: Option<Console>,
     /// The TLS configuration of the HTTP server.
@@ -100,7 +102,7 @@ impl Reloader {
 
     /// Publishes the effective settings to `SHOW` and the system catalog.
     pub(crate) fn publish_settings(&self, config: &Config) {
-        self.database.set_shown_settings(shown_settings(config, &self.source.data, self.address));
+        self.database.set_shown_settings(shown_settings(config, self));
         let effective = Config { node_type: Some(self.database.node_type()), ..config.clone() };
         self.database.set_server_settings(setting_table::rows(&effective));
     }
@@ -117,17 +119,14 @@ impl Reloader {
 }
 
 /// Returns the server's values for the PostgreSQL settings that `SHOW` reports.
-fn shown_settings(
-    config: &Config,
-    data: &Path,
-    address: SocketAddr,
-) -> Vec<(&'static str, String)> {
+fn shown_settings(config: &Config, server: &Reloader) -> Vec<(&'static str, String)> {
+    let (data, address) = (&server.source.data, server.address);
     let shown = |path: &Path| path.display().to_string();
     let directory = std::path::absolute(data).map_or_else(|_| shown(data), |path| shown(&path));
     let ssl = if config.tls_certificate.is_some() { "on" } else { "off" };
     vec![
         ("data_directory", directory),
-        ("listen_addresses", address.ip().to_string()),
+        ("listen_addresses", if server.has_tcp { address.ip().to_string() } else { String::new() }),
         ("max_connections", config.connections_max.to_string()),
         ("port", address.port().to_string()),
         ("ssl", ssl.to_owned()),

@@ -1,9 +1,8 @@
 //! Runs a server on an open database, from binding its ports to graceful shutdown. Used by `start`, `demo` and
 //! `check`.
 
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,13 +10,14 @@ use parking_lot::Mutex;
 use rotabase_console::{Console, ConsoleOptions, PasswordPolicy};
 use rotabase_engine::env::Random;
 use tokio::net::TcpListener;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::Signal;
 
+use super::endpoints::Endpoints;
 use super::error::CliError;
 use super::reload::{Reloader, Source};
 use super::{build_info, exposure, notify};
 use crate::cluster::NodeType;
-use crate::config::Config;
+use crate::config::{Config, LISTEN_PORT};
 use crate::database::Database;
 use crate::health::{DatabaseHealth, Health};
 use crate::http::{HttpServer, HttpTls};
@@ -68,16 +68,17 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Binds the ports and starts serving an open database.
+    /// Binds the HTTP port and starts serving an open database.
     pub(crate) async fn start(
         database: Database,
+        listeners: Listeners,
         config: &Config,
         source: &Source,
         random: Arc<dyn Random>,
     ) -> Result<Self, CliError> {
         let metrics = Arc::new(Metrics::default());
         let database_health = start_health(&database, &metrics);
-        let listeners = listen(config).await?;
+        let has_tcp = listeners.has_tcp();
         let http_listener = bind(config.http).await?;
         let port = http_listener.local_addr().map_or(0, |address| address.port());
         let server_config = server_config(config, random.as_ref())?;
@@ -99,6 +100,7 @@ impl Serving {
             control: server.control(),
             database: database.clone(),
             address: server.address(),
+            has_tcp,
             random,
             console: console.clone(),
             tls: Arc::clone(&tls),
@@ -115,8 +117,9 @@ impl Serving {
         std::fs::write(&port_file, format!("{}\n", http.address().port()))
             .map_err(|error| CliError::io(format!("write \"{}\"", port_file.display()), error))?;
         let (address, http_address) = (server.address(), http.address());
-        tracing::info!(%address, http = %http_address, version = env!("CARGO_PKG_VERSION"), "accepting connections");
-        build_info::warn_if_slow();
+        let shown = has_tcp.then_some(tracing::field::display(address));
+        tracing::info!(address = shown, http = %http_address, version = env!("CARGO_PKG_VERSION"), "accepting connections");
+        build_info::warn_if_unfit();
         exposure::warn(config, address, &database);
         Ok(Self { server, http, database, database_health, reloader, port_file, console })
     }
@@ -126,21 +129,25 @@ impl Serving {
         (self.server.address(), self.http.address())
     }
 
-    /// Returns the connection instructions to print: a psql command and, if the console is enabled, its URL. The URL's
-    /// key allows a login without a password for the roles that psql could use without one.
-    pub(crate) fn connection_instructions(&self) -> String {
+    /// Returns how local clients reach this server.
+    pub(crate) fn endpoints(&self) -> Endpoints {
         let address = self.server.address();
-        let (host, port) = (reachable(address.ip()), address.port());
+        let socket_directory = self.reloader.running.lock().unix_socket_directory.clone();
+        let host = match socket_directory.filter(|_| !self.reloader.has_tcp) {
+            // A client takes a host for a directory only if it begins with a slash.
+            Some(path) => std::path::absolute(&path).unwrap_or(path).display().to_string(),
+            None => reachable(address.ip()).to_string(),
+        };
         let http = SocketAddr::new(reachable(self.http.address().ip()), self.http.address().port());
-        let psql = format!(
-            "psql \"host={host} port={port} user=rotabase dbname=rotabase\"  # metrics: http://{http}/metrics"
-        );
-        match &self.console {
-            Some(console) => {
-                let scheme = if self.reloader.is_encrypted() { "https" } else { "http" };
-                format!("{psql}\nconsole: {scheme}://{http}/?key={}", console.key())
-            }
-            None => psql,
+        let scheme = if self.reloader.is_encrypted() { "https" } else { "http" };
+        Endpoints {
+            host,
+            port: address.port(),
+            metrics_url: format!("{scheme}://{http}/metrics"),
+            console_url: self
+                .console
+                .as_ref()
+                .map(|it| format!("{scheme}://{http}/?key={}", it.key())),
         }
     }
 
@@ -251,15 +258,25 @@ pub(super) fn free_port(address: SocketAddr) -> SocketAddr {
 }
 
 /// Binds the TCP port for PostgreSQL clients, and the Unix socket if one is configured.
-async fn listen(config: &Config) -> Result<Listeners, CliError> {
+pub(super) async fn listen(config: &Config) -> Result<Listeners, CliError> {
     let tcp = bind(config.listen).await?;
     let Some(directory) = &config.unix_socket_directory else { return Ok(tcp.into()) };
-    let failed = |error| CliError::io(format!("listen in \"{}\"", directory.display()), error);
     // The socket's name contains the actual port, which the OS may have just assigned.
-    let port = tcp.local_addr().map_err(failed)?.port();
+    let address = tcp.local_addr().map_err(|error| CliError::io("read the port", error))?;
+    Ok(Listeners::Tcp(tcp, Some(bind_socket(directory, address.port()).await?)))
+}
+
+/// Binds only the Unix socket. The configured port is part of its name.
+pub(super) async fn listen_in(directory: &Path, config: &Config) -> Result<Listeners, CliError> {
+    let port = Some(config.listen.port()).filter(|port| *port != 0).unwrap_or(LISTEN_PORT);
+    bind_socket(directory, port).await.map(Listeners::Local)
+}
+
+async fn bind_socket(directory: &Path, port: u16) -> Result<LocalListener, CliError> {
+    let failed = |error| CliError::io(format!("listen in \"{}\"", directory.display()), error);
     let local = LocalListener::bind(directory, port).await.map_err(failed)?;
     tracing::info!(path = %local.path().display(), "listening on the Unix socket");
-    Ok(Listeners { tcp, local: Some(local) })
+    Ok(local)
 }
 
 async fn bind(address: SocketAddr) -> Result<TcpListener, CliError> {
@@ -322,35 +339,4 @@ fn reachable(address: IpAddr) -> IpAddr {
         IpAddr::V6(address) if address.is_unspecified() => IpAddr::V6(Ipv6Addr::LOCALHOST),
         _ => address,
     }
-}
-
-/// Installs the SIGHUP handler, so that the signal no longer terminates the process. Returns the stream of signals.
-pub(crate) fn hangups() -> Result<Signal, CliError> {
-    signal(SignalKind::hangup()).map_err(|error| CliError::io("listen for signals", error))
-}
-
-/// Installs the SIGTERM and SIGINT handlers immediately. The returned future yields the name of the first signal
-/// received.
-pub(crate) fn stop_signal() -> Result<impl Future<Output = &'static str>, CliError> {
-    let catch =
-        || io::Result::Ok((signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?));
-    let (mut terminate, mut interrupt) =
-        catch().map_err(|error| CliError::io("listen for signals", error))?;
-    Ok(async move {
-        tokio::select! {
-            _ = terminate.recv() => "SIGTERM",
-            _ = interrupt.recv() => "SIGINT",
-        }
-    })
-}
-
-/// Like [`stop_signal`], but also yields when the terminal closes, so that the caller can remove temporary data.
-pub(super) fn stop_signal_or_hangup() -> Result<impl Future<Output = &'static str>, CliError> {
-    let (stop, mut hangups) = (stop_signal()?, hangups()?);
-    Ok(async move {
-        tokio::select! {
-            name = stop => name,
-            _ = hangups.recv() => "SIGHUP",
-        }
-    })
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use std::time::Duration;
 use super::cluster::needs_peer;
 use super::error::CliError;
 use super::reload::Source;
-use super::serve::{Probes, Serving, hangups, stop_signal};
+use super::serve::{Probes, Serving, listen, listen_in};
+use super::signals::{hangups, stop_signal_or_end_of_input};
 use super::{StartArguments, directory, logging, print, runtime};
 use crate::address;
 use crate::cluster::PeerOptions;
@@ -22,22 +23,22 @@ use crate::env::{SystemClock, SystemRandom};
 
 /// Starts the server and serves until a signal or a fatal error stops it.
 pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
-    let StartArguments { data, server, peer, join, node_type, replica } = arguments;
+    let StartArguments { data, server, join, replica, .. } = arguments;
     let data = data.data.as_path();
-    let mut settings = server.settings();
-    settings.extend(peer.iter().map(|peer| ("peer".to_owned(), peer.clone())));
-    settings.extend(node_type.iter().map(|it| ("node_type".to_owned(), it.clone())));
     // Validate the configuration before creating the data directory.
-    let source = Source { data: data.to_owned(), file: server.config.clone(), flags: settings };
+    let source =
+        Source { data: data.to_owned(), file: server.config.clone(), flags: arguments.settings() };
     let mut config = source.load()?;
     let peer = peer_options(&config, data, join.as_deref())?;
+    let only_socket = arguments.no_tcp.then(|| socket_directory(&config)).transpose()?;
     logging::start(&config)?;
     let was_there = directory::is_database(data);
     directory::prepare(data, Some(&config))?;
     DescriptorBudget::now().fit(&mut config);
     let mut addresses = None;
     let served = runtime::new()?.block_on(async {
-        let (asked_to_stop, hangups) = (stop_signal()?, hangups()?);
+        let asked_to_stop = stop_signal_or_end_of_input(arguments.stop_on_stdin_close)?;
+        let hangups = hangups()?;
         let random = Arc::new(SystemRandom::new());
         let mut asked_to_stop = std::pin::pin!(asked_to_stop);
         let database_config = DatabaseConfig {
@@ -69,9 +70,14 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         }
         directory::log_contents(data, was_there, &opened);
         probes.stop().await;
-        let serving = Serving::start(opened, &config, &source, random).await?;
+        let listeners = match &only_socket {
+            Some(directory) => listen_in(directory, &config).await?,
+            None => listen(&config).await?,
+        };
+        let serving = Serving::start(opened, listeners, &config, &source, random).await?;
         addresses = Some(serving.addresses());
-        print(&serving.connection_instructions())?;
+        let endpoints = serving.endpoints();
+        print(&if arguments.json { endpoints.to_json() } else { endpoints.to_string() })?;
         let served = serving.run(asked_to_stop.as_mut(), Some(hangups)).await;
         // A stop signal that arrived while the database closed cancels the restart. The next start repairs the data.
         if served.is_err() && tokio::time::timeout(Duration::ZERO, asked_to_stop).await.is_ok() {
@@ -104,6 +110,20 @@ fn reexec((clients, http): (SocketAddr, SocketAddr)) -> CliError {
         Err(error) => error,
     };
     CliError::io("restart the server", error)
+}
+
+/// Returns the directory of the only socket of a server without TCP.
+fn socket_directory(config: &Config) -> Result<PathBuf, CliError> {
+    let refuse = |message: &str| Err(CliError::Usage(message.to_owned()));
+    match (&config.unix_socket_directory, &config.peer) {
+        (Some(directory), None) => Ok(directory.clone()),
+        (_, Some(_)) => {
+            refuse("--no-tcp cannot be used on a cluster node, whose peers connect over TCP")
+        }
+        (None, None) => refuse(
+            "--no-tcp requires a Unix socket\nhint: Add --set unix_socket_directory=DIRECTORY.",
+        ),
+    }
 }
 
 /// Returns the cluster options, or `None` for a single node.

@@ -16,6 +16,7 @@ const MODE: u32 = 0o777;
 pub struct LocalListener {
     listener: UnixListener,
     path: PathBuf,
+    port: u16,
 }
 
 impl LocalListener {
@@ -32,7 +33,7 @@ impl LocalListener {
             }
         }
         let listener = UnixListener::bind(&path)?;
-        let listener = Self { listener, path };
+        let listener = Self { listener, path, port };
         fs::set_permissions(&listener.path, Permissions::from_mode(MODE))?;
         Ok(listener)
     }
@@ -40,6 +41,11 @@ impl LocalListener {
     /// Returns the path of the socket file.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Returns the port in the file name.
+    pub(crate) fn port(&self) -> u16 {
+        self.port
     }
 
     /// Accepts the next connection.

@@ -2,7 +2,7 @@
 //! others.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,33 +57,43 @@ pub struct ServerConfig {
 
 /// The sockets on which the server accepts clients.
 #[derive(Debug)]
-pub struct Listeners {
-    /// The TCP listener.
-    pub tcp: TcpListener,
-    /// The Unix socket listener, if any.
-    pub local: Option<LocalListener>,
+#[non_exhaustive]
+pub enum Listeners {
+    /// A TCP port, and optionally a Unix socket.
+    Tcp(TcpListener, Option<LocalListener>),
+    /// Only a Unix socket, so that the permissions of its directory decide who can connect.
+    Local(LocalListener),
 }
 
 impl From<TcpListener> for Listeners {
     fn from(tcp: TcpListener) -> Self {
-        Self { tcp, local: None }
+        Self::Tcp(tcp, None)
     }
 }
 
 impl Listeners {
+    pub(crate) fn has_tcp(&self) -> bool {
+        matches!(self, Self::Tcp(..))
+    }
+
+    fn address(&self) -> io::Result<SocketAddr> {
+        match self {
+            Self::Tcp(tcp, _) => tcp.local_addr(),
+            Self::Local(local) => Ok((Ipv4Addr::LOCALHOST, local.port()).into()),
+        }
+    }
+
     /// Accepts the next connection. The address is `None` for the Unix socket.
     async fn accept(&self) -> io::Result<(Stream, Option<SocketAddr>)> {
-        let local = async {
-            match &self.local {
-                Some(local) => local.accept().await,
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            accepted = self.tcp.accept() => {
-                accepted.map(|(socket, peer)| (Stream::Plain(socket), Some(peer)))
-            }
-            accepted = local => accepted.map(|socket| (Stream::Local(socket), None)),
+        let from_tcp = |(socket, peer)| (Stream::Plain(socket), Some(peer));
+        let from_local = |socket| (Stream::Local(socket), None);
+        match self {
+            Self::Tcp(tcp, None) => tcp.accept().await.map(from_tcp),
+            Self::Local(local) => local.accept().await.map(from_local),
+            Self::Tcp(tcp, Some(local)) => tokio::select! {
+                accepted = tcp.accept() => accepted.map(from_tcp),
+                accepted = local.accept() => accepted.map(from_local),
+            },
         }
     }
 }
@@ -117,7 +127,7 @@ impl Server {
         random: Arc<dyn Random>,
         metrics: &Arc<Metrics>,
     ) -> io::Result<Self> {
-        let address = listeners.tcp.local_addr()?;
+        let address = listeners.address()?;
         let registry = Registry::new(config.connections_max, config.connections_reserved, random);
         let counted = Arc::clone(&registry);
         metrics.gauge("rotabase_sessions", "Open sessions.", move || gauge(counted.sessions()));
@@ -139,7 +149,7 @@ impl Server {
         ServerControl { config: Arc::clone(&self.config), registry: Arc::clone(&self.registry) }
     }
 
-    /// Returns the address of the TCP listener.
+    /// Returns the address of the TCP listener. Without one, returns loopback with the port that names the socket.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -1,0 +1,34 @@
+//! The addresses that a server prints once it accepts connections.
+
+use std::fmt;
+
+use serde::Serialize;
+
+/// How clients on this host reach a server. The fields are the keys of `rotabase start --json`.
+#[derive(Debug, Serialize)]
+pub(crate) struct Endpoints {
+    /// An IP address, or the directory of the Unix socket if the server has no TCP port.
+    pub(super) host: String,
+    pub(super) port: u16,
+    pub(super) metrics_url: String,
+    /// Its key allows a login without a password, for the roles that psql could use without one.
+    pub(super) console_url: Option<String>,
+}
+
+impl Endpoints {
+    pub(super) fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("the fields are plain values")
+    }
+}
+
+/// Formats a psql command, and the console's URL on a second line.
+impl fmt::Display for Endpoints {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { host, port, metrics_url, console_url } = self;
+        let quote = if host.contains(' ') { "'" } else { "" };
+        let conninfo =
+            format!("host={quote}{host}{quote} port={port} user=rotabase dbname=rotabase");
+        write!(f, "psql \"{conninfo}\"  # metrics: {metrics_url}")?;
+        console_url.iter().try_for_each(|url| write!(f, "\nconsole: {url}"))
+    }
+}
