@@ -1,4 +1,4 @@
-# Functions that run.sh and test.sh share: progress output and package installation. This file is sourced.
+# Functions that the scripts share: progress output and package installation. This file is sourced.
 # shellcheck shell=bash
 
 target=${CARGO_TARGET_DIR:-$PWD/target}
@@ -147,4 +147,16 @@ build_server() {
         step "Compiling the $kind (up to $minutes minutes on two 2 GHz cores, once)"
     fi
     cargo build "$@" --bin rotabase
+}
+
+# Installs python/requirements-$1.txt into a virtual environment in the target directory, and puts it first on PATH.
+provide_python_tools() {
+    local requirements=python/requirements-$1.txt tools
+    tools=$(realpath -m "$target/tools/python-$1")
+    if ! cmp -s "$requirements" "$tools/requirements.txt"; then
+        python3 -m venv --clear "$tools" >&2 || return
+        "$tools/bin/pip" install --quiet --disable-pip-version-check --no-compile -r "$requirements" >&2 || return
+        cp "$requirements" "$tools/requirements.txt"
+    fi
+    PATH=$tools/bin:$PATH
 }

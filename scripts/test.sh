@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/common.sh
-steps=4
+steps=$(($# == 0 ? 5 : 3))
 
 # The version of the test runner that is installed if the host has none.
 NEXTEST=0.9.143
@@ -52,6 +52,15 @@ provide_nextest() {
     has_program cargo-nextest || cargo install --locked --root "$target/tools" "cargo-nextest@$NEXTEST"
 }
 
+# Tests the package's source, which finds the server on PATH. `.ci/wheel` tests the installed wheel.
+test_python_package() (
+    provide_python_tools test
+    mkdir -p "$target/tools/server"
+    ln -sf "$(realpath "$ROTABASE")" "$target/tools/server/rotabase"
+    PATH=$(realpath "$target/tools/server"):$PATH PYTHONPATH=$PWD/python/src PYTHONDONTWRITEBYTECODE=1 \
+        pytest --quiet -p no:cacheprovider python/tests
+)
+
 require_cargo
 step "Checking packages"
 install_test_packages
@@ -65,7 +74,11 @@ export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}
 status=0
 step "Compiling and running the tests"
 cargo nextest run "$@" || status=$?
-step "Running the documentation's examples"
-if [ $# = 0 ]; then cargo test --doc || status=$?; else echo "Skipped, because tests were selected."; fi
+if [ $# = 0 ]; then
+    step "Running the documentation's examples"
+    cargo test --doc || status=$?
+    step "Testing the Python package"
+    test_python_package || status=$?
+fi
 report_missing
 exit "$status"
