@@ -66,6 +66,7 @@ exec chroot "$1/machine" sh -eu -c '
     ask "INSERT INTO airports (code) VALUES (\$\$FRA\$\$)"
     stop
     zcat /usr/share/man/man1/rotabase.1.gz | grep -c "rotabase cluster drain"
+    grep -o -m 1 rocksdb/LICENSE.leveldb /usr/share/doc/rotabase/THIRD-PARTY-NOTICES
     bash -c "source /usr/share/bash-completion/completions/rotabase && complete -p rotabase"
     dpkg --no-triggers --remove rotabase
     ls /etc/rotabase
@@ -101,6 +102,7 @@ fn the_debian_package_installs_serves_and_leaves_the_data() {
         "/etc/default/rotabase root 600",
         "/etc/rotabase/rotabase.toml",
         "INSERT 0 1",
+        "rocksdb/LICENSE.leveldb",
         "rotabase.toml",
         "FRA",
         "The database in /var/lib/rotabase and its user were kept. To delete them permanently:",
