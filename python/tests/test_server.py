@@ -6,8 +6,8 @@ import shutil
 import signal
 import stat
 import subprocess
-import sys
 import tempfile
+import threading
 import time
 import urllib.error
 import urllib.parse
@@ -55,11 +55,37 @@ def test_data_survives_a_restart_and_the_private_directory_is_removed():
         connection.execute(INSERT)
         assert query(db.uri, SELECT) == [("FRA",)]
     assert not socket_directory(db.uri).exists()
-    with pytest.raises(rotabase.ServerError, match="is not running"):
+    with pytest.raises(rotabase.ServerError, match="was closed"):
         db.connect()
-    with rotabase.connect("plan") as connection, rotabase.start(Path("plan").absolute()) as again:
+    with rotabase.connect("plan") as connection:
+        # A block stops only a server that it has started.
+        with rotabase.start(Path("plan").absolute()) as again:
+            assert connection.info.host == str(socket_directory(again.uri))
         assert connection.execute(SELECT).fetchall() == [("FRA",)]
-        assert connection.info.host == str(socket_directory(again.uri))
+    again.stop()
+
+
+def test_deleted_directory_gets_a_new_server(db):
+    query(db.uri, INSERT)
+    shutil.rmtree("plan")
+    with pytest.raises(rotabase.ServerError, match="deleted"):
+        db.connect()
+    with rotabase.start("plan") as new:
+        assert query(new.uri, SELECT) == []
+        query(new.uri, INSERT)
+    with rotabase.start("plan") as new:
+        assert query(new.uri, SELECT) == [("FRA",)]
+
+
+def test_start_waits_for_the_server_of_a_killed_parent(program):
+    parent = program("import rotabase; print(rotabase.start('plan')._server.process.pid); input()")
+    server = int(parent.stdout.readline())
+    os.kill(server, signal.SIGSTOP)
+    parent.kill()
+    parent.wait()
+    threading.Timer(0.5, os.kill, [server, signal.SIGCONT]).start()
+    with rotabase.start("plan") as db:
+        assert query(db.uri, SELECT) == []
 
 
 def test_only_the_owner_can_log_in(db):
@@ -101,10 +127,10 @@ def test_settings_apply_and_failures_show_the_reason():
 
 def test_threads_share_one_server_that_outlives_them():
     with ThreadPoolExecutor(4) as threads:
-        databases = set(threads.map(rotabase.start, ["plan"] * 4))
-    assert len(databases) == 1
-    with databases.pop() as db:
-        assert query(db.uri, SELECT) == []
+        db, *others = threads.map(rotabase.start, ["plan"] * 4)
+    assert {other.uri for other in others} == {db.uri}
+    assert query(db.uri, SELECT) == []
+    db.stop()
 
 
 def test_second_process_gets_the_uri(program):
@@ -120,7 +146,7 @@ def test_second_process_gets_the_uri(program):
 
 def test_copy_of_a_directory_leaves_the_server_of_the_original_alone(db):
     shutil.copytree(
-        "plan", "copy", symlinks=True, ignore=lambda _, names: set(names) - {"python-server", "rotabase.toml"}
+        "plan", "copy", symlinks=True, ignore=lambda _, names: set(names) - {".python-server", "rotabase.toml"}
     )
     with rotabase.start("copy") as copy:
         query(copy.uri, INSERT)
@@ -164,7 +190,7 @@ def test_killed_server_is_reported_and_restarted(db):
     query(db.uri, INSERT)
     db._server.process.kill()
     db._server.process.wait()
-    with pytest.raises(rotabase.ServerError, match="is not running"):
+    with pytest.raises(rotabase.ServerError, match="was closed"):
         db.connect()
     with rotabase.start("plan") as again:
         db.stop()
@@ -172,7 +198,7 @@ def test_killed_server_is_reported_and_restarted(db):
 
 
 def test_no_tcp_requires_a_socket():
-    command = [sys.executable, "-m", "rotabase", "start", "--data", "plan", "--no-tcp"]
+    command = [rotabase._server.EXECUTABLE, "start", "--data", "plan", "--no-tcp"]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert (result.returncode, "unix_socket_directory" in result.stderr) == (1, True)
     assert not Path("plan").exists()

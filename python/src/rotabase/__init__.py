@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import json
 import os
 import threading
 from contextlib import nullcontext
@@ -10,15 +11,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, final
 
 from ._load import LoadResult, ScheduleWarning, as_text, load
-from ._server import DirectoryInUseError, Server, ServerError, uri_of
+from ._server import OUTPUT, DirectoryInUseError, Server, ServerError, uri_of
 
-# The command `rotabase` imports this module too, and starts faster without psycopg.
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # The command `rotabase` imports this module too, and starts faster without psycopg.
     import psycopg
 
 __all__ = ["Database", "DirectoryInUseError", "LoadResult", "ScheduleWarning", "ServerError", "connect", "start"]
 
-_started: dict[Path, Database] = {}
+_started: dict[Path, Server] = {}
 _lock = threading.Lock()
 
 
@@ -26,13 +26,16 @@ _lock = threading.Lock()
 class Database:
     """A data directory and its server, which runs until `stop()`, the end of a `with` block, or the process's end."""
 
-    def __init__(self, server: Server) -> None:
-        self._server, self.uri = server, uri_of(server.private)
+    def __init__(self, server: Server, is_new: bool) -> None:
+        self._server, self._is_new, self.uri = server, is_new, uri_of(server.private)
 
     @property
     def console_url(self) -> str | None:
         """The address of the console, with the key that logs in. It is None if the setting `console` is off."""
-        return self._server.console_url()
+        self._server.check()
+        # A server that restarts to repair its data prints another line.
+        url: str | None = json.loads((self._server.private / OUTPUT).read_text().splitlines()[-1])["console_url"]
+        return url
 
     def connect(self, **options: Any) -> psycopg.Connection[Any]:
         """Opens a connection in autocommit mode. The options are those of `psycopg.connect`, such as `user`."""
@@ -57,7 +60,8 @@ class Database:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.stop()
+        if self._is_new:
+            self.stop()
 
 
 def start(directory: str | os.PathLike[str], **settings: object) -> Database:
@@ -65,12 +69,14 @@ def start(directory: str | os.PathLike[str], **settings: object) -> Database:
     path = Path(directory).expanduser().resolve()
     wanted = {name: as_text(value) for name, value in settings.items()}
     with _lock:
-        if (earlier := _started.get(path)) and earlier._server.is_running():
-            if wanted and wanted != earlier._server.settings:
+        if (earlier := _started.get(path)) and earlier.is_running():
+            if wanted and wanted != earlier.settings:
                 raise ServerError(f'the server of "{path}" runs with other settings. Stop it first.')
-            return earlier
-        _started[path] = Database(Server(path, wanted))
-        return _started[path]
+            return Database(earlier, is_new=False)
+        if earlier:
+            earlier.stop()
+        _started[path] = Server(path, wanted)
+        return Database(_started[path], is_new=True)
 
 
 def connect(directory: str | os.PathLike[str], **options: Any) -> psycopg.Connection[Any]:
@@ -80,15 +86,15 @@ def connect(directory: str | os.PathLike[str], **options: Any) -> psycopg.Connec
 
 @atexit.register
 def _stop_all() -> None:
-    for database in list(_started.values()):
-        database.stop()
+    for server in list(_started.values()):
+        server.stop()
 
 
 def _after_fork() -> None:
     """Lets a forked process use its parent's servers without keeping them alive."""
     _lock.release()
-    for database in _started.values():
-        database._server.release()
+    for server in _started.values():
+        server.release()
 
 
 # A fork waits for a start in another thread, whose pipe and lock it would otherwise inherit unnoticed.

@@ -5,8 +5,7 @@ from __future__ import annotations
 import json
 import os
 import warnings
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
     import psycopg
@@ -18,8 +17,7 @@ class ScheduleWarning(UserWarning):
     """A warning of an import. The file was loaded."""
 
 
-@dataclass(frozen=True)
-class LoadResult:
+class LoadResult(NamedTuple):
     """The row count of an import, and its notices, which say how the file was read and what was ignored."""
 
     rows: int

@@ -1,15 +1,15 @@
 """Runs the server of one data directory as a child process."""
 
 import fcntl
-import json
 import os
 import re
-import socket
 import subprocess
+import sys
 import tempfile
 import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
+from typing import IO, cast
 
 BUNDLED = Path(__file__).parent / "bin" / "rotabase"
 EXECUTABLE = str(BUNDLED) if BUNDLED.exists() else "rotabase"
@@ -33,9 +33,25 @@ def uri_of(private: Path) -> str:
     return f"postgresql:///rotabase?host={private}&port={PORT}&user=rotabase"
 
 
-def is_listening(private: Path) -> bool:
-    with socket.socket(socket.AF_UNIX) as probe:
-        return probe.connect_ex(str(private / SOCKET)) == 0
+def try_lock(directory: Path, mode: int, files: ExitStack) -> int | None:
+    """Returns a descriptor that locks a directory until `files` closes, or None if another lock conflicts."""
+    files.callback(os.close, descriptor := os.open(directory, os.O_RDONLY))
+    with suppress(BlockingIOError):
+        fcntl.flock(descriptor, mode | fcntl.LOCK_NB)
+        return descriptor
+    return None
+
+
+def is_serving(private: Path) -> bool:
+    """Returns whether a server has started in a private directory, and the process that started it is alive."""
+    with suppress(OSError), ExitStack() as files:
+        return (private / OUTPUT).read_text().endswith("\n") and try_lock(private, fcntl.LOCK_SH, files) is None
+    return False
+
+
+def run_command() -> None:
+    """Replaces this process with the server's executable. This is the command `rotabase`."""
+    os.execv(EXECUTABLE, ["rotabase", *sys.argv[1:]])
 
 
 def remove(private: Path) -> None:
@@ -51,79 +67,73 @@ class Server:
 
     def __init__(self, directory: Path, settings: dict[str, str]) -> None:
         self.directory, self.settings, self.parent = directory, settings, os.getpid()
-        self.link = directory / "python-server"  # Other processes find the private directory through this link.
+        self.link = directory / ".python-server"  # Other processes find the private directory through this link.
         self.process: subprocess.Popen[bytes] | None = None
+        self.owned = ExitStack()  # The lock of the private directory and the server's input, which a fork must close
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         # A socket's path has about 100 bytes at most, and drivers differ in how they decode a URI.
         is_plain = re.fullmatch(r"[\w/.-]{1,50}", tempfile.gettempdir(), re.ASCII)
-        self.private = Path(tempfile.mkdtemp(prefix="rotabase-", dir=None if is_plain else "/tmp"))
+        self.private = Path(tempfile.mkdtemp(prefix="rotabase-", dir=None if is_plain else "/tmp")).resolve()
         with ExitStack() as on_failure:
             on_failure.callback(self.stop)
-            self._spawn()
-            while not (self.private / OUTPUT).read_text().endswith("\n"):
-                self.check()
+            try_lock(self.private, fcntl.LOCK_EX, self.owned)
+            self.process = self._spawn()
+            self.owned.enter_context(cast(IO[bytes], self.process.stdin))
+            while not is_serving(self.private):
+                self.check("could not be opened")
                 time.sleep(POLL_SECONDS)
-            self.link.symlink_to(self.private)
             on_failure.pop_all()
 
-    def _spawn(self) -> None:
+    def _spawn(self) -> subprocess.Popen[bytes]:
         fixed = {"listen": str(PORT), "unix_socket_directory": str(self.private)}
         settings = {"http": "127.0.0.1:0", "log_level": "warn"} | self.settings | fixed
         command = [EXECUTABLE, "start", f"--data={self.directory}", "--no-tcp", "--stop-on-stdin-close", "--json"]
         with ExitStack() as files:
-            lock = os.open(self.directory, os.O_RDONLY)
-            files.callback(os.close, lock)
-            self._acquire(lock)
-            self.process = subprocess.Popen(
+            return subprocess.Popen(
                 command + [f"--set={name}={value}" for name, value in settings.items()],
+                pass_fds=[self._claim(files)],  # The server holds the lock for exactly as long as it runs.
                 stdin=subprocess.PIPE,
                 stdout=files.enter_context(open(self.private / OUTPUT, "wb")),
                 stderr=files.enter_context(open(self.private / LOG, "wb")),
                 env=os.environ | {"NOTIFY_SOCKET": ""},  # systemd would take the server's state for this process's.
-                pass_fds=[lock],  # The server holds the lock for exactly as long as it runs.
                 start_new_session=True,  # The terminal's Ctrl-C does not reach it.
             )
 
-    def _acquire(self, lock: int) -> None:
+    def _claim(self, files: ExitStack) -> int:
         """Locks the directory. Waits for a server that is starting, or that is stopping after its parent's end."""
         deadline = time.monotonic() + HANDOVER_SECONDS
-        while time.monotonic() < deadline:
-            with suppress(BlockingIOError):
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                # The link in a copy of a directory can belong to a running server.
-                if self.link.is_symlink() and not is_listening(self.link.resolve()):
-                    remove(self.link.resolve())
-                return self.link.unlink(missing_ok=True)
-            if is_listening(private := self.link.resolve()):
+        while (lock := try_lock(self.directory, fcntl.LOCK_EX, files)) is None:
+            files.close()
+            if is_serving(private := self.link.resolve()):
                 error = DirectoryInUseError(f'"{self.directory}" is in use by another process, at {uri_of(private)}')
                 error.uri = uri_of(private)
                 raise error
+            if time.monotonic() > deadline:
+                raise ServerError(f'"{self.directory}" is in use by a server that accepts no connections')
             time.sleep(POLL_SECONDS)
-        raise ServerError(f'"{self.directory}" is in use by a server that accepts no connections')
-
-    def console_url(self) -> str | None:
-        self.check()
-        # A server that restarts to repair its data prints another line.
-        url: str | None = json.loads((self.private / OUTPUT).read_text().splitlines()[-1])["console_url"]
-        return url
+        if not is_serving(self.link.resolve()):  # The link in a copy of a directory can belong to a running server.
+            remove(self.link.resolve())
+        self.link.unlink(missing_ok=True)
+        self.link.symlink_to(self.private)
+        return lock
 
     def is_running(self) -> bool:
-        return self.process.poll() is None if self.process else is_listening(self.private)
+        """Returns whether the server runs, and its directory has not been deleted or replaced."""
+        is_alive = self.process.poll() is None if self.process else is_serving(self.private)
+        return is_alive and self.link.resolve() == self.private
 
-    def check(self) -> None:
+    def check(self, failure: str = "was closed or deleted") -> None:
         if not self.is_running():
             log = (self.private / LOG).read_text(errors="replace") if self.private.exists() else ""
-            raise ServerError(f'the server of "{self.directory}" is not running\n{log}'.strip())
+            raise ServerError(f'database "{self.directory}" {failure}\n{log}'.strip())
 
     def release(self) -> None:
-        """Closes this process's end of the server's standard input."""
-        if self.process and self.process.stdin:
-            self.process.stdin.close()
+        self.owned.close()
         self.process = None
 
     def stop(self) -> None:
         if os.getpid() == self.parent:
-            if self.link.resolve() == self.private.resolve():
+            if self.link.resolve() == self.private:
                 self.link.unlink()
             if self.process:
                 self.process.terminate()
