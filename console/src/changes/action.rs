@@ -1,7 +1,7 @@
 //! The changes that the forms of pages make: a list of statements, with queries that describe their outcome.
 
 use rotabase_database::session::Session;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use serde::Deserialize;
 
@@ -154,6 +154,6 @@ impl Preview {
 
 /// Returns the error for a row that no longer has the revision that the page showed.
 pub(crate) fn stale_row() -> SqlError {
-    SqlError::new(SqlState::SERIALIZATION_FAILURE, "another user has changed or deleted this row")
+    error!(SERIALIZATION_FAILURE, "another user has changed or deleted this row")
         .with_hint("Check the current values and try again.")
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use rotabase_database::session::{Session, SessionApi as _};
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::error;
 use rotabase_queries::planning::scenario::replay::Replay;
 
 use crate::error::{Result, SqlResult};
@@ -130,7 +130,7 @@ impl AuthenticatedRequest {
     /// Returns the edit that reverts the step `id`.
     pub(crate) fn revert(&self, id: &str) -> SqlResult<Replay> {
         let step = self.step(id).ok_or_else(|| {
-            SqlError::new(SqlState::NO_DATA_FOUND, "the step can no longer be reverted")
+            error!(NO_DATA_FOUND, "the step can no longer be reverted")
                 .with_detail("The server keeps only the latest steps, until a merge or a restart.")
                 .with_hint("Drop the change on the Changes page instead.")
         })?;

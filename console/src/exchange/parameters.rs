@@ -1,6 +1,6 @@
 //! Parses the request parameters of imports and exports, and converts them to SQL.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_sheets::TimeMode;
 
 pub(super) fn malformed(message: String) -> SqlError {
@@ -26,10 +26,7 @@ pub(super) fn date_literal(name: &str, value: &str) -> Result<Option<String>> {
     match value.len() {
         0 => Ok(None),
         10 if value.bytes().enumerate().all(expected) => Ok(Some(format!("'{value}'"))),
-        _ => {
-            let message = format!("invalid date for {name}: \"{value}\"");
-            Err(SqlError::new(SqlState::INVALID_DATETIME_FORMAT, message)
-                .with_hint("Write the date as 2027-03-27."))
-        }
+        _ => Err(error!(INVALID_DATETIME_FORMAT, "invalid date for {name}: \"{value}\"")
+            .with_hint("Write the date as 2027-03-27.")),
     }
 }

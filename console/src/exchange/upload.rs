@@ -6,7 +6,7 @@ use axum::body::{Body, BodyDataStream, Bytes};
 use futures::StreamExt as _;
 use parking_lot::Mutex;
 use rotabase_database::session::{Session, SessionApi as _};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_sheets::{CSV_BYTES_MAX, Format, HEAD_BYTES, Report, WORKBOOK_BYTES_MAX};
 use tokio::sync::oneshot;
 
@@ -103,5 +103,5 @@ pub(crate) fn with_location(mut error: SqlError) -> SqlError {
 }
 
 fn interrupted(cause: impl std::fmt::Display) -> SqlError {
-    SqlError::new(SqlState::QUERY_CANCELED, format!("the upload was interrupted: {cause}"))
+    error!(QUERY_CANCELED, "the upload was interrupted: {cause}")
 }

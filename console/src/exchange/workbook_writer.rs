@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_sheets::TimeMode;
 use rotabase_sheets::tables::{Column, Kind};
 use rust_xlsxwriter::{Color, ExcelDateTime, Format, Workbook, Worksheet, XlsxError};
@@ -145,6 +145,6 @@ fn whole_minutes(interval: &str) -> Option<i32> {
 }
 
 fn failed(error: XlsxError) -> SqlError {
-    SqlError::new(SqlState::IO_ERROR, format!("could not write the workbook: {error}"))
+    error!(IO_ERROR, "could not write the workbook: {error}")
         .with_hint("Export the table as CSV instead.")
 }

@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::session::{Reply, Session, SessionApi as _, TypedNotice};
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
 use serde::Deserialize;
@@ -144,10 +144,7 @@ async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
             let (begun, query) = (Instant::now(), format!("{EXPLAIN_QUERY}{sql}"));
             // The prefix applies only to the first statement, and a later one could end the transaction.
             if session.parse_cancellable(&query).await?.len() > 1 {
-                let error = SqlError::new(
-                    SqlState::SYNTAX_ERROR,
-                    "cannot show the plan of several statements",
-                );
+                let error = error!(SYNTAX_ERROR, "cannot show the plan of several statements");
                 return Err(error.with_hint("Enter a single statement."));
             }
             session.run_text("BEGIN READ ONLY", &[], 0).await?;

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::RequestedSetting;
 use rotabase_queries::sql::{self, Bound, BoundQuery};
 use rotabase_queries::types::Datum;
@@ -462,7 +462,7 @@ impl Session {
     }
 
     async fn carry_out_copy(&mut self) -> Result<String> {
-        let none = || SqlError::new(SqlState::PROTOCOL_VIOLATION, "no COPY is in progress");
+        let none = || error!(PROTOCOL_VIOLATION, "no COPY is in progress");
         let copy = self.copy.take().ok_or_else(none)?;
         idempotency::begin_write(&mut self.access)?;
         let statement = self.running.begin(self.access.settings.statement_timeout());

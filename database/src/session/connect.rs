@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Settings;
 
 use super::client::Session;
@@ -84,9 +84,9 @@ impl Backend for Database {
 
     async fn connect(&self, start: SessionStart) -> Result<Session> {
         if !is_database_name(&start.database) {
-            let message = format!("database \"{}\" does not exist", start.database);
             let hint = format!("This server has one database: \"{DATABASE_NAME}\".");
-            let error = SqlError::new(SqlState::INVALID_CATALOG_NAME, message);
+            let error =
+                error!(INVALID_CATALOG_NAME, "database \"{}\" does not exist", start.database);
             return Err(error.with_hint(hint));
         }
         let start = SessionStart { database: DATABASE_NAME.to_owned(), ..start };

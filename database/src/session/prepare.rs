@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::evaluate;
 use rotabase_queries::plan::{Expr, OutputColumn, is_quick_expression};
 use rotabase_queries::sql::{self, Bound, Execute, Prepare, Statement, Utility};
@@ -47,10 +47,7 @@ impl Session {
             None => parse(&self.access, &self.running, text).await?,
         };
         if statements.len() > 1 {
-            return Err(SqlError::new(
-                SqlState::SYNTAX_ERROR,
-                "cannot insert multiple commands into a prepared statement",
-            ));
+            bail!(SYNTAX_ERROR, "cannot insert multiple commands into a prepared statement");
         }
         let statement = statements.pop().ok_or_else(|| {
             SqlError::internal("parsing returned no statement, not even an empty one")
@@ -73,9 +70,9 @@ impl Session {
         {
             return Ok(());
         }
-        Err(SqlError::new(
-            SqlState::IN_FAILED_SQL_TRANSACTION,
-            "current transaction is aborted, commands ignored until end of transaction block",
+        Err(error!(
+            IN_FAILED_SQL_TRANSACTION,
+            "current transaction is aborted, commands ignored until end of transaction block"
         ))
     }
 
@@ -188,10 +185,7 @@ fn declared_type(oid: u32) -> Result<PgType> {
         0 => Ok(PgType::Unknown),
         oid => match PgType::from_oid(oid) {
             Some(ty) => Ok(ty),
-            None => Err(SqlError::new(
-                SqlState::UNDEFINED_OBJECT,
-                format!("type with OID {oid} does not exist"),
-            )),
+            None => Err(error!(UNDEFINED_OBJECT, "type with OID {oid} does not exist")),
         },
     }
 }

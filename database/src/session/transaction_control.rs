@@ -3,7 +3,7 @@
 //! This module also commits or rolls back the session's other transactional state: settings, cursors, notifications,
 //! catalog changes and locks.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{Bound, TransactionModes, Utility};
 
 use crate::session::client::Session;
@@ -246,13 +246,9 @@ fn sets_something(bound: &Bound) -> bool {
 }
 
 fn no_transaction_error(command: &str) -> SqlError {
-    let message = format!("{command} can only be used in transaction blocks");
-    SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
+    error!(NO_ACTIVE_SQL_TRANSACTION, "{command} can only be used in transaction blocks")
 }
 
 fn no_savepoint(name: &str) -> SqlError {
-    SqlError::new(
-        SqlState::INVALID_SAVEPOINT_SPECIFICATION,
-        format!("savepoint \"{name}\" does not exist"),
-    )
+    error!(INVALID_SAVEPOINT_SPECIFICATION, "savepoint \"{name}\" does not exist")
 }

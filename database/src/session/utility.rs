@@ -1,7 +1,7 @@
 //! Dispatches utility statements: transaction control, settings, cursors, notifications, roles and views.
 
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail};
 use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
 use rotabase_queries::sql::{Discard, Utility};
 
@@ -96,8 +96,7 @@ impl Session {
             return Ok(());
         }
         if !self.access.transaction.is_idle() || self.access.in_transaction() {
-            let message = "DISCARD ALL cannot run inside a transaction block";
-            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+            bail!(ACTIVE_SQL_TRANSACTION, "DISCARD ALL cannot run inside a transaction block");
         }
         self.portals.clear();
         self.statements.clear();

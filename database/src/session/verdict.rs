@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlState, error};
 use uuid::Uuid;
 
 use super::client::Session;
@@ -53,8 +53,8 @@ async fn verdict(session: &mut Session, (change, timestamp): (Uuid, Timestamp)) 
     };
     let of = |number: usize| if number == 1 { "violation" } else { "violations" };
     let (appeared, ended) = (verdict.appeared, verdict.ended);
-    let message = format!("{appeared} {} appeared, {ended} ended", of(appeared));
-    let mut notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+    let mut notice =
+        error!(SUCCESSFUL_COMPLETION, "{appeared} {} appeared, {ended} ended", of(appeared));
     if !verdict.named.is_empty() {
         let more = (appeared + ended).saturating_sub(verdict.named.len());
         let more = if more > 0 { format!("\nand {more} more") } else { String::new() };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::state::panics::panic_error;
@@ -33,5 +33,5 @@ pub(crate) async fn permit(
     statement: &running::Statement,
 ) -> Result<OwnedSemaphorePermit> {
     let permit = statement.wait(Arc::clone(permits).acquire_owned()).await?;
-    permit.map_err(|_| SqlError::new(SqlState::ADMIN_SHUTDOWN, "the server is shutting down"))
+    permit.map_err(|_| error!(ADMIN_SHUTDOWN, "the server is shutting down"))
 }

@@ -4,7 +4,7 @@
 use rotabase_engine::schedule::{
     AggregateId, ChildKey, Leg, Refusal, Registration, RotationId, Schedule,
 };
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::exec::{AggregateKind, Settings};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::{Datum, PgType};
@@ -27,12 +27,12 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
         .with_detail("Nothing was stored.")
         .with_hint(format!("The leader is node {}.", leader.address)),
         WriteError::Unavailable { shard } => {
-            SqlError::new(SqlState::CANNOT_CONNECT_NOW, format!("shard {shard} currently has no leader"))
+            error!(CANNOT_CONNECT_NOW, "shard {shard} currently has no leader")
                 .with_detail("Nothing was stored.")
                 .with_hint("Retry. If the error persists, check with \"rotabase cluster status\" that most voters are reachable.")
         }
         WriteError::Removed => {
-            SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node was removed from the cluster")
+            error!(CANNOT_CONNECT_NOW, "this node was removed from the cluster")
                 .with_detail(
                     "Nothing was stored. The node's data has not been updated since its removal.",
                 )
@@ -45,16 +45,16 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
         )
         .with_hint("Check whether the change was stored before you retry. A retry with the same rotabase.idempotency_key is safe."),
         WriteError::Deadline => {
-            SqlError::new(SqlState::CANNOT_CONNECT_NOW, "write timed out before it was submitted to the log")
+            error!(CANNOT_CONNECT_NOW, "write timed out before it was submitted to the log")
                 .with_detail("Nothing was stored.")
         }
         WriteError::Overloaded => {
-            SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "too many commands are waiting")
+            error!(TOO_MANY_CONNECTIONS, "too many commands are waiting")
                 .with_detail("Nothing was stored.")
         }
         WriteError::DiskFull => disk_full(),
         WriteError::TooLarge => {
-            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the statement writes too much data")
+            error!(PROGRAM_LIMIT_EXCEEDED, "the statement writes too much data")
                 .with_detail(format!(
                     "A transaction's writes, together with all of the rotations, flights and airplanes that it \
                      changes, may use at most {} MiB of memory.",
@@ -109,7 +109,7 @@ pub(crate) fn wrong_clock(seconds: i64) -> SqlError {
 
 /// Returns the error for a write that is rejected because only the disk reserve is free.
 pub(crate) fn disk_full() -> SqlError {
-    SqlError::new(SqlState::DISK_FULL, "the disk is full: writes are refused")
+    error!(DISK_FULL, "the disk is full: writes are refused")
         .with_detail("Nothing was stored. The remaining disk space is reserved (disk_reserve).")
         .with_hint(
             "Free some disk space. Writes then resume automatically, and reads are not affected.",
@@ -128,19 +128,15 @@ pub(crate) fn wrong_data_directory(claim: &Claim) -> SqlError {
 
 /// Returns the error for a data directory that is older than the state that the node acknowledged to the cluster.
 pub(crate) fn rolled_back(rollback: &Rollback) -> SqlError {
-    let message = "node cannot accept statements: its data directory was rolled back";
-    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
+    error!(CANNOT_CONNECT_NOW, "node cannot accept statements: its data directory was rolled back")
         .with_detail(format!("The cluster's {rollback}."))
         .with_hint(rollback.remedy())
 }
 
 /// Returns the serialization failure (40001) for a conflict with a concurrent update.
 pub(crate) fn conflict() -> SqlError {
-    SqlError::new(
-        SqlState::SERIALIZATION_FAILURE,
-        "could not serialize access due to concurrent update",
-    )
-    .with_hint("Retry the statement.")
+    error!(SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
+        .with_hint("Retry the statement.")
 }
 
 /// Returns the client error for a command that a domain rule rejected.
@@ -150,7 +146,7 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
         Refusal::Missing(id) => missing(id),
         Refusal::LegsOverlap { added, existing } => overlap(added, existing),
         Refusal::LegExists(id) => with_names(
-            SqlError::new(SqlState::UNIQUE_VIOLATION, format!("leg {id} already exists"))
+            error!(UNIQUE_VIOLATION, "leg {id} already exists")
                 .with_detail(format!("Key (id)=({id}) already exists.")),
             "legs",
             "legs_pkey",
@@ -215,8 +211,7 @@ pub(crate) fn rotation_already_assigned(
 
 /// Returns the error for a rotation name that matches several rotations.
 pub(crate) fn ambiguous_rotation_name(name: &str) -> SqlError {
-    let message = format!("rotation name \"{name}\" is shared by several rotations");
-    SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
+    error!(CARDINALITY_VIOLATION, "rotation name \"{name}\" is shared by several rotations")
         .with_hint("Specify the rotation by its id.")
 }
 
@@ -277,17 +272,15 @@ pub(crate) fn key_of(id: &AggregateId) -> (&'static str, &'static str) {
 
 fn unique(id: &AggregateId) -> SqlError {
     let (table, column) = key_of(id);
-    let error =
-        SqlError::new(SqlState::UNIQUE_VIOLATION, format!("{} {id} already exists", noun(id)))
-            .with_detail(format!("Key ({column})=({id}) already exists."));
+    let error = error!(UNIQUE_VIOLATION, "{} {id} already exists", noun(id))
+        .with_detail(format!("Key ({column})=({id}) already exists."));
     with_names(error, table, &format!("{table}_pkey"))
 }
 
 fn missing(id: &AggregateId) -> SqlError {
     let (table, column) = key_of(id);
-    let error =
-        SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, format!("{} {id} does not exist", noun(id)))
-            .with_detail(format!("Key ({column})=({id}) is not present in table \"{table}\"."));
+    let error = error!(FOREIGN_KEY_VIOLATION, "{} {id} does not exist", noun(id))
+        .with_detail(format!("Key ({column})=({id}) is not present in table \"{table}\"."));
     with_names(error, table, &format!("{table}_{column}_fkey"))
 }
 

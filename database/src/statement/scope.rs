@@ -6,7 +6,7 @@
 
 use rotabase_engine::schedule::{AggregateId, ScenarioId};
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::planning::scenario::find;
 use rotabase_queries::sql::{Bound, BoundQuery, CopySource, DeclareCursor, Requirement};
 use rotabase_raft::RowLock;
@@ -171,7 +171,7 @@ fn other_scope(scope: &Scope) -> SqlError {
         Scope::Plan => "the plan".to_owned(),
         Scope::Scenario(it) => format!("scenario \"{}\"", it.attributes.name),
     };
-    SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, "a transaction cannot change its scenario")
+    error!(ACTIVE_SQL_TRANSACTION, "a transaction cannot change its scenario")
         .with_detail(format!("The transaction belongs to {owner}."))
         .with_hint("Commit first. Statements that are sent in one string form one transaction.")
 }

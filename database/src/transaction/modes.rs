@@ -1,6 +1,6 @@
 //! Transaction modes (isolation level, read-only and deferrable) and the settings that mirror them.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{Isolation, TransactionModes};
 
 use crate::transaction::Access;
@@ -39,10 +39,7 @@ pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> R
 pub(crate) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<()> {
     check_modes(access, modes)?;
     let Some(txn) = access.transaction.open_mut() else { return Ok(()) };
-    let too_late = |what: &str| {
-        let message = format!("{what} before any query");
-        Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message))
-    };
+    let too_late = |what: &str| Err(error!(ACTIVE_SQL_TRANSACTION, "{what} before any query"));
     if let Some(isolation) = modes.isolation {
         if txn.queried && isolation != txn.modes.isolation {
             return too_late("SET TRANSACTION ISOLATION LEVEL must be called");
@@ -71,8 +68,7 @@ fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
         return Ok(());
     }
     if modes.read_only == Some(false) {
-        let message = "cannot set transaction read-write mode during recovery";
-        return Err(SqlError::unsupported(message));
+        bail!(FEATURE_NOT_SUPPORTED, "cannot set transaction read-write mode during recovery");
     }
     if modes.isolation == Some(Isolation::Serializable) {
         let message = "cannot use serializable mode in a hot standby database";
@@ -167,8 +163,7 @@ pub(crate) fn check_writable(access: &Access, command: &str) -> Result<()> {
         None => access.settings.is_read_only(),
     };
     if read_only {
-        let message = format!("cannot execute {command} in a read-only transaction");
-        return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message));
+        bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
     }
     Ok(())
 }
@@ -187,8 +182,7 @@ fn check_present(access: &Access, command: &str) -> Result<()> {
     if access.settings.as_of().is_none() {
         return Ok(());
     }
-    let message = format!("cannot execute {command} while rotabase.as_of is set");
-    Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message)
+    Err(error!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} while rotabase.as_of is set")
         .with_detail("The session is reading the schedule as of a past point in time.")
         .with_hint("Run RESET rotabase.as_of first."))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::{LockError, RowLock};
 
 use crate::state::session::running;
@@ -66,19 +66,18 @@ pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statem
 
 /// Returns error 55P03 for an expired `lock_timeout`.
 fn lock_timed_out() -> SqlError {
-    SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
+    error!(LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
 }
 
 /// Converts a lock error into the error for the client.
 fn refused(error: LockError<Schedule>) -> SqlError {
     match error {
-        LockError::Deadlock => SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
+        LockError::Deadlock => error!(DEADLOCK_DETECTED, "deadlock detected")
             .with_detail("The transactions wait for each other's row locks.")
             .with_hint("The transaction might succeed if retried."),
-        LockError::Full => SqlError::new(SqlState::OUT_OF_MEMORY, "out of shared memory")
-            .with_hint(
-                "Too many rows are locked, or too many transactions are waiting for row locks.",
-            ),
+        LockError::Full => error!(OUT_OF_MEMORY, "out of shared memory").with_hint(
+            "Too many rows are locked, or too many transactions are waiting for row locks.",
+        ),
         LockError::Busy(_) => sqlstate::conflict(),
         LockError::Unreachable(error) => sqlstate::write_error(error),
     }

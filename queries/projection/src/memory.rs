@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use rotabase_engine::db::DiskReserve;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use crate::memory_pool::{MemoryPool, PoolShare};
 
@@ -159,7 +159,7 @@ impl Reservation {
         if self.budget.used.load(Ordering::Relaxed).saturating_add(bytes) <= max {
             return Err(self.budget.pool.exhausted());
         }
-        Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").with_detail(format!(
+        Err(error!(OUT_OF_MEMORY, "out of memory").with_detail(format!(
             "The statement needs more than the {max} bytes that one statement may hold for sorting, hashing and materialised rows."
         )))
     }

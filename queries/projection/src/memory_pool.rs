@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 
 /// The limit and the current use of a node's memory for statements, in bytes.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl MemoryPool {
     /// Returns error 53200 for a request that the pool cannot satisfy.
     #[cold]
     pub(crate) fn exhausted(&self) -> SqlError {
-        SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
+        error!(OUT_OF_MEMORY, "out of memory")
             .with_detail(format!(
                 "The statements, cursors and transactions of this node can hold {} MB together.",
                 self.max >> 20
@@ -115,6 +115,7 @@ impl Drop for PoolShare {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rotabase_values::error::SqlState;
 
     #[test]
     fn shares_are_limited_together_and_returned_on_drop() {

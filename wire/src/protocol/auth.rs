@@ -5,7 +5,7 @@ use std::fmt;
 use pgwire::api::auth::sasl::scram::{ScramSecret, ScramServerAuth};
 use pgwire::error::PgWireError;
 use postgres_protocol::authentication::sasl::{SCRAM_SHA_256, SCRAM_SHA_256_PLUS};
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, SqlState, error};
 use serde::{Deserialize, Serialize};
 
 use super::failure::{Failure, Outcome};
@@ -185,6 +185,6 @@ async fn password_message(link: &mut Link) -> Outcome<Vec<u8>> {
 }
 
 fn malformed(reason: &str) -> Failure {
-    let error = SqlError::new(SqlState::PROTOCOL_VIOLATION, "malformed SCRAM message");
+    let error = error!(PROTOCOL_VIOLATION, "malformed SCRAM message");
     Failure::fatal(error.with_detail(format!("{reason}.")))
 }

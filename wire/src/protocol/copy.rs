@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 
 use super::connection::Connection;
 use super::failure::{Failure, Outcome};
@@ -76,8 +76,7 @@ impl<S: SessionApi> Connection<S> {
             b'c' => Ok(Some(Ended::Done)),
             b'f' => {
                 let reason = Body::new(self.link.input.slice(&frame.body)).text()?;
-                let message = format!("COPY from stdin failed: {reason}");
-                Ok(Some(Ended::Failed(SqlError::new(SqlState::QUERY_CANCELED, message))))
+                Ok(Some(Ended::Failed(error!(QUERY_CANCELED, "COPY from stdin failed: {reason}"))))
             }
             // A client may send Flush or Sync after Execute before it learns that the statement is a COPY.
             b'H' | b'S' => Ok(None),

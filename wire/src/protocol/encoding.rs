@@ -112,7 +112,7 @@ impl Texts<'_> {
 
 #[cfg(test)]
 mod tests {
-    use rotabase_queries::error::{SqlError, SqlState};
+    use rotabase_queries::error::error;
     use rotabase_queries::plan::OutputColumn;
     use rotabase_queries::types::PgType;
 
@@ -143,7 +143,7 @@ mod tests {
         let columns = ["Zürich", "€"].map(|name| OutputColumn::computed(name, PgType::Int4));
         let mut output = Output::default();
         output.row_description(&columns, |_| 0);
-        output.error(&SqlError::new(SqlState::INTERNAL_ERROR, "Zürich fehlt"));
+        output.error(&error!(INTERNAL_ERROR, "Zürich fehlt"));
         output.parameter_status("application_name", "Büro");
         output.command_complete("SELECT 1");
         output.ready(b'I');

@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::{Datum, PgType};
 
@@ -301,10 +301,7 @@ pub(super) fn find<S: SessionApi>(
         return session.statements().get(name).cloned();
     }
     unnamed.cloned().ok_or_else(|| {
-        SqlError::new(
-            SqlState::INVALID_SQL_STATEMENT_NAME,
-            "unnamed prepared statement does not exist",
-        )
+        error!(INVALID_SQL_STATEMENT_NAME, "unnamed prepared statement does not exist")
     })
 }
 
@@ -375,10 +372,7 @@ fn read_formats(body: &mut Body<'_>) -> Result<GivenFormats> {
     let is_binary = |code: i16| match code {
         0 => Ok(false),
         1 => Ok(true),
-        _ => Err(SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            format!("unsupported format code: {code}"),
-        )),
+        _ => Err(error!(INVALID_PARAMETER_VALUE, "unsupported format code: {code}")),
     };
     let formats = match given {
         0 => Formats::Text,
@@ -436,5 +430,5 @@ fn aborted() -> SqlError {
 }
 
 fn bad_subtype(message: &str, kind: u8) -> SqlError {
-    SqlError::new(SqlState::PROTOCOL_VIOLATION, format!("invalid {message} message subtype {kind}"))
+    error!(PROTOCOL_VIOLATION, "invalid {message} message subtype {kind}")
 }

@@ -1,6 +1,6 @@
 //! Classifies errors by scope: one statement or the whole connection.
 
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, SqlState, error};
 
 /// The reason why a client's request failed.
 #[derive(Debug)]
@@ -26,8 +26,7 @@ impl Failure {
 
     /// Returns the fatal error for a session that the server terminates.
     pub(crate) fn terminated() -> Self {
-        let message = "terminating connection due to administrator command";
-        Self::fatal(SqlError::new(SqlState::ADMIN_SHUTDOWN, message))
+        Self::fatal(error!(ADMIN_SHUTDOWN, "terminating connection due to administrator command"))
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 
 use super::limits::{BUFFER_BYTES_KEPT, MESSAGE_BYTES_MAX, READ_BYTES, SMALL_MESSAGE_BYTES_MAX};
 
@@ -185,7 +185,7 @@ impl Input {
         check_letter(letter)?;
         match usize::try_from(i32::from_be_bytes([a, b, c, d])) {
             Ok(length) if length >= 4 => Ok(Some((letter, length))),
-            _ => Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, "invalid message length")),
+            _ => Err(error!(PROTOCOL_VIOLATION, "invalid message length")),
         }
     }
 
@@ -201,16 +201,13 @@ fn check_letter(letter: u8) -> Result<()> {
     match letter {
         b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'S' | b'X' | b'F' | b'd' | b'c'
         | b'f' | b'p' => Ok(()),
-        _ => {
-            let message = format!("invalid frontend message type {letter}");
-            Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, message))
-        }
+        _ => Err(error!(PROTOCOL_VIOLATION, "invalid frontend message type {letter}")),
     }
 }
 
 fn too_long(letter: u8, length: usize) -> SqlError {
     let letter = char::from(letter);
-    SqlError::new(SqlState::PROTOCOL_VIOLATION, "invalid message length")
+    error!(PROTOCOL_VIOLATION, "invalid message length")
         .with_detail(format!("A message of type \"{letter}\" declares a length of {length} bytes."))
         .with_hint("Increase message_bytes_max to allow statements of this length.")
 }
@@ -230,10 +227,7 @@ impl<'a> Body<'a> {
     /// Reads `count` bytes.
     pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8]> {
         let Some((taken, rest)) = self.rest.split_at_checked(count) else {
-            return Err(SqlError::new(
-                SqlState::PROTOCOL_VIOLATION,
-                "insufficient data left in message",
-            ));
+            bail!(PROTOCOL_VIOLATION, "insufficient data left in message");
         };
         self.rest = rest;
         Ok(taken)
@@ -269,7 +263,7 @@ impl<'a> Body<'a> {
     /// Reads a zero-terminated UTF-8 string.
     pub(crate) fn text(&mut self) -> Result<&'a str> {
         let Some(end) = memchr::memchr(0, self.rest) else {
-            return Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, "invalid string in message"));
+            bail!(PROTOCOL_VIOLATION, "invalid string in message");
         };
         let text = &self.rest[..end];
         self.rest = &self.rest[end + 1..];
@@ -291,7 +285,7 @@ impl<'a> Body<'a> {
         if self.rest.is_empty() {
             return Ok(());
         }
-        Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, "invalid message format"))
+        Err(error!(PROTOCOL_VIOLATION, "invalid message format"))
     }
 }
 

@@ -332,14 +332,14 @@ fn put_decimal(out: &mut Vec<u8>, mut number: u64) {
 
 #[cfg(test)]
 mod tests {
-    use rotabase_queries::error::SqlState;
+    use rotabase_queries::error::error;
 
     use super::*;
 
     #[test]
     fn a_zero_byte_in_an_error_does_not_end_its_field() {
         let mut output = Output::default();
-        output.error(&SqlError::new(SqlState::INTERNAL_ERROR, "a\0b"));
+        output.error(&error!(INTERNAL_ERROR, "a\0b"));
         assert!(output.bytes().windows(5).any(|window| window == b"Mab\0\0"));
     }
 

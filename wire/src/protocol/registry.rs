@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 use rotabase_engine::env::Random;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use tokio::sync::{Notify, oneshot};
 
 use super::limits::{CANCEL_KEY_BYTES, CANCEL_TIMEOUT, CANCELS_WAITING_MAX};
@@ -166,10 +166,7 @@ impl Registration {
         let (connections_max, connections_reserved) = *registry.places.read();
         let mut known = registry.known.lock();
         if known.sessions >= connections_max {
-            return Err(SqlError::new(
-                SqlState::TOO_MANY_CONNECTIONS,
-                "sorry, too many clients already",
-            ));
+            bail!(TOO_MANY_CONNECTIONS, "sorry, too many clients already");
         }
         if !superuser && known.sessions + connections_reserved >= connections_max {
             let message = "remaining connection slots are reserved for superuser connections";

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use pgwire::api::auth::sasl::scram::ScramServerAuth;
 use rotabase_engine::env::Random;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, error};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -255,7 +255,7 @@ async fn connect<B: Backend>(
 
 /// Rejects a connection because the server is full. A cancel request is still processed.
 async fn reject_when_full<B>(shared: &ServerState<B>, config: &ServerConfig, stream: Stream) {
-    let full = SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already");
+    let full = error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already");
     if shared.registry.is_full(CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX) {
         return refuse(shared, stream, &full).await;
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, SqlState, error};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::ServerConfig;
 
@@ -221,10 +221,8 @@ fn check_replication(value: &str) -> Result<(), SqlError> {
 fn parse_options(options: &str, settings: &mut Vec<(String, String)>) -> Result<(), SqlError> {
     let mut words = split_options(options).into_iter();
     while let Some(word) = words.next() {
-        let invalid = || {
-            let message = format!("invalid command-line argument for server process: {word}");
-            SqlError::new(SqlState::SYNTAX_ERROR, message)
-        };
+        let invalid =
+            || error!(SYNTAX_ERROR, "invalid command-line argument for server process: {word}");
         let assignment = match word.strip_prefix("--").or_else(|| word.strip_prefix("-c")) {
             Some("") => words.next().ok_or_else(invalid)?,
             Some(assignment) => assignment.to_owned(),

@@ -1,6 +1,6 @@
 //! Reads parameters and writes rows, using the text and binary value encodings of the queries crate.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail, error};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::binary::recode;
@@ -51,7 +51,7 @@ pub(crate) fn put_row(
         if i32::try_from(body.len() - start).is_ok_and(|length| length < i32::MAX - 8) {
             return Ok(());
         }
-        Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "row is too long to be sent"))
+        Err(error!(PROGRAM_LIMIT_EXCEEDED, "row is too long to be sent"))
     })
 }
 
@@ -79,10 +79,7 @@ fn put_value(
         out.append(&mut recode::encode(ty, &value, settings.encoding)?);
     }
     let Ok(length) = i32::try_from(out.len() - start - 4) else {
-        return Err(SqlError::new(
-            SqlState::PROGRAM_LIMIT_EXCEEDED,
-            "value is too long to be sent",
-        ));
+        bail!(PROGRAM_LIMIT_EXCEEDED, "value is too long to be sent");
     };
     out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     Ok(())

@@ -3,7 +3,7 @@
 use axum::extract::Query;
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::error;
 use serde::Deserialize;
 
 use super::row::{COLUMNS, SELECT, SELECTED, Series};
@@ -65,10 +65,8 @@ impl Filter {
         {
             if !day.is_empty() {
                 if day.len() != 10 || time::day_number(&day).is_none() {
-                    let error = SqlError::new(
-                        SqlState::INVALID_PARAMETER_VALUE,
-                        format!("{label} is not a valid date: \"{day}\""),
-                    );
+                    let error =
+                        error!(INVALID_PARAMETER_VALUE, "{label} is not a valid date: \"{day}\"");
                     return Err(error.with_hint("Enter a date such as 2026-11-02.").into());
                 }
                 terms.push((term, day));

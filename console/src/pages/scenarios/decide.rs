@@ -3,7 +3,7 @@
 use axum::Form;
 use axum::extract::Query;
 use axum::response::Response;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::error;
 use rotabase_queries::planning::scenario::replay::Replay;
 use serde::Deserialize;
 
@@ -50,7 +50,7 @@ async fn store(visit: &AuthenticatedRequest, choice: Choice) -> Result<String> {
         .into_iter()
         .find(|(heading, group)| is_chosen(group.id(heading)));
     let (_, group) = chosen.ok_or_else(|| {
-        SqlError::new(SqlState::SERIALIZATION_FAILURE, "another user has changed these rows")
+        error!(SERIALIZATION_FAILURE, "another user has changed these rows")
             .with_hint("Check the current list and try again.")
     })?;
     let action = if choice.drop.is_empty() {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::SinkExt as _;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 
 use super::source::{self, Source};
 use crate::state::replica::Upstream;
@@ -29,7 +29,7 @@ impl Client {
         };
         let conninfo = source::without_password(text, &environment)?;
         let upstream = Source::parse(text, environment)?.connect().await.map_err(|error| {
-            SqlError::new(SqlState::IO_ERROR, format!("connection to \"{conninfo}\" failed"))
+            error!(IO_ERROR, "connection to \"{conninfo}\" failed")
                 .with_detail(error.to_string())
                 .with_hint("Pass the connection string that the running server printed.")
         })?;
@@ -67,11 +67,11 @@ impl Client {
 /// Converts a client error. The SQLSTATE that the server reported becomes part of the message.
 fn statement_error(error: tokio_postgres::Error) -> SqlError {
     let Some(reported) = error.as_db_error() else {
-        return SqlError::new(SqlState::IO_ERROR, "connection to the server was lost")
+        return error!(IO_ERROR, "connection to the server was lost")
             .with_detail(error.to_string());
     };
-    let message = format!("{} (SQLSTATE {})", reported.message(), reported.code().code());
-    let mut error = SqlError::new(SqlState::IO_ERROR, message);
+    let mut error =
+        error!(IO_ERROR, "{} (SQLSTATE {})", reported.message(), reported.code().code());
     error.detail = reported.detail().map(str::to_owned);
     error.hint = reported.hint().map(str::to_owned);
     error

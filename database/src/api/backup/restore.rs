@@ -14,7 +14,7 @@ use rotabase_engine::log::{Identity, LogOptions, LogStore};
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::verify;
 use rotabase_engine::writer::WriteTask;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::DirectoryStore;
 use rotabase_raft::torn::AffectedTransaction;
 
@@ -88,8 +88,7 @@ async fn write_log(
     log: &Path,
 ) -> Result<(RestoreSummary, Vec<AffectedTransaction>)> {
     let cluster = copy.database().parse().map_err(|_| {
-        let message = format!("invalid cluster ID in backup: \"{}\"", copy.database());
-        SqlError::new(SqlState::DATA_CORRUPTED, message)
+        error!(DATA_CORRUPTED, "invalid cluster ID in backup: \"{}\"", copy.database())
     })?;
     let db = DbOptions {
         cache_bytes: STORAGE_BYTES,
@@ -130,9 +129,9 @@ fn verify_log(log: &Path) -> Result<verify::VerifyReport> {
         return Ok(report);
     }
     let problems = report.problems;
-    let message = format!("restored database failed verification: {problems} problems");
     let first = report.first_problems.first().cloned().unwrap_or_default();
-    Err(SqlError::new(SqlState::DATA_CORRUPTED, message).with_detail(first))
+    Err(error!(DATA_CORRUPTED, "restored database failed verification: {problems} problems")
+        .with_detail(first))
 }
 
 /// Rejects a directory that is not empty. Ignores `lost+found` and the remainder of an interrupted restore.
@@ -157,7 +156,7 @@ fn failed(what: &'static str) -> impl Fn(std::io::Error) -> SqlError {
 }
 
 pub(super) fn io_error(what: &str, error: &std::io::Error) -> SqlError {
-    SqlError::new(SqlState::IO_ERROR, format!("could not {what}: {error}"))
+    error!(IO_ERROR, "could not {what}: {error}")
 }
 
 fn write_durably(path: &Path, bytes: &[u8]) -> std::io::Result<()> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rotabase_backup::{BackupError, BackupState, BackupWriter, Location};
 use rotabase_engine::position::Positions;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio::time::Instant;
 
 use super::error::backup_error;
@@ -152,8 +152,7 @@ fn is_misconfigured(error: &UpstreamError) -> bool {
 }
 
 fn database_changed() -> StreamError {
-    let message = "the node now belongs to another database";
-    let error = SqlError::new(SqlState::CANNOT_CONNECT_NOW, message);
+    let error = error!(CANNOT_CONNECT_NOW, "the node now belongs to another database");
     StreamError::Other(error.with_hint("Start the backup again to back up the new database."))
 }
 

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio_postgres::Config;
 use tokio_postgres::config::{SslMode, SslNegotiation};
 
@@ -140,7 +140,7 @@ pub(super) fn without_password(
 }
 
 fn invalid(reason: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid connection string: {reason}"))
+    error!(INVALID_PARAMETER_VALUE, "invalid connection string: {reason}")
 }
 
 /// Adds the default values, and replaces synonyms with the keywords of the PostgreSQL client.

@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -97,7 +97,7 @@ impl Connection {
         S: ToStatement + ?Sized,
     {
         self.query_opt(statement, params).await?.ok_or_else(|| {
-            SqlError::new(SqlState::NO_DATA_FOUND, "query returned no rows")
+            error!(NO_DATA_FOUND, "query returned no rows")
                 .with_hint("Use query_opt if the row may be missing.")
         })
     }
@@ -109,11 +109,8 @@ impl Connection {
     {
         let mut rows = self.query(statement, params).await?;
         if rows.len() > 1 {
-            return Err(SqlError::new(
-                SqlState::CARDINALITY_VIOLATION,
-                "query returned more than one row",
-            )
-            .with_hint("Use query, or add LIMIT 1."));
+            return Err(error!(CARDINALITY_VIOLATION, "query returned more than one row")
+                .with_hint("Use query, or add LIMIT 1."));
         }
         Ok(rows.pop())
     }

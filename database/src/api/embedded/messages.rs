@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, ready};
 
 use parking_lot::Mutex;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use tokio::sync::{Notify, mpsc};
 
 use super::row::{Column, Row};
@@ -135,7 +135,7 @@ impl Responses {
 
 /// Returns the error for a request to a database that has been closed.
 pub(super) fn closed() -> SqlError {
-    SqlError::new(SqlState::ADMIN_SHUTDOWN, "database is closed")
+    error!(ADMIN_SHUTDOWN, "database is closed")
         .with_hint("Drop all clones of the Database, open it again, and create a new connection.")
 }
 

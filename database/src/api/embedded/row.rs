@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use postgres_types::{FromSql, Kind, Type};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::{Datum, PgType, binary};
 
@@ -134,7 +134,7 @@ impl Row {
 
     fn no_column(&self, index: &dyn fmt::Display) -> SqlError {
         let names: Vec<&str> = self.columns.iter().map(Column::name).collect();
-        SqlError::new(SqlState::UNDEFINED_COLUMN, format!("row has no column \"{index}\""))
+        error!(UNDEFINED_COLUMN, "row has no column \"{index}\"")
             .with_detail(format!("Its columns are: {}.", names.join(", ")))
             .with_hint("Use a column's name, or its position starting at 0.")
     }

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::{Datum, binary, text};
 use tokio::sync::{mpsc, watch};
@@ -232,8 +232,7 @@ impl Worker {
         let address = Arc::as_ptr(&statement.0);
         let found = self.plans.iter().rev().find(|(it, _)| std::ptr::eq(it.as_ptr(), address));
         found.map(|(_, plan)| Arc::clone(plan)).ok_or_else(|| {
-            let message = "statement was prepared on another connection";
-            SqlError::new(SqlState::INVALID_SQL_STATEMENT_NAME, message)
+            error!(INVALID_SQL_STATEMENT_NAME, "statement was prepared on another connection")
                 .with_hint("Prepare it on this connection.")
         })
     }
@@ -457,7 +456,7 @@ fn savepoint_name(depth: usize) -> String {
 }
 
 fn cancelled() -> SqlError {
-    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement because its caller dropped it")
+    error!(QUERY_CANCELED, "canceling statement because its caller dropped it")
 }
 
 fn wrong_method() -> SqlError {

@@ -18,7 +18,7 @@ use rotabase_engine::log::{Identity, LogStore};
 use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::{System, with_system_relations};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::{
     Folded, ProjectionOptions, Projections, Retention, delete_projections,
 };
@@ -546,10 +546,10 @@ async fn open_store(
         Some(options) => {
             let hello = crate::state::replica::fetch_hello(options).await?;
             crate::state::replica::seeding::begin(&config.path)?;
-            let cluster = hello.cluster.parse().map_err(|_| {
-                let message = format!("invalid cluster ID \"{}\"", hello.cluster);
-                SqlError::new(SqlState::DATA_CORRUPTED, message)
-            })?;
+            let cluster = hello
+                .cluster
+                .parse()
+                .map_err(|_| error!(DATA_CORRUPTED, "invalid cluster ID \"{}\"", hello.cluster))?;
             Some(Identity { cluster, shards: hello.shards })
         }
         None => {

@@ -17,7 +17,7 @@ use rotabase_engine::db::{Db, DbOptions, StoreError};
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::repair::{EntrySource, RepairReport};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::cluster::RepairSource;
 
 use super::member::{is_member, others};
@@ -199,5 +199,5 @@ fn remove(directory: &Path) -> Result<()> {
 }
 
 fn failed(what: &str, error: &io::Error) -> SqlError {
-    SqlError::new(SqlState::IO_ERROR, format!("could not {what}: {error}"))
+    error!(IO_ERROR, "could not {what}: {error}")
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rotabase_engine::db::{Db, DbOptions, DiskReserve};
 use rotabase_engine::log::{Identity, LogOptions};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_raft::cluster::{
     AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ask, ask_time,
     join_as, known_members,
@@ -59,13 +59,11 @@ pub(crate) async fn open(
     peer: &PeerOptions,
 ) -> Result<(Arc<DirectoryStore>, Cluster)> {
     if config.replica.is_some() {
-        let message = "a read replica cannot be a cluster member";
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "a read replica cannot be a cluster member");
     }
-    let listener = TcpListener::bind(&peer.address).await.map_err(|error| {
-        let message = format!("could not listen on {}: {error}", peer.address);
-        SqlError::new(SqlState::IO_ERROR, message)
-    })?;
+    let listener = TcpListener::bind(&peer.address)
+        .await
+        .map_err(|error| error!(IO_ERROR, "could not listen on {}: {error}", peer.address))?;
     let address = advertised_address(&peer.address, &listener);
     let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
     let Admission { cluster, shards, node_id, members, level } = admission;
@@ -177,8 +175,7 @@ async fn ask_to_join(
                 return Ok(admission);
             }
             Err(error) if error.kind() == ErrorKind::Other => {
-                let message = format!("{seed} rejected this node's join request: {error}");
-                return Err(SqlError::new(SqlState::CANNOT_CONNECT_NOW, message));
+                bail!(CANNOT_CONNECT_NOW, "{seed} rejected this node's join request: {error}");
             }
             Err(error) => tracing::info!(seed, %error, "could not send the join request"),
         }

@@ -71,7 +71,7 @@ impl Acknowledged {
 mod tests {
     use futures::FutureExt as _;
     use rotabase_engine::position::{LogIndex, Position, ShardId};
-    use rotabase_queries::error::{SqlError, SqlState};
+    use rotabase_queries::error::error;
 
     use super::*;
 
@@ -97,7 +97,7 @@ mod tests {
         assert_eq!(asked(&acknowledged, Ok(at(9))), (false, Ok(at(3))));
         acknowledged.note(&at(4));
         acknowledged.note_others();
-        let cut_off = SqlError::new(SqlState::CANNOT_CONNECT_NOW, "nobody answers");
+        let cut_off = error!(CANNOT_CONNECT_NOW, "nobody answers");
         assert_eq!(asked(&acknowledged, Err(cut_off.clone())), (true, Err(cut_off)));
         assert_eq!(asked(&acknowledged, Ok(at(9))), (true, Ok(at(9))));
         assert_eq!(asked(&acknowledged, Ok(at(10))), (false, Ok(at(9))));

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use rotabase_queries::catalog::{AdvisoryKey, AdvisoryLock, AdvisoryRow};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 
 /// The maximum number of locks that all sessions together may hold.
@@ -72,9 +72,9 @@ impl Locks {
             return Ok(true);
         }
         if self.count >= LOCKS_MAX {
-            return Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of shared memory").with_hint(
-                format!("At most {LOCKS_MAX} advisory locks can be held across all sessions."),
-            ));
+            return Err(error!(OUT_OF_MEMORY, "out of shared memory").with_hint(format!(
+                "At most {LOCKS_MAX} advisory locks can be held across all sessions."
+            )));
         }
         let AdvisoryLock { shared, transaction, .. } = lock;
         holds.push(Hold { pid, shared, transaction, times: 1 });
@@ -144,15 +144,14 @@ impl AdvisoryLocks {
             }
             state.waiting.insert(pid, (lock.key, lock.shared));
             if state.is_deadlocked(pid) {
-                break Err(SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
+                break Err(error!(DEADLOCK_DETECTED, "deadlock detected")
                     .with_detail("The sessions wait for each other's advisory locks."));
             }
             if let Err(error) = cancel.check() {
                 break Err(error);
             }
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                let message = "canceling statement due to lock timeout";
-                break Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
+                break Err(error!(LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"));
             }
             self.released.wait_for(&mut state, WAIT_SLICE);
         };
@@ -239,6 +238,7 @@ impl Drop for SessionLocks {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rotabase_queries::error::SqlState;
 
     fn lock(object: u32, shared: bool, transaction: bool) -> AdvisoryLock {
         AdvisoryLock { key: AdvisoryKey { class: 0, object, kind: 1 }, shared, transaction }

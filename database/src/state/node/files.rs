@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, StoreError};
 use rotabase_engine::log::{Identity, LogOptions, TAIL_BYTES_DEFAULT};
 use rotabase_engine::writer::OnFatal;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::DirectoryStore;
 
 use super::config::DatabaseConfig;
@@ -36,8 +36,7 @@ pub fn make_directory(path: &Path) -> Result<()> {
         DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path)
     };
     made().map_err(|error| {
-        let message = format!("could not create directory \"{}\": {error}", path.display());
-        SqlError::new(SqlState::IO_ERROR, message)
+        error!(IO_ERROR, "could not create directory \"{}\": {error}", path.display())
     })
 }
 

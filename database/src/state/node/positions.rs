@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::timeline::{NEW_ENTRY_EVENTS_MAX, Timeline};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::subscription::PositionToken;
 
 use super::Database;
@@ -39,8 +39,7 @@ impl Database {
         let convert = move || token.try_map(|shard, at| internal_position(&*feed, shard, at));
         // The check can read a log entry from disk or from the archive.
         let converted = tokio::task::spawn_blocking(convert).await;
-        converted
-            .map_err(|error| SqlError::internal(format!("could not check a position: {error}")))?
+        converted.map_err(|error| error!(INTERNAL_ERROR, "could not check a position: {error}"))?
     }
 
     /// Returns whether the log positions of a token are in the local log.

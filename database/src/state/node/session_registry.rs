@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 use rotabase_queries::catalog::{CursorRow, PreparedRow, SessionRow};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail};
 use rotabase_queries::sql::Statement;
 
 use crate::state::session::redaction::without_password;
@@ -100,8 +100,7 @@ impl Registry {
         if let Some(most) = sessions_max {
             let held = sessions.1.values().filter(|other| other.user == known.user).count();
             if held >= usize::try_from(most).unwrap_or(usize::MAX) {
-                let message = format!("too many connections for role \"{}\"", known.user);
-                return Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message));
+                bail!(TOO_MANY_CONNECTIONS, "too many connections for role \"{}\"", known.user);
             }
         }
         self.counts[0].fetch_add(1, Ordering::Relaxed);

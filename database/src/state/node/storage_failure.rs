@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::writer::OnFatal;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::projection::OnFailure;
 use tokio::sync::Notify;
 
@@ -61,7 +61,7 @@ impl FailurePolicy {
     pub(crate) fn check(&self) -> Result<()> {
         let Self::Poison(poison) = self else { return Ok(()) };
         let Some(cause) = poison.cause.get() else { return Ok(()) };
-        Err(SqlError::new(SqlState::IO_ERROR, "database is poisoned by a storage failure")
+        Err(error!(IO_ERROR, "database is poisoned by a storage failure")
             .with_detail(format!("The failure was: {cause}."))
             .with_hint(
                 "Close the database, fix the cause and open it again. Acknowledged changes are preserved.",

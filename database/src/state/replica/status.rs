@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rotabase_engine::env::Clock;
 use rotabase_engine::position::Positions;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::Projections;
 use tokio::sync::watch;
 
@@ -161,9 +161,9 @@ impl Replica {
     async fn ask_for(&self, barrier: &str, deadline: Duration) -> Result<Positions> {
         let asked = tokio::time::timeout(deadline, self.ask(barrier)).await;
         asked.ok().flatten().ok_or_else(|| {
-            SqlError::new(
-                SqlState::CANNOT_CONNECT_NOW,
-                "read replica cannot determine the latest position: no upstream is reachable",
+            error!(
+                CANNOT_CONNECT_NOW,
+                "read replica cannot determine the latest position: no upstream is reachable"
             )
             .with_hint("Read with rotabase.consistency = session, or from another node.")
         })

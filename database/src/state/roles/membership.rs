@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail};
 
 use super::role::{Attribute, Membership, Role};
 use super::{Objects, no_role};
@@ -59,8 +59,7 @@ impl Objects {
             return Err(no_role(of));
         }
         if self.is_member(of, member) {
-            let message = format!("role \"{of}\" is a member of role \"{member}\"");
-            return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
+            bail!(INVALID_GRANT_OPERATION, "role \"{of}\" is a member of role \"{member}\"");
         }
         let role = self.role_mut(member)?;
         let before = role.member_of.get(of).copied();
@@ -97,8 +96,7 @@ impl Objects {
     /// Renames a role, and updates the memberships and view owners that refer to it.
     pub(crate) fn rename_role(&mut self, name: &str, new: &str) -> Result<()> {
         if self.roles.contains_key(new) {
-            let message = format!("role \"{new}\" already exists");
-            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+            bail!(DUPLICATE_OBJECT, "role \"{new}\" already exists");
         }
         let role = self.roles.remove(name).ok_or_else(|| no_role(name))?;
         self.roles.insert(new.to_owned(), role);

@@ -22,7 +22,7 @@ pub use membership::PUBLIC_ROLE;
 use parking_lot::{Mutex, RwLock};
 pub use role::{Attribute, Membership, Privilege, Role};
 use rotabase_queries::catalog::{View, ViewComments};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use serde::{Deserialize, Serialize};
 
 use crate::state::definitions::Pending;
@@ -180,7 +180,7 @@ impl Objects {
 
 /// Returns PostgreSQL's error (42704) for a role that does not exist.
 pub fn no_role(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
+    error!(UNDEFINED_OBJECT, "role \"{name}\" does not exist")
 }
 
 /// Replicates the catalog to the other members of a cluster.
@@ -210,10 +210,7 @@ impl ObjectStore {
         let path = data.join(CATALOG_FILE);
         let objects = match std::fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
-                SqlError::new(
-                    SqlState::DATA_CORRUPTED,
-                    format!("could not read \"{}\": {error}", path.display()),
-                )
+                error!(DATA_CORRUPTED, "could not read \"{}\": {error}", path.display())
             })?,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Objects::default(),
             Err(error) => return Err(io_error(&path, &error)),
@@ -304,10 +301,8 @@ impl ObjectStore {
 
 /// Parses a serialized catalog.
 pub(crate) fn parse(catalog: &[u8]) -> Result<Objects> {
-    serde_json::from_slice(catalog).map_err(|error| {
-        let message = format!("could not read roles and views: {error}");
-        SqlError::new(SqlState::DATA_CORRUPTED, message)
-    })
+    serde_json::from_slice(catalog)
+        .map_err(|error| error!(DATA_CORRUPTED, "could not read roles and views: {error}"))
 }
 
 fn io_error(path: &Path, error: &std::io::Error) -> SqlError {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use rotabase_queries::catalog::{KNOWN_AIRPORTS, View, is_read_with_legs};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, RequiredPrivileges, Requirement};
 use rotabase_queries::tables::Target;
@@ -154,5 +154,5 @@ impl<'a> StatementCheck<'a> {
 }
 
 fn denied(kind: &str, name: &str) -> SqlError {
-    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for {kind} {name}"))
+    error!(INSUFFICIENT_PRIVILEGE, "permission denied for {kind} {name}")
 }

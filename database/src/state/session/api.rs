@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::{Batch, Settings};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::plan::OutputColumn;
@@ -410,8 +410,7 @@ impl<S> Statements<S> {
     /// Returns the statement called `name`, or fails with 26000.
     pub fn get(&self, name: &str) -> Result<&Arc<Prepared<S>>> {
         self.by_name.get(name).ok_or_else(|| {
-            let message = format!("prepared statement \"{name}\" does not exist");
-            SqlError::new(SqlState::INVALID_SQL_STATEMENT_NAME, message)
+            error!(INVALID_SQL_STATEMENT_NAME, "prepared statement \"{name}\" does not exist")
         })
     }
 
@@ -419,10 +418,10 @@ impl<S> Statements<S> {
     pub fn insert(&mut self, name: &str, prepared: Arc<Prepared<S>>) -> Result<()> {
         self.check_free(name)?;
         if self.by_name.len() >= STATEMENTS_MAX {
-            let message = format!(
+            bail!(
+                CONFIGURATION_LIMIT_EXCEEDED,
                 "too many prepared statements: a session can have at most {STATEMENTS_MAX}"
             );
-            return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message));
         }
         self.by_name.insert(name.to_owned(), prepared);
         Ok(())
@@ -431,8 +430,7 @@ impl<S> Statements<S> {
     /// Fails with 42P05 if the name is taken.
     pub fn check_free(&self, name: &str) -> Result<()> {
         if self.by_name.contains_key(name) {
-            let message = format!("prepared statement \"{name}\" already exists");
-            return Err(SqlError::new(SqlState::DUPLICATE_PREPARED_STATEMENT, message));
+            bail!(DUPLICATE_PREPARED_STATEMENT, "prepared statement \"{name}\" already exists");
         }
         Ok(())
     }

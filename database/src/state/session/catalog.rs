@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_queries::catalog::{Catalog, PUBLIC, System};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::RequiredPrivileges;
 use rotabase_queries::tables::Target;
 
@@ -120,8 +120,7 @@ impl SessionCatalog {
             _ => return Ok(()),
         };
         if value == PUBLIC_ROLE || !objects.roles.contains_key(value) {
-            let message = format!("role \"{value}\" does not exist");
-            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+            bail!(INVALID_PARAMETER_VALUE, "role \"{value}\" does not exist");
         }
         let (allowed, what) = if is_role {
             let user = &self.session_user;
@@ -134,8 +133,7 @@ impl SessionCatalog {
         if allowed {
             return Ok(());
         }
-        let message = format!("permission denied to set {what}");
-        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+        Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied to set {what}"))
     }
 
     /// Returns whether the current role is a superuser or has the REPLICATION attribute.
@@ -193,7 +191,7 @@ impl SessionCatalog {
         if self.is_superuser() {
             return Ok(());
         }
-        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied to {what}")))
+        Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied to {what}"))
     }
 
     /// Fails with 42501 unless the current role has `privilege` on the table.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Batch;
 use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::plan::OutputColumn;
@@ -302,8 +302,8 @@ impl Cursor {
             Backward::Kept => return Ok(()),
             Backward::Rerun(again) => again,
             Backward::Never => {
-                let message = "cursor can only scan forward";
-                let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+                let error =
+                    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "cursor can only scan forward");
                 return Err(
                     error.with_hint("Declare it with SCROLL option to enable backward scan.")
                 );

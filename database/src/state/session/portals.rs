@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::exec::Batch;
 use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::plan::OutputColumn;
@@ -166,8 +166,7 @@ impl<S> Portals<S> {
     /// Fails with 42P03 if the name is taken, and with 53400 if there are too many.
     fn check_free(&self, name: &str) -> Result<()> {
         if self.by_name.contains_key(name) {
-            let message = format!("cursor \"{name}\" already exists");
-            return Err(SqlError::new(SqlState::DUPLICATE_CURSOR, message));
+            bail!(DUPLICATE_CURSOR, "cursor \"{name}\" already exists");
         }
         if self.by_name.len() >= PORTALS_MAX {
             let message = format!("too many portals: a session can have at most {PORTALS_MAX}");
@@ -242,8 +241,7 @@ impl<S> Portals<S> {
         let cursors =
             self.by_name.values().filter(|it| matches!(it.held, PortalOrCursor::Cursor(_)));
         if cursors.count() >= CURSORS_MAX {
-            let message = format!("a session can have at most {CURSORS_MAX} cursors");
-            return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message));
+            bail!(CONFIGURATION_LIMIT_EXCEEDED, "a session can have at most {CURSORS_MAX} cursors");
         }
         Ok(())
     }
@@ -319,16 +317,15 @@ impl<S> NamedPortal<S> {
 
 /// Returns the error for a protocol message that names an unknown portal.
 pub fn no_portal(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_CURSOR, format!("portal \"{name}\" does not exist"))
+    error!(UNDEFINED_CURSOR, "portal \"{name}\" does not exist")
 }
 
 /// Returns the error for a SQL statement that names an unknown cursor.
 pub(crate) fn no_cursor(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_CURSOR, format!("cursor \"{name}\" does not exist"))
+    error!(UNDEFINED_CURSOR, "cursor \"{name}\" does not exist")
 }
 
 /// Returns error 55000 for a portal that has failed, or that has already run and returns no rows.
 pub fn cannot_run(name: &str) -> SqlError {
-    let message = format!("portal \"{name}\" cannot be run");
-    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "portal \"{name}\" cannot be run")
 }

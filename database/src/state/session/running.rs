@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use parking_lot::Mutex;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_raft::Timeouts;
 use tokio::sync::Notify;
@@ -247,7 +247,7 @@ impl Statement {
     /// Returns the error with the reason for the cancellation.
     pub(crate) fn stopped(&self) -> SqlError {
         if self.stop.is_out_of_memory.load(Ordering::Relaxed) {
-            return SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
+            return error!(OUT_OF_MEMORY, "out of memory")
                 .with_detail(
                     "The server is near its memory limit, and cancelled its largest statement.",
                 )
@@ -258,7 +258,7 @@ impl Statement {
         } else {
             "user request"
         };
-        SqlError::new(SqlState::QUERY_CANCELED, format!("canceling statement due to {reason}"))
+        error!(QUERY_CANCELED, "canceling statement due to {reason}")
     }
 }
 

@@ -1,7 +1,7 @@
 //! The error of submitting commands, either to the shards or to an open transaction, and its conversion to a SQL error.
 
 use rotabase_engine::schedule::Schedule;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, error};
 use rotabase_raft::WriteError;
 
 use super::running;
@@ -41,10 +41,7 @@ impl SubmitError {
             WriteError::Deadline
                 if statement.timeout().is_some_and(|it| it <= COMMAND_DEADLINE) =>
             {
-                SqlError::new(
-                    SqlState::QUERY_CANCELED,
-                    "canceling statement due to statement timeout",
-                )
+                error!(QUERY_CANCELED, "canceling statement due to statement timeout")
             }
             error => sqlstate::write_error(error),
         }

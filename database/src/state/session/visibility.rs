@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rotabase_engine::position::Positions;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::WriteError;
 
 use super::running;
@@ -239,7 +239,7 @@ impl Visibility {
         };
         match statement.wait(arrived).await?? {
             Ok(result) => Ok(result?),
-            Err(_) => Err(SqlError::new(SqlState::ADMIN_SHUTDOWN, "the projections have stopped")),
+            Err(_) => Err(error!(ADMIN_SHUTDOWN, "the projections have stopped")),
         }
     }
 

@@ -7,7 +7,7 @@
 use rotabase_engine::schedule::{
     AggregateId, Command, Registration, RotationId, UtcTime, ValueError,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::tables::airplane_rotations::{REGISTRATION, ROTATION, ROTATION_ID, complete};
 use rotabase_queries::types::Datum;
 use rotabase_raft::Request;
@@ -92,8 +92,7 @@ impl AirplaneRotations {
                 _ => continue,
             };
             if let Some(other) = found.filter(|other| *other != rotation) {
-                let message = format!("rotation {other} has a different name");
-                return Err(SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
+                return Err(error!(FOREIGN_KEY_VIOLATION, "rotation {other} has a different name")
                     .with_hint("Specify either the id or the name."));
             }
             found = Some(rotation);
@@ -118,8 +117,7 @@ impl AirplaneRotations {
             return Ok(id);
         }
         self.names.find(text, &converter.snapshot)?.ok_or_else(|| {
-            let message = format!("rotation \"{text}\" does not exist");
-            SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
+            error!(FOREIGN_KEY_VIOLATION, "rotation \"{text}\" does not exist")
                 .with_hint("Import leg_rotations first.")
         })
     }
@@ -244,8 +242,8 @@ fn registration(given: Option<&Datum>) -> Result<Registration> {
     let column = "registration";
     let Some(Datum::Text(text)) = given else { return Err(missing(column)) };
     text.trim_matches(is_blank).parse().map_err(|error: ValueError| {
-        let message = format!("invalid {}: \"{}\"", error.what, error.text);
-        let mut sql = SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message);
+        let mut sql =
+            error!(INVALID_TEXT_REPRESENTATION, "invalid {}: \"{}\"", error.what, error.text);
         sql.column = Some(column.to_owned());
         sql
     })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::AggregateKind;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
@@ -323,8 +323,8 @@ fn raced(error: SqlError) -> SqlError {
     if error.state != SqlState::UNIQUE_VIOLATION || sqlstate::is_used_key(&error) {
         return error;
     }
-    let message = "could not serialize access due to concurrent update";
-    SqlError::new(SqlState::SERIALIZATION_FAILURE, message).with_detail(error.message)
+    error!(SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
+        .with_detail(error.message)
 }
 
 /// Converts a write error into a SQL error, and adds the input line of a refused command.

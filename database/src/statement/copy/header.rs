@@ -1,7 +1,7 @@
 //! Determines the columns of COPY input from its header line, and diagnoses a wrong delimiter or a missing HEADER
 //! option.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{CopyFormat, CopyFrom, CopyHeader, CopyOptions};
 
 use super::record::{Format, Record, Records};
@@ -133,12 +133,10 @@ impl InputShape {
         }
         if self.binary {
             let (found, expected) = (record.len(), columns.len());
-            let message = format!("row field count is {found}, expected {expected}");
-            return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message));
+            bail!(BAD_COPY_FILE_FORMAT, "row field count is {found}, expected {expected}");
         }
         if let Some(missing) = columns.get(record.len()) {
-            let message = format!("missing data for column \"{}\"", self.names[*missing]);
-            return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message));
+            bail!(BAD_COPY_FILE_FORMAT, "missing data for column \"{}\"", self.names[*missing]);
         }
         let mut more = (columns.len()..record.len()).map(|at| record.field(at).unwrap_or_default());
         if record.len() <= columns.len() + self.spare
@@ -146,8 +144,7 @@ impl InputShape {
         {
             return Ok(());
         }
-        let message = "extra data after last expected column";
-        Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message))
+        Err(error!(BAD_COPY_FILE_FORMAT, "extra data after last expected column"))
     }
 
     /// Fails unless the record consists of the layout's column names, for `HEADER MATCH`.
@@ -163,10 +160,10 @@ impl InputShape {
             let (found, expected) = (record.text(at)?, self.names[*column]);
             if found != Some(expected) {
                 let (found, at) = (found.unwrap_or_default(), at + 1);
-                let message = format!(
+                bail!(
+                    BAD_COPY_FILE_FORMAT,
                     "column name mismatch in header line field {at}: got \"{found}\", expected \"{expected}\""
                 );
-                return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message));
             }
         }
         Ok(())

@@ -7,7 +7,7 @@
 use rotabase_engine::schedule::{
     AggregateId, ChildKey, ChildRow, FlightDesignator, Leg, LegId, PeriodId, Registration,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::CopyConflict;
 use rotabase_queries::tables::Target;
@@ -98,11 +98,8 @@ impl RowIds {
         });
         let found = match (self.action, stored.as_slice(), same) {
             (CopyConflict::Refuse, _, Some(_)) => {
-                return Err(SqlError::new(
-                    SqlState::UNIQUE_VIOLATION,
-                    format!("leg {} already exists", leg.label()),
-                )
-                .with_hint(CONFLICT_HINT));
+                return Err(error!(UNIQUE_VIOLATION, "leg {} already exists", leg.label())
+                    .with_hint(CONFLICT_HINT));
             }
             (CopyConflict::Refuse, ..) | (_, [], _) => return Ok(None),
             (_, _, Some(found)) | (_, [found], _) | (CopyConflict::Ignore, [found, ..], _) => {

@@ -12,7 +12,7 @@ use rotabase_engine::schedule::{
     AirportCode, Carrier, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, RotationId,
     Schedule, Suffix, ValueError,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::{DesignatorLegs, Snapshot};
 use rotabase_queries::sql::LEG_ROTATIONS_COLUMNS;
 use rotabase_queries::tables::CommandRequest;
@@ -246,7 +246,7 @@ impl LegRotations {
             _ => None,
         };
         let number = number.ok_or_else(|| {
-            SqlError::new(SqlState::CHECK_VIOLATION, "flight number is out of range")
+            error!(CHECK_VIOLATION, "flight number is out of range")
                 .with_detail("Flight numbers must be between 1 and 9999.")
         })?;
         let suffix: Suffix = match self.indexes[3].map(|at| record.text(at)).transpose()?.flatten()
@@ -316,11 +316,8 @@ fn assign(waiting: &PendingRecord, legs: DesignatorLegs) -> Result<Option<[Comma
     let PendingRecord { designator, rotation, .. } = waiting;
     let row = match legs {
         DesignatorLegs::None => {
-            return Err(SqlError::new(
-                SqlState::FOREIGN_KEY_VIOLATION,
-                format!("leg {} does not exist", designator.label()),
-            )
-            .with_hint("Import the schedule's SSIM file first."));
+            return Err(error!(FOREIGN_KEY_VIOLATION, "leg {} does not exist", designator.label())
+                .with_hint("Import the schedule's SSIM file first."));
         }
         DesignatorLegs::One(row) => row,
         DesignatorLegs::Many(legs) => {
@@ -367,8 +364,7 @@ fn parsed<T: std::str::FromStr<Err = ValueError>>(
 }
 
 fn malformed(column: &str, error: &ValueError) -> SqlError {
-    let message = format!("invalid {}: \"{}\"", error.what, error.text);
-    let mut sql = SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message);
+    let mut sql = error!(INVALID_TEXT_REPRESENTATION, "invalid {}: \"{}\"", error.what, error.text);
     sql.column = Some(column.to_owned());
     sql
 }

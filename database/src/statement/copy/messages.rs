@@ -8,7 +8,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{DayOfOrigin, FlightId, Leg};
 use rotabase_queries::as_of::last_timestamp;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::{LegRow, Snapshot};
@@ -68,7 +68,7 @@ pub(super) async fn copy_messages_out(
         None
     };
     if until.is_some_and(|until| until < since) {
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "UNTIL is before SINCE"));
+        bail!(INVALID_PARAMETER_VALUE, "UNTIL is before SINCE");
     }
     let since = last_timestamp(since);
     access.transaction.note_unconditional_reads(&[Airport, Rotation, Flight]);
@@ -106,7 +106,7 @@ async fn final_snapshot(
     let ahead = until.saturating_sub(access.database.shared().config.clock.now_microseconds());
     if let Ok(ahead) = u64::try_from(ahead).map(Duration::from_micros) {
         if ahead > UNTIL_WAIT_MAX {
-            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "UNTIL is in the future")
+            return Err(error!(INVALID_PARAMETER_VALUE, "UNTIL is in the future")
                 .with_detail(
                     "An export since that time would miss the changes that are made before it.",
                 )

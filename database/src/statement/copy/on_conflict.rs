@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
+use rotabase_queries::error::{Remedy, Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::CopyConflict;
@@ -130,8 +130,7 @@ impl ExistingRows {
             )
         };
         let table = self.target.table();
-        let message = format!("a row of \"{table}\" has changed since it was exported");
-        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message)
+        Err(error!(SERIALIZATION_FAILURE, "a row of \"{table}\" has changed since it was exported")
             .with_detail(detail)
             .with_hint("Export the row again, or omit the column \"revision\" to overwrite it.")
             .with_remedy(Remedy::IgnoreRevisions))

@@ -1,7 +1,7 @@
 //! An incremental parser for COPY's text and CSV formats, and the [`Record`] type that it shares with the binary
 //! parser.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{CopyFormat, CopyOptions};
 
 /// The maximum size of one record. A longer record is rejected instead of buffered.
@@ -9,8 +9,7 @@ pub(crate) const RECORD_BYTES_MAX: usize = 16 << 20;
 
 /// The error for a record of more than [`RECORD_BYTES_MAX`] bytes.
 pub(crate) fn record_too_long() -> SqlError {
-    let message = format!("a record is longer than {RECORD_BYTES_MAX} bytes");
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+    error!(PROGRAM_LIMIT_EXCEEDED, "a record is longer than {RECORD_BYTES_MAX} bytes")
         .with_detail("COPY holds each record in memory while it reads it.")
         .with_hint("Check the format, the line ends and the quotes of the file.")
 }
@@ -69,10 +68,7 @@ impl Record {
     pub(crate) fn text(&self, at: usize) -> Result<Option<&str>> {
         let Some(bytes) = self.field(at) else { return Ok(None) };
         if bytes.contains(&0) {
-            return Err(SqlError::new(
-                SqlState::CHARACTER_NOT_IN_REPERTOIRE,
-                "invalid byte sequence for encoding \"UTF8\": 0x00",
-            ));
+            bail!(CHARACTER_NOT_IN_REPERTOIRE, "invalid byte sequence for encoding \"UTF8\": 0x00");
         }
         match std::str::from_utf8(bytes) {
             Ok(text) => Ok(Some(text)),
@@ -204,7 +200,7 @@ impl Records {
         match self.state {
             RecordState::RecordStart | RecordState::CarriageReturn | RecordState::End => Ok(()),
             RecordState::Quoted => {
-                Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, "unterminated CSV quoted field"))
+                Err(error!(BAD_COPY_FILE_FORMAT, "unterminated CSV quoted field"))
             }
             RecordState::Marker => Err(corrupt_marker()),
             RecordState::Field
@@ -444,7 +440,7 @@ impl Records {
 
 /// Returns the error for an end-of-data marker that is not followed by a line ending.
 fn corrupt_marker() -> SqlError {
-    SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, "end-of-copy marker corrupt")
+    error!(BAD_COPY_FILE_FORMAT, "end-of-copy marker corrupt")
 }
 
 fn hex_digit(byte: u8) -> Option<u8> {

@@ -4,7 +4,7 @@
 //! fixed in one pass. No commands are sent after the first bad record, unless `ON_ERROR ignore` skips it.
 
 use rotabase_engine::schedule::{Command, Schedule};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::{Request, WriteError};
 use tokio::sync::mpsc;
@@ -159,9 +159,9 @@ impl CommandSink {
     fn flush(&mut self) -> Result<()> {
         let chunk = Chunk { leg_ids: self.leg_ids, ..std::mem::take(&mut self.chunk) };
         // The receiver is gone because the session has ended the statement, so this error is never reported.
-        self.chunks.blocking_send(chunk).map_err(|_| {
-            SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
-        })
+        self.chunks
+            .blocking_send(chunk)
+            .map_err(|_| error!(QUERY_CANCELED, "canceling statement due to user request"))
     }
 
     /// Flushes the commands and returns the notices. If there were bad records, returns the first error, with all

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rotabase_engine::db::DiskReserve;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, bail};
 use rotabase_sheets::Seekable;
 
 /// The maximum number of input bytes kept in memory. Longer input goes to a file.
@@ -42,10 +42,10 @@ impl Spool {
     pub(crate) fn write(&mut self, data: &[u8]) -> Result<()> {
         self.bytes += u64::try_from(data.len()).unwrap_or(u64::MAX);
         if self.bytes > SPOOL_BYTES_MAX {
-            return Err(SqlError::new(
-                SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("COPY input exceeds the limit of {SPOOL_BYTES_MAX} bytes"),
-            ));
+            bail!(
+                PROGRAM_LIMIT_EXCEEDED,
+                "COPY input exceeds the limit of {SPOOL_BYTES_MAX} bytes"
+            );
         }
         self.memory.extend_from_slice(data);
         if self.memory.len() > SPOOL_MEMORY_MAX {

@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use rotabase_engine::schedule::UtcTime;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::{AggregateKind, Cursor, Evaluator, ExecContext};
 use rotabase_queries::plan::{Expr, Plan};
 use rotabase_queries::relation::{self, Bound, Relation};
@@ -178,9 +178,9 @@ impl Pieces {
         if bytes.is_empty() {
             return Ok(());
         }
-        self.0.blocking_send(bytes).map_err(|_| {
-            SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
-        })
+        self.0
+            .blocking_send(bytes)
+            .map_err(|_| error!(QUERY_CANCELED, "canceling statement due to user request"))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::relation::{Column, Relation};
 use rotabase_queries::sql::{CopyColumns, CopyFormat};
 use rotabase_queries::tables::{Target, airplane_rotations, legs};
@@ -222,10 +222,10 @@ impl TableRecords {
 }
 
 fn not_a_version(found: &str) -> SqlError {
-    let message = format!("invalid input syntax for type bigint: \"{found}\"");
-    SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message).with_hint(
-        "To import a different set of columns, list them in the statement or in a header line.",
-    )
+    error!(INVALID_TEXT_REPRESENTATION, "invalid input syntax for type bigint: \"{found}\"")
+        .with_hint(
+            "To import a different set of columns, list them in the statement or in a header line.",
+        )
 }
 
 /// Returns the value of a field, or `None` if it selects the column's default.

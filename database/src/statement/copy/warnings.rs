@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AirportCode, ChildRow, Command, Leg};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::interval;
 use rotabase_queries::types::{Datum, Interval, PgType};
@@ -82,8 +82,7 @@ pub(crate) fn ground_times_given<'a>(
 }
 
 fn read_as(what: &str, read: &str, rows: u64, hint: &str) -> Notice {
-    let message = format!("{what} was read as {read}");
-    let mut error = SqlError::new(SqlState::WARNING, message).with_hint(hint);
+    let mut error = error!(WARNING, "{what} was read as {read}").with_hint(hint);
     if rows > 1 {
         error.detail = Some(format!("This applies to {rows} values."));
     }
@@ -110,9 +109,9 @@ impl MaintenanceAirports {
             return Ok(None);
         };
         let airports = if count == 1 { "airport is" } else { "airports are" };
-        let message = format!("{count} maintenance {airports} not registered: {named}");
-        let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
-            .with_hint("Correct maintenance_periods.airport, or add the airport to airports.");
+        let error =
+            error!(SUCCESSFUL_COMPLETION, "{count} maintenance {airports} not registered: {named}")
+                .with_hint("Correct maintenance_periods.airport, or add the airport to airports.");
         Ok(Some(Notice { severity: Severity::Notice, error }))
     }
 }

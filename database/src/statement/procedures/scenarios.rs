@@ -2,7 +2,7 @@
 
 use rotabase_engine::schedule::{AggregateId, Command, Event, NewScenario, ScenarioId};
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use rotabase_queries::planning::scenario::{
     AppliedEntry, AppliedScenario, SCENARIOS_MAX, drop_entry, find,
@@ -33,15 +33,13 @@ const CONFLICTS_LISTED: usize = 10;
 pub(super) fn create(access: &Access, arguments: &[Datum]) -> Result<ComputedChange> {
     let (name, comment) = (name(arguments)?, text(arguments, 1));
     if comment.as_ref().is_some_and(|it| it.len() > COMMENT_BYTES_MAX) {
-        let message = format!("a comment must not exceed {COMMENT_BYTES_MAX} bytes");
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        bail!(INVALID_PARAMETER_VALUE, "a comment must not exceed {COMMENT_BYTES_MAX} bytes");
     }
     let new = NewScenario { name, comment, created_by: access.names.user().to_owned() };
     Ok(change(move |snapshot, _| {
         let id = ScenarioId::of(&new.name);
         if snapshot.scenario(id)?.is_some() {
-            let message = format!("scenario \"{}\" already exists", new.name);
-            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+            bail!(DUPLICATE_OBJECT, "scenario \"{}\" already exists", new.name);
         }
         if snapshot.scenarios()?.len() >= SCENARIOS_MAX {
             let message = format!("a database can have at most {SCENARIOS_MAX} scenarios");
@@ -64,8 +62,7 @@ pub(super) fn drop(arguments: &[Datum]) -> Result<ComputedChange> {
 pub(super) fn drop_change(arguments: &[Datum]) -> Result<ComputedChange> {
     let name = name(arguments)?;
     let (Some(relation), Some(key)) = (text(arguments, 1), text(arguments, 2)) else {
-        let message = "drop_scenario_change requires a relation and a key";
-        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        bail!(NULL_VALUE_NOT_ALLOWED, "drop_scenario_change requires a relation and a key");
     };
     Ok(change(move |snapshot, limits| {
         let scenario = find(snapshot, &name)?;
@@ -185,8 +182,7 @@ fn check_conflicts(name: &str, entries: &[AppliedEntry], readable: &[&str]) -> R
 }
 
 fn not_merged(name: &str) -> SqlError {
-    let message = format!("scenario \"{name}\" cannot be merged");
-    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "scenario \"{name}\" cannot be merged")
 }
 
 /// Returns a change without notices.

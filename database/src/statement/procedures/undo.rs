@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
+use rotabase_queries::error::{Remedy, Result, SqlError, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
@@ -68,9 +68,9 @@ impl UndoPrivileges {
             }
         }
         if denied.len() == tables.len() * statements.len() {
-            let message = "permission denied for procedure undo";
             let hint = "An undo requires the privileges of the statements that reverse the change.";
-            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(hint));
+            return Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for procedure undo")
+                .with_hint(hint));
         }
         let may_read =
             |table| access.names.check_privilege(Privilege::Select, PUBLIC, table).is_ok();
@@ -109,7 +109,7 @@ fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
 
 /// Returns the change ids in the arguments, sorted and without duplicates.
 fn changes(arguments: &[Datum]) -> Result<Vec<Uuid>> {
-    let null = || SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "change id must not be null");
+    let null = || error!(NULL_VALUE_NOT_ALLOWED, "change id must not be null");
     let Some(Datum::Array(ids)) = arguments.first() else { return Err(null()) };
     let id = |id: &Datum| if let Datum::Uuid(id) = id { Ok(*id) } else { Err(null()) };
     let mut ids = ids.elements.iter().map(id).collect::<Result<Vec<Uuid>>>()?;
@@ -119,14 +119,13 @@ fn changes(arguments: &[Datum]) -> Result<Vec<Uuid>> {
 }
 
 fn refused(change: &Uuid, detail: &str) -> SqlError {
-    let message = format!("change {change} cannot be undone");
-    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(detail)
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "change {change} cannot be undone").with_detail(detail)
 }
 
 /// Converts the obstacle to an undo into the error for the client.
 fn explain(obstacle: &Obstacle, ids: &[Uuid], cause: &LastCause) -> SqlError {
     match obstacle {
-        Obstacle::Unknown(id) => SqlError::new(SqlState::NO_DATA_FOUND, format!("change {id} does not exist"))
+        Obstacle::Unknown(id) => error!(NO_DATA_FOUND, "change {id} does not exist")
             .with_hint("Change ids are listed in the relation changes, and in the column transaction_id of the history \
              functions."),
         Obstacle::Undone { change, by } => {
@@ -136,10 +135,7 @@ fn explain(obstacle: &Obstacle, ids: &[Uuid], cause: &LastCause) -> SqlError {
         Obstacle::Changed(changed) => {
             let error = match ids {
                 [id] => refused(id, &changed.to_string()),
-                _ => SqlError::new(
-                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                    "these changes cannot be undone",
-                )
+                _ => error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "these changes cannot be undone")
                 .with_detail(changed.to_string()),
             };
             let later = changed.by.as_ref().and_then(|by| by.change);

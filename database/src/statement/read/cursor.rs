@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::FutureExt as _;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::plan::scans_backward;
 use rotabase_queries::sql::DeclareCursor;
@@ -29,8 +29,7 @@ pub(crate) async fn declare_cursor(
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     if access.transaction.open().is_none() && !declare.hold {
-        let message = "DECLARE CURSOR can only be used in transaction blocks";
-        return Err(SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message));
+        bail!(NO_ACTIVE_SQL_TRANSACTION, "DECLARE CURSOR can only be used in transaction blocks");
     }
     portals.check_declared(&declare.name)?;
     let planned = bound.rows()?;

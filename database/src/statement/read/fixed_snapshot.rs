@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::projection::Snapshot;
 
 use super::past::past_error;
@@ -89,10 +89,7 @@ async fn take_fixed_snapshot(access: &mut Access, statement: &running::Statement
             return Ok(());
         }
     }
-    Err(SqlError::new(
-        SqlState::SERIALIZATION_FAILURE,
-        "could not obtain a consistent snapshot for the transaction",
-    )
-    .with_detail("Too many concurrent changes are being committed.")
-    .with_hint("The transaction might succeed if retried."))
+    Err(error!(SERIALIZATION_FAILURE, "could not obtain a consistent snapshot for the transaction")
+        .with_detail("Too many concurrent changes are being committed.")
+        .with_hint("The transaction might succeed if retried."))
 }

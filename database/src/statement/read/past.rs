@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_queries::as_of::{INSTANTS_MAX, Instant, PastSnapshots};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::projection::{PastError, Snapshot};
 
@@ -95,9 +95,7 @@ fn is_near(access: &Access, at: Timestamp) -> bool {
 
 pub(super) fn past_error(error: PastError) -> SqlError {
     match error {
-        PastError::Stopped => {
-            SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
-        }
+        PastError::Stopped => error!(QUERY_CANCELED, "canceling statement due to user request"),
         PastError::TooLarge { .. } => {
             SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, error.to_string())
                 .with_hint("The server setting past_bytes_max sets this limit.")

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::explain::Measured;
 use rotabase_queries::exec::{
     BATCH_BYTES_MAX, BATCH_ROWS, Batch, Cursor, ExecContext, UNPOOLED_BYTES,
@@ -207,9 +207,9 @@ fn gather(mut cursor: Cursor) -> Result<Vec<Vec<Datum>>> {
         }
         rows.extend(batch.iter().map(<[Datum]>::to_vec));
         if rows.len() > COMMAND_ROWS_MAX {
-            return Err(SqlError::new(
-                SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("a statement can change at most {COMMAND_ROWS_MAX} rows"),
+            return Err(error!(
+                PROGRAM_LIMIT_EXCEEDED,
+                "a statement can change at most {COMMAND_ROWS_MAX} rows"
             )
             .with_hint("Use COPY, or several statements."));
         }

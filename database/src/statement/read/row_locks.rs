@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{LegId, Schedule};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail};
 use rotabase_queries::exec::{Batch, Part};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{Bound, BoundQuery, LockWait, LockedTable, RowLocking};
@@ -131,8 +131,7 @@ async fn lock_and_read(
         let busy = lock_rows(access, locks, waits, statement).await?;
         if let (Some(first), LockWait::Fail) = (busy.first(), locking.wait) {
             let table = locking.tables[wanted[*first].table].target.table();
-            let message = format!("could not obtain lock on row in relation \"{table}\"");
-            return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
+            bail!(LOCK_NOT_AVAILABLE, "could not obtain lock on row in relation \"{table}\"");
         }
         for number in &busy {
             others[wanted[*number].table].push(wanted[*number].key.clone());

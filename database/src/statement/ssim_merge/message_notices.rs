@@ -2,7 +2,7 @@
 
 use rotabase_engine::schedule::Leg;
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_ssim::{
     DistantMove, DistantMoves, ERRORS_MAX, Leftovers, MessageError, MessageReport, Messages,
     UnusedInput,
@@ -71,8 +71,7 @@ pub(super) fn notify_moves(moves: &DistantMoves, may_read: bool, output: &mut Co
     };
     let omitted = moves.count - moves.first.iter().map(|it| it.dates).sum::<usize>();
     let lines = moves.first.iter().map(describe).collect();
-    let message = format!("{subject} moved by more than 12 hours to a time without a day");
-    let warning = SqlError::new(SqlState::WARNING, message)
+    let warning = error!(WARNING, "{subject} moved by more than 12 hours to a time without a day")
         .with_detail(listed(lines, moves.first.len() + omitted, "\n"))
         .with_hint("Check these days. A departure after the flight's date needs its day, as in FRA030020 in an ASM or FRA0020/1 in an SSM.");
     output.notice(Severity::Warning, warning);

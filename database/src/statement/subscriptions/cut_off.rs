@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::WriteError;
 use tokio::time::Instant;
 
@@ -57,7 +57,7 @@ fn cut_off(database: &Database) -> SqlError {
         }
         None => "A shard has had no leader that this node can reach".to_owned(),
     };
-    SqlError::new(SqlState::CANNOT_CONNECT_NOW, "subscription ended: node receives no changes")
+    error!(CANNOT_CONNECT_NOW, "subscription ended: node receives no changes")
         .with_detail(format!("{cause} for {} seconds.", CUT_OFF_MAX.as_secs()))
         .with_hint("Resume after the last position on another node, or retry later.")
 }

@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
 use rotabase_queries::types::Datum;
@@ -42,13 +42,10 @@ pub(crate) fn copy_entries(
     statement: running::Statement,
 ) -> Result<Execution> {
     if !access.names.may_replicate() {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            "permission denied for rotabase.entries",
-        )
-        .with_hint(
-            "Only superusers and roles with the REPLICATION attribute can subscribe to it.",
-        ));
+        return Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for rotabase.entries")
+            .with_hint(
+                "Only superusers and roles with the REPLICATION attribute can subscribe to it.",
+            ));
     }
     if !access.names.may_follow() {
         let message = "rotabase.entries requires a client certificate";
@@ -211,7 +208,7 @@ fn encoded(value: &impl serde::Serialize) -> Result<Vec<u8>> {
 
 fn failed(error: StoreError) -> SqlError {
     match error {
-        StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the log feed was closed"),
+        StoreError::Io(_) => error!(ADMIN_SHUTDOWN, "the log feed was closed"),
         error => error.into(),
     }
 }

@@ -20,7 +20,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Clock;
 use rotabase_engine::position::Positions;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Batch, ExecContext};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation::Relation;
@@ -234,7 +234,7 @@ impl EventStream {
 /// Converts a feed error, which means that the log is corrupt or the node has shut down.
 pub(super) fn failed(error: StoreError) -> SqlError {
     match error {
-        StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the log feed was closed"),
+        StoreError::Io(_) => error!(ADMIN_SHUTDOWN, "the log feed was closed"),
         error => error.into(),
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::{Position, Positions};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 
 use super::cut_off::CutOffTimer;
 use crate::state::node::Database;
@@ -80,12 +80,7 @@ async fn wait_for_projections(database: &Database, positions: &Positions) -> Res
     loop {
         match tokio::time::timeout(PARTITION_CHECK_INTERVAL, &mut waiting).await {
             Ok(Ok(result)) => return result.map_err(super::events::failed),
-            Ok(Err(_)) => {
-                return Err(SqlError::new(
-                    SqlState::ADMIN_SHUTDOWN,
-                    "the projections have stopped",
-                ));
-            }
+            Ok(Err(_)) => bail!(ADMIN_SHUTDOWN, "the projections have stopped"),
             Err(_) if database.is_cut_off() => return Ok(()),
             Err(_) => cut_off.check(database).map(drop)?,
         }

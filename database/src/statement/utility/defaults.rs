@@ -1,6 +1,6 @@
 //! Stored session defaults: `ALTER ROLE` and `ALTER DATABASE` with `SET` and `RESET`.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail};
 use rotabase_queries::sql::{DefaultsChange, RoleName};
 
 use super::roles::{require_role_admin, role_name};
@@ -17,8 +17,7 @@ pub(super) fn alter_defaults(
     change: &DefaultsChange,
 ) -> Result<()> {
     if let Some(name) = database.filter(|name| !is_database_name(name)) {
-        let message = format!("database \"{name}\" does not exist");
-        return Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, message));
+        bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
     }
     let name = match role {
         Some(role) => {

@@ -1,6 +1,6 @@
 //! `GRANT role TO role` and `REVOKE`.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{GrantRole, RoleName};
 
 use super::roles::{is_role_admin, role_name};
@@ -44,8 +44,7 @@ fn check_may_grant(access: &Access, of: &str) -> Result<()> {
     if is_role_admin(access, of) || objects.may_grant(access.names.user(), of) {
         return Ok(());
     }
-    let message = format!("must have admin option on role \"{of}\"");
-    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+    Err(error!(INSUFFICIENT_PRIVILEGE, "must have admin option on role \"{of}\""))
 }
 
 /// Raises a notice for each granted membership that already exists, and a warning for each revoked one that does not.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rotabase_queries::catalog::{Entry, KNOWN_AIRPORTS, PUBLIC};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions, pgbench_hint};
 use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_raft::Feature;
@@ -37,14 +37,10 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
         let name = &view.name;
         let before = objects.views.get(name).cloned();
         if is_built_in && replace {
-            let message = format!("\"{name}\" is not a view");
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+            bail!(WRONG_OBJECT_TYPE, "\"{name}\" is not a view");
         }
         if is_built_in || (before.is_some() && !replace) {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_TABLE,
-                format!("relation \"{name}\" already exists"),
-            ));
+            bail!(DUPLICATE_TABLE, "relation \"{name}\" already exists");
         }
         let stored = match before {
             // A replaced view keeps its owner and its grants.
@@ -90,10 +86,7 @@ pub(super) fn create_role(access: &mut Access, name: &str, options: &RoleOptions
     let (name, options) = (name.to_owned(), given(access, options)?);
     access.define(move |objects| {
         if objects.roles.contains_key(&name) {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_OBJECT,
-                format!("role \"{name}\" already exists"),
-            ));
+            bail!(DUPLICATE_OBJECT, "role \"{name}\" already exists");
         }
         let mut role = Role::default();
         options.apply(&mut role);
@@ -156,17 +149,16 @@ pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: boo
     }
     let own = [access.names.user(), access.names.session_user(), roles::BOOTSTRAP_ROLE];
     if names.iter().any(|name| own.contains(&name.as_str())) {
-        let message = "current user and the bootstrap role cannot be dropped";
-        return Err(SqlError::new(SqlState::OBJECT_IN_USE, message));
+        bail!(OBJECT_IN_USE, "current user and the bootstrap role cannot be dropped");
     }
     let known = access.names.objects();
     let missing: Vec<&String> =
         names.iter().filter(|name| !known.roles.contains_key(*name)).collect();
     for name in missing.into_iter().filter(|_| if_exists) {
-        let message = format!("role \"{name}\" does not exist, skipping");
-        access
-            .notices
-            .add(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+        access.notices.add(
+            Severity::Notice,
+            error!(SUCCESSFUL_COMPLETION, "role \"{name}\" does not exist, skipping"),
+        );
     }
     access.define(move |objects| {
         for name in &names {
@@ -242,10 +234,9 @@ fn connection_limit(limit: i32) -> Result<Option<u32>> {
     if limit == -1 {
         return Ok(None);
     }
-    u32::try_from(limit).map(Some).map_err(|_| {
-        let message = format!("invalid connection limit: {limit}");
-        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-    })
+    u32::try_from(limit)
+        .map(Some)
+        .map_err(|_| error!(INVALID_PARAMETER_VALUE, "invalid connection limit: {limit}"))
 }
 
 pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {

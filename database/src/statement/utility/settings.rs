@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use rotabase_queries::exec::Batch;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{Set, Utility};
@@ -101,8 +101,7 @@ fn shown(column: impl Into<String>, value: String) -> Execution {
 /// Records that a backup has completed, for monitoring the age of the last backup. Returns the recorded time.
 pub(crate) fn note_backup(access: &Access) -> Result<Execution> {
     if !access.names.may_replicate() {
-        let message = "permission denied to record a backup";
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        bail!(INSUFFICIENT_PRIVILEGE, "permission denied to record a backup");
     }
     let shared = access.database.shared();
     let now = shared.config.clock.now_microseconds();

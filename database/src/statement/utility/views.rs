@@ -1,7 +1,7 @@
 //! Renames and drops user-defined views, and sets their comments.
 
 use rotabase_queries::catalog::{Catalog, PUBLIC};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{self, ViewChange};
 
 use crate::state::roles::Objects;
@@ -73,7 +73,7 @@ pub(super) fn alter_view(access: &mut Access, name: &str, change: &ViewChange) -
             access.define(move |objects| rename(&catalog, objects, &name, &new))
         }
         ViewChange::Comment { text: Some(text), .. } if text.len() > COMMENT_BYTES_MAX => {
-            Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "comment is too long")
+            Err(error!(PROGRAM_LIMIT_EXCEEDED, "comment is too long")
                 .with_detail(format!("A comment has at most {COMMENT_BYTES_MAX} bytes.")))
         }
         ViewChange::Comment { column, text } => access.define(move |objects| {
@@ -94,8 +94,7 @@ pub(super) fn alter_view(access: &mut Access, name: &str, change: &ViewChange) -
 fn rename(catalog: &Catalog, objects: &mut Objects, old: &str, new: &str) -> Result<()> {
     // Shadowing a built-in view would redirect the views that read it.
     if objects.views.contains_key(new) || catalog.find(Some(PUBLIC), new, &[]).is_some() {
-        let message = format!("relation \"{new}\" already exists");
-        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, message));
+        bail!(DUPLICATE_TABLE, "relation \"{new}\" already exists");
     }
     let mut view = objects.views.remove(old).ok_or_else(|| no_view(old))?;
     for other in objects.views.values_mut() {
@@ -113,5 +112,5 @@ fn rename(catalog: &Catalog, objects: &mut Objects, old: &str, new: &str) -> Res
 }
 
 fn no_view(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_TABLE, format!("view \"{name}\" does not exist"))
+    error!(UNDEFINED_TABLE, "view \"{name}\" does not exist")
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId, Schedule};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Batch, Evaluator, ExecContext, Part, Reads, evaluate};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::Snapshot;
@@ -283,9 +283,9 @@ fn insert_row(target: Target, columns: &[usize], values: Vec<Datum>) -> Result<V
                 continue;
             }
             let name = target.columns()[*column];
-            return Err(SqlError::new(
-                SqlState::GENERATED_ALWAYS,
-                format!("cannot insert a non-DEFAULT value into column \"{name}\""),
+            return Err(error!(
+                GENERATED_ALWAYS,
+                "cannot insert a non-DEFAULT value into column \"{name}\""
             )
             .with_detail(format!("Column \"{name}\" is a generated column.")));
         }
@@ -312,11 +312,11 @@ pub(super) fn refuse_repeated_keys(target: Target, rows: &[Vec<Option<Datum>>]) 
 
 /// Returns error 21000 for an upsert that would change a row twice.
 pub(super) fn changed_twice(target: Target) -> SqlError {
-    let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
-    SqlError::new(SqlState::CARDINALITY_VIOLATION, message).with_hint(format!(
-        "No two rows of one statement can have the same key of \"{}\".",
-        target.table()
-    ))
+    error!(CARDINALITY_VIOLATION, "ON CONFLICT DO UPDATE command cannot affect row a second time")
+        .with_hint(format!(
+            "No two rows of one statement can have the same key of \"{}\".",
+            target.table()
+        ))
 }
 
 /// Looks up the stored row with the primary key of `row`.

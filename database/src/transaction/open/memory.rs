@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::UNPOOLED_BYTES;
 use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 
@@ -24,7 +24,7 @@ impl MemoryCharge {
             return self.0.resize(bytes.saturating_sub(UNPOOLED_BYTES));
         }
         let megabytes = TRANSACTION_BYTES_MAX >> 20;
-        Err(SqlError::new(SqlState::OUT_OF_MEMORY, "the transaction is too large")
+        Err(error!(OUT_OF_MEMORY, "the transaction is too large")
             .with_detail(format!(
                 "A transaction can hold at most {megabytes} MB of uncommitted changes."
             ))
@@ -37,6 +37,7 @@ impl MemoryCharge {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rotabase_queries::error::SqlState;
 
     #[test]
     fn memory_is_limited_per_transaction_and_per_node() {

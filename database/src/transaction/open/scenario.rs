@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, Event, RowKey, ScenarioEntry, ScenarioId};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ReadSet;
 use rotabase_queries::planning::scenario::{AppliedScenario, Edits, check_size, record_edits};
 use rotabase_queries::projection::{FoldCaches, ScenarioRow, Snapshot};
@@ -110,9 +110,8 @@ fn events_of(
     });
     let (mut draft, requests) = (Draft::default(), commands.chain(revised).collect::<Vec<_>>());
     let decided = draft.decide(&requests, Basis { base: plan, is_source: true });
-    decided.map_err(|error| {
-        SqlError::internal(format!("a scenario could not be applied: {error:?}"))
-    })?;
+    decided
+        .map_err(|error| error!(INTERNAL_ERROR, "a scenario could not be applied: {error:?}"))?;
     let mut events = draft.finish().events;
     for (id, _, event) in &mut events {
         // No command sets the revision of a leg or of a child row.
@@ -224,11 +223,8 @@ impl OpenTransaction {
     pub(crate) fn replaced_conflicts(&self) -> Option<SqlError> {
         let count = self.replaced_entries().count();
         (count > 0).then(|| {
-            SqlError::new(
-                SqlState::WARNING,
-                format!("the edit replaces the scenario's earlier changes to {}", rows(count)),
-            )
-            .with_detail("Those changes were in conflict with the plan, and had no effect.")
+            error!(WARNING, "the edit replaces the scenario's earlier changes to {}", rows(count))
+                .with_detail("Those changes were in conflict with the plan, and had no effect.")
         })
     }
 

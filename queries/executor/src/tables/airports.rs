@@ -10,7 +10,7 @@ use rotabase_projection::{AirportRow, rows};
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Int8, Interval, Text};
 use rotabase_values::datetime::zone;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 
 use super::column::{
     Column, defaulted, interval, nullable, optional_text, place, required, shown, value_of,
@@ -113,8 +113,7 @@ fn time_zone(row: &GivenRow<'_>) -> Result<Option<TimeZoneName>> {
     let Some(given) = row.text(TIME_ZONE)? else { return Ok(None) };
     let name = zone::database_name(given.trim()).and_then(|name| name.parse().ok());
     name.map(Some).ok_or_else(|| {
-        let message = format!("time zone \"{given}\" not recognized");
-        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+        error!(INVALID_PARAMETER_VALUE, "time zone \"{given}\" not recognized")
             .with_hint("The view pg_timezone_names lists the valid names.")
     })
 }

@@ -6,7 +6,7 @@
 
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, Leg, Registration};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::{Datum, compare};
 use smallvec::SmallVec;
 use uuid::Uuid;
@@ -105,9 +105,9 @@ fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Res
             continue;
         }
         let Written::Once(what) = written else {
-            let message = format!("column \"{name}\" can only be updated to DEFAULT");
-            let error = SqlError::new(SqlState::GENERATED_ALWAYS, message)
-                .with_detail(format!("Column \"{name}\" is a generated column."));
+            let error =
+                error!(GENERATED_ALWAYS, "column \"{name}\" can only be updated to DEFAULT")
+                    .with_detail(format!("Column \"{name}\" is a generated column."));
             return Err(if *name == "version" {
                 error.with_hint(
                     "To change a row only at a specific version, test the version in WHERE.",

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use rotabase_engine::schedule::{MinimumGroundTime, ValueError};
 use rotabase_values::compare::span;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::{Datum, Interval};
 use uuid::Uuid;
 
@@ -42,10 +42,10 @@ impl GivenRow<'_> {
     /// Returns the not-null violation (23502) for a column, with PostgreSQL's message.
     pub(super) fn missing(&self, column: usize) -> SqlError {
         let (name, table) = (self.name(column), self.table);
-        let message = format!(
+        let mut error = error!(
+            NOT_NULL_VIOLATION,
             "null value in column \"{name}\" of relation \"{table}\" violates not-null constraint"
         );
-        let mut error = SqlError::new(SqlState::NOT_NULL_VIOLATION, message);
         error.table = Some(table.to_owned());
         error.column = Some(name.to_owned());
         error
@@ -89,16 +89,14 @@ impl GivenRow<'_> {
     }
 
     pub(super) fn malformed(&self, column: usize, error: &ValueError) -> SqlError {
-        let mut sql = SqlError::new(
-            SqlState::INVALID_TEXT_REPRESENTATION,
-            format!("invalid {}: \"{}\"", error.what, error.text),
-        )
-        .with_detail(format!(
-            "Column \"{}\" of \"{}\" accepts {}.",
-            self.name(column),
-            self.table,
-            error.rule
-        ));
+        let mut sql =
+            error!(INVALID_TEXT_REPRESENTATION, "invalid {}: \"{}\"", error.what, error.text)
+                .with_detail(format!(
+                    "Column \"{}\" of \"{}\" accepts {}.",
+                    self.name(column),
+                    self.table,
+                    error.rule
+                ));
         sql.table = Some(self.table.to_owned());
         sql.column = Some(self.name(column).to_owned());
         sql

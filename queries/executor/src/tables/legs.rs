@@ -15,7 +15,7 @@ use rotabase_projection::row::{Fields, leg};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Date, Int4, Int8, Text, TimestampTz, Uuid};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 
 use super::column::{
     Column, defaulted, kinds, nullable, optional_text, place, required, shown, value_of,
@@ -452,6 +452,5 @@ fn day_of_origin(row: &GivenRow<'_>) -> Result<DayOfOrigin> {
 }
 
 fn infinite(row: &GivenRow<'_>, column: usize) -> SqlError {
-    let message = format!("column \"{}\" cannot be infinite", row.name(column));
-    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
+    error!(DATETIME_FIELD_OVERFLOW, "column \"{}\" cannot be infinite", row.name(column))
 }

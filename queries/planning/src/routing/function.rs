@@ -10,7 +10,7 @@ use rotabase_projection::verdict::Limits;
 use rotabase_values::PgType::{self, Int4, Int8, Interval, Jsonb, Text, TimestampTz, Uuid};
 use rotabase_values::compare::span;
 use rotabase_values::datetime::HOUR;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, bail};
 use rotabase_values::functions::define::{RowIterator, rows};
 use rotabase_values::functions::{FunctionTable, SetFunction};
 use rotabase_values::{Datum, json};
@@ -59,10 +59,7 @@ fn read(context: &ExecContext, arguments: &[Datum], limits: Limits) -> Result<Ro
     };
     let max_delay = match optional.first() {
         Some(Datum::Interval(it)) if span(*it) < 0 => {
-            return Err(SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                "max_delay must not be negative",
-            ));
+            bail!(INVALID_PARAMETER_VALUE, "max_delay must not be negative");
         }
         Some(Datum::Interval(it)) => i64::try_from(span(*it)).unwrap_or(i64::MAX),
         _ => MAX_DELAY_DEFAULT,

@@ -7,7 +7,7 @@ use rotabase_engine::schedule::{
     AggregateId, ChildRow, Event, Leg, LegId, RowKey, RowState, ScenarioEntry,
 };
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 
 use super::rows::{filing_of, filing_row};
 use super::{ENTRIES_MAX, adoption, compare, merge_filing, target};
@@ -138,8 +138,7 @@ pub fn check_size(
 }
 
 fn too_large(scenario: &ScenarioRow, rows: &str) -> SqlError {
-    let message = format!("a scenario can change at most {ENTRIES_MAX} rows");
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+    error!(PROGRAM_LIMIT_EXCEEDED, "a scenario can change at most {ENTRIES_MAX} rows")
         .with_detail(format!("Scenario \"{}\" would change {rows} rows.", scenario.attributes.name))
         .with_hint("Restore a backup into another database for a larger study.")
 }

@@ -12,7 +12,7 @@ use rotabase_projection::history::state::HistoricalState;
 use rotabase_projection::history::{EventPlace, HistoryChange, Subject};
 use rotabase_projection::memory::Reservation;
 use rotabase_projection::row::undecoded;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use super::fields::PlacedLeg;
 use super::state::State;
@@ -110,7 +110,7 @@ fn events_of(
 }
 
 pub(crate) fn cancelled() -> SqlError {
-    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+    error!(QUERY_CANCELED, "canceling statement due to user request")
 }
 
 /// Returns whether an event creates its subject within its aggregate.

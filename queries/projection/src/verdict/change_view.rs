@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{
     AggregateId, AirportCode, LegId, Registration, RotationId, Schedule, leg_of_event,
 };
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 
 use super::super::assignment::Ends;
 use super::super::history::{HistoryChange, Subject};
@@ -90,8 +90,7 @@ impl TouchedSubjects {
 }
 
 fn too_large() -> SqlError {
-    let message = "the change is too large to compute its effect on violations";
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+    error!(PROGRAM_LIMIT_EXCEEDED, "the change is too large to compute its effect on violations")
         .with_detail(format!("The change has more than {EVENTS_MAX} events."))
         .with_hint("Compare schedule_violations with schedule_violations FOR SYSTEM_TIME AS OF a time just before the change.")
 }

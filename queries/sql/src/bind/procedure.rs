@@ -2,7 +2,7 @@
 
 use rotabase_executor::plan::Expr;
 use rotabase_executor::plan::references::has_subquery;
-use rotabase_values::error::{Result, SqlError, SqlState, syntax};
+use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::resolve::signature;
 use rotabase_values::functions::{Callee, Procedure};
 use rotabase_values::{Datum, PgType};
@@ -25,8 +25,7 @@ impl Binder<'_> {
         let bind = |binder: &mut Self| binder.bind_procedure(&name, list);
         let ((procedure, arguments), _) = self.with_level(level, bind)?;
         if arguments.iter().any(has_subquery) {
-            let message = "cannot use subquery in CALL argument";
-            return Err(SqlError::unsupported(message)
+            return Err(error!(FEATURE_NOT_SUPPORTED, "cannot use subquery in CALL argument")
                 .with_hint("Query the value first, and pass it as a parameter.")
                 .at(name.position));
         }
@@ -55,8 +54,7 @@ impl Binder<'_> {
         let resolved =
             self.resolve_call(name, &arguments).map_err(|error| of_procedure(error, &call()))?;
         let Callee::Procedure(procedure) = resolved.callee else {
-            let message = format!("{} is not a procedure", call());
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+            return Err(error!(WRONG_OBJECT_TYPE, "{} is not a procedure", call())
                 .with_hint("To call a function, use SELECT.")
                 .at(name.position));
         };

@@ -4,7 +4,7 @@
 //! relations outside `public` and `pg_catalog`, and to overloaded functions and operators.
 
 use rotabase_executor::names;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_values::functions::registry::{self, Registered};
 use rotabase_values::{BuiltInNames, ObjectNames, PgType, undefined_object};
 
@@ -77,16 +77,15 @@ impl ObjectNames for Objects {
             PgType::Regoper => return operator_by_name(name),
             _ => {}
         }
-        let parts = names::parts(name)
-            .ok_or_else(|| SqlError::new(SqlState::INVALID_NAME, "invalid name syntax"))?;
+        let parts =
+            names::parts(name).ok_or_else(|| error!(INVALID_NAME, "invalid name syntax"))?;
         let (schema, bare) = match parts.as_slice() {
             [bare] => (None, bare.as_str()),
             [schema, bare] | [_, schema, bare] => (Some(schema.as_str()), bare.as_str()),
-            _ => return Err(SqlError::new(SqlState::INVALID_NAME, "improper qualified name")),
+            _ => bail!(INVALID_NAME, "improper qualified name"),
         };
         if let Some(schema) = schema.filter(|schema| !self.has_schema(schema)) {
-            let message = format!("schema \"{schema}\" does not exist");
-            return Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message));
+            bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist");
         }
         let found = match ty {
             PgType::Regclass => self.lookup(schema, bare, &[PUBLIC.to_owned()]),
@@ -159,8 +158,7 @@ fn function(schema: Option<&str>, name: &str) -> Result<Option<u32>> {
         .filter(|it| is_found(it, schema) && it.callee.oid() != 0);
     match (named.next(), named.next()) {
         (Some(_), Some(_)) => {
-            let message = format!("more than one function named \"{name}\"");
-            Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message))
+            Err(error!(AMBIGUOUS_FUNCTION, "more than one function named \"{name}\""))
         }
         (Some(found), None) => Ok(Some(found.callee.oid())),
         // Type I/O functions are not callable, but client tools use them to identify types.
@@ -208,7 +206,7 @@ fn procedure(text: &str) -> Result<u32> {
     let (schema, name) = match parts.as_deref() {
         Some([name]) => (None, name.clone()),
         Some([schema, name]) => (Some(schema.as_str()), name.clone()),
-        _ => return Err(SqlError::new(SqlState::INVALID_NAME, "invalid name syntax")),
+        _ => bail!(INVALID_NAME, "invalid name syntax"),
     };
     all_functions()
         .named(&name)
@@ -231,8 +229,7 @@ fn operator(text: &str) -> Result<u32> {
         [left, right] if left.eq_ignore_ascii_case("none") => (None, data_type(right)?),
         [left, right] => (Some(data_type(left)?), data_type(right)?),
         _ => {
-            let message = "missing argument";
-            return Err(SqlError::new(SqlState::UNDEFINED_PARAMETER, message)
+            return Err(error!(UNDEFINED_PARAMETER, "missing argument")
                 .with_hint("Use NONE to denote the missing argument of a unary operator."));
         }
     };
@@ -248,10 +245,7 @@ fn operator_by_name(text: &str) -> Result<u32> {
     match registry::operators_named(name.strip_prefix("pg_catalog.").unwrap_or(name)) {
         [one] => Ok(one.operator.oid),
         [] => Err(undefined_object(PgType::Regoper, name)),
-        _ => {
-            let message = format!("more than one operator named {name}");
-            Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message))
-        }
+        _ => Err(error!(AMBIGUOUS_FUNCTION, "more than one operator named {name}")),
     }
 }
 
@@ -284,8 +278,7 @@ fn data_type(text: &str) -> Result<PgType> {
             Some([name]) => PgType::from_typname(name),
             Some([schema, name]) if schema == "pg_catalog" => PgType::from_typname(name),
             Some([schema, _]) if schema != PUBLIC && schema != "information_schema" => {
-                let message = format!("schema \"{schema}\" does not exist");
-                return Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message));
+                bail!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist");
             }
             _ => None,
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use rotabase_values::context::Settings;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, bail};
 use rotabase_values::{ObjectNames, PgType};
 
 use super::entry::Catalog;
@@ -73,7 +73,7 @@ impl ObjectNames for System {
         }
         let role = match rotabase_executor::names::parts(name).as_deref() {
             Some([role]) => role.clone(),
-            _ => return Err(SqlError::new(SqlState::INVALID_NAME, "invalid name syntax")),
+            _ => bail!(INVALID_NAME, "invalid name syntax"),
         };
         let known = self.state.roles().iter().any(|it| it.name == role);
         if known { Ok(role_oid(&role)) } else { Err(rotabase_values::undefined_object(ty, &role)) }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::types::functions::quote_literal;
 use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Format, HEAD_BYTES, Input, Layout, Options, Question, Report};
@@ -243,5 +243,5 @@ fn open_with_format(path: &Path) -> io::Result<(File, Format)> {
 }
 
 pub(super) fn read_error(error: io::Error) -> SqlError {
-    SqlError::new(SqlState::IO_ERROR, format!("could not read the file: {error}"))
+    error!(IO_ERROR, "could not read the file: {error}")
 }

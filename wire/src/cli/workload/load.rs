@@ -3,7 +3,7 @@
 //! Every row has a key that follows from the season's parameters, and existing rows are skipped. A second load with the
 //! same parameters therefore completes an interrupted one, and otherwise changes nothing.
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 
 use super::scripts::{Extent, PLAN_PREFIX};
 use crate::backup::Client;
@@ -37,8 +37,7 @@ pub(super) async fn check_no_violations(client: &Client) -> Result<()> {
     if violations == 0 {
         return Ok(());
     }
-    let message = format!("the loaded season has {violations} violations");
-    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+    Err(error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the loaded season has {violations} violations")
         .with_detail("The load keeps existing airports, airplanes and legs, and they differ from the season's.")
         .with_hint("Query schedule_violations, or start a server on a new data directory."))
 }

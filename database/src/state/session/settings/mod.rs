@@ -21,7 +21,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::as_of::last_timestamp;
 use rotabase_queries::catalog::quote;
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{SETTINGS_BYTES_MAX, Settings, settings_too_long};
 use rotabase_queries::subscription::PositionToken;
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
@@ -167,9 +167,9 @@ impl SessionSettings {
             _ => normalise(setting, value, &self.shared)?,
         };
         if name == SCENARIO && self.pinned_scenario.as_ref().is_some_and(|it| *it != value) {
-            return Err(SqlError::new(
-                SqlState::CANT_CHANGE_RUNTIME_PARAM,
-                "rotabase.scenario cannot be changed on this page",
+            return Err(error!(
+                CANT_CHANGE_RUNTIME_PARAM,
+                "rotabase.scenario cannot be changed on this page"
             )
             .with_hint("Choose the scenario or the plan in the header."));
         }
@@ -565,15 +565,13 @@ fn find(name: &str) -> Result<&'static Setting> {
 }
 
 fn unknown(name: &str) -> SqlError {
-    SqlError::new(
-        SqlState::UNDEFINED_OBJECT,
-        format!("unrecognized configuration parameter \"{name}\""),
-    )
+    error!(UNDEFINED_OBJECT, "unrecognized configuration parameter \"{name}\"")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rotabase_queries::error::SqlState;
 
     fn session() -> SessionSettings {
         SessionSettings::new(

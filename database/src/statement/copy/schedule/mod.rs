@@ -10,7 +10,7 @@ mod stored_days;
 use std::io::Read as _;
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::projection::Count;
 use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyOptions, CopyTarget, ScheduleLoad};
@@ -51,7 +51,7 @@ pub(super) async fn read(
     let format = load.format.as_deref().and_then(Format::find).unwrap_or_else(|| Format::of(&head));
     access.import_report = Some(Report::new(format));
     if Format::of(&head) == Format::Workbook && !is_binary(load) {
-        return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, "the file is a workbook")
+        return Err(error!(BAD_COPY_FILE_FORMAT, "the file is a workbook")
             .with_hint("Omit FORMAT, or use FORMAT xlsx."));
     }
     let ignored = ignored_options(&copy.options, load, format);
@@ -103,21 +103,15 @@ fn ignored_options(options: &CopyOptions, load: &ScheduleLoad, format: Format) -
     let ignored: Vec<&str> =
         ignored.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(name, _)| name).collect();
     (!ignored.is_empty()).then(|| {
-        SqlError::new(
-            SqlState::WARNING,
-            format!("these options are ignored for {}: {}", format.noun(), ignored.join(", ")),
-        )
+        error!(WARNING, "these options are ignored for {}: {}", format.noun(), ignored.join(", "))
     })
 }
 
 fn sheet_options(access: &Access, options: &CopyOptions, load: &ScheduleLoad) -> Result<Options> {
     let date_order = |name: &String| {
         DateOrder::find(name).ok_or_else(|| {
-            SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                format!("COPY DATE_ORDER \"{name}\" not recognized"),
-            )
-            .with_hint("Valid values are dmy, mdy and ymd.")
+            error!(INVALID_PARAMETER_VALUE, "COPY DATE_ORDER \"{name}\" not recognized")
+                .with_hint("Valid values are dmy, mdy and ymd.")
         })
     };
     Ok(Options {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{
     DayOfOrigin, FlightDesignator, FlightId, FlightNumber, RotationId,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, bail};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{CopyConflict, CopyTarget};
@@ -240,8 +240,7 @@ impl SheetInput {
 /// With `ON_ERROR ignore`, refuses the row of a missing rotation. Otherwise storing it fails the statement.
 fn check_rotation(converter: &CopyConverter, id: RotationId) -> Result<()> {
     if converter.output.skipped.is_some() && converter.snapshot.rotation(id)?.is_none() {
-        let message = format!("rotation {} does not exist", id.0);
-        return Err(SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message));
+        bail!(FOREIGN_KEY_VIOLATION, "rotation {} does not exist", id.0);
     }
     Ok(())
 }

@@ -6,7 +6,7 @@
 use rotabase_values::Datum;
 use rotabase_values::PgType::{self, *};
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_values::functions::define::{Implementation, f};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 
@@ -150,8 +150,7 @@ fn privilege(word: &str, known: &[&str]) -> Result<String> {
     if known.contains(&bare) {
         return Ok(bare.to_owned());
     }
-    let message = format!("unrecognized privilege type: \"{}\"", word.trim());
-    Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message))
+    Err(error!(INVALID_PARAMETER_VALUE, "unrecognized privilege type: \"{}\"", word.trim()))
 }
 
 fn role_name(context: &EvalContext, role: &Datum) -> Result<String> {
@@ -160,10 +159,7 @@ fn role_name(context: &EvalContext, role: &Datum) -> Result<String> {
         Datum::Text(name) if name == "public" || privileges::role(state, name).is_some() => {
             Ok(name.to_string())
         }
-        Datum::Text(name) => {
-            let message = format!("role \"{name}\" does not exist");
-            Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
-        }
+        Datum::Text(name) => Err(error!(UNDEFINED_OBJECT, "role \"{name}\" does not exist")),
         Datum::Oid(oid) => Ok(system(context).role_name(*oid).unwrap_or_default()),
         other => Err(SqlError::internal(format!("{other:?} is not a role"))),
     }
@@ -222,8 +218,7 @@ fn database(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     if let Datum::Text(name) = &request.object[0]
         && **name != context.settings.database
     {
-        let message = format!("database \"{name}\" does not exist");
-        return Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, message));
+        bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
     }
     Ok(everyone_may(context, &request, &["CONNECT"]))
 }
@@ -233,8 +228,7 @@ fn schema(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let objects = objects(context);
     match &request.object[0] {
         Datum::Text(name) if objects.namespace_oid(name) == 0 => {
-            let message = format!("schema \"{name}\" does not exist");
-            Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message))
+            Err(error!(INVALID_SCHEMA_NAME, "schema \"{name}\" does not exist"))
         }
         Datum::Oid(oid) if !objects.namespaces.iter().any(|schema| schema.oid == *oid) => {
             Ok(Datum::Null)
@@ -262,10 +256,7 @@ fn administration(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 fn nothing(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let request = request(context, a, 1, &["USAGE", "SELECT", "UPDATE"])?;
     match &request.object[0] {
-        Datum::Text(name) => {
-            let message = format!("relation \"{name}\" does not exist");
-            Err(SqlError::new(SqlState::UNDEFINED_TABLE, message))
-        }
+        Datum::Text(name) => Err(error!(UNDEFINED_TABLE, "relation \"{name}\" does not exist")),
         _ => Ok(Datum::Null),
     }
 }

@@ -3,7 +3,7 @@
 use rotabase_values::Datum;
 use rotabase_values::PgType::*;
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, bail, error};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 
@@ -62,10 +62,7 @@ fn default(context: &EvalContext, kind: u8, owner: u32) -> Result<Datum> {
         b'p' => ("", "sA"),
         b't' => ("", "C"),
         b'F' | b'S' => ("", "U"),
-        other => {
-            let message = format!("unrecognized objtype abbreviation: {}", char::from(other));
-            return Err(SqlError::internal(message));
-        }
+        other => bail!(INTERNAL_ERROR, "unrecognized objtype abbreviation: {}", char::from(other)),
     };
     let (role, by) = (grantee(context, owner), grantor(context, owner));
     let item = |role: &str, letters: &str| {
@@ -82,8 +79,7 @@ fn item(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         let upper = word.trim().to_uppercase();
         let found = PRIVILEGES.iter().find(|(_, name)| *name == upper);
         let (letter, _) = found.ok_or_else(|| {
-            let message = format!("unrecognized privilege type: \"{}\"", word.trim());
-            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+            error!(INVALID_PARAMETER_VALUE, "unrecognized privilege type: \"{}\"", word.trim())
         })?;
         wanted.push(*letter);
     }

@@ -3,7 +3,7 @@
 use rotabase_values::Datum;
 use rotabase_values::PgType::*;
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::functions::define::{f, rows};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 
@@ -61,7 +61,7 @@ fn written(context: &EvalContext) -> Result<Datum> {
     if !system(context).state().is_replica() {
         return Ok(Datum::Int8(last(context)));
     }
-    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "recovery is in progress")
+    Err(error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "recovery is in progress")
         .with_hint("WAL control functions cannot be executed during recovery."))
 }
 

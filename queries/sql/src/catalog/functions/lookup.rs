@@ -3,7 +3,7 @@
 use rotabase_executor::names;
 use rotabase_values::PgType::{self, *};
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, registry};
 use rotabase_values::{Datum, ObjectNames, type_table};
@@ -79,10 +79,7 @@ fn parse_ident(text: &str, strict: bool) -> Result<Datum> {
         Some((parts, rest)) if !strict || rest.is_empty() => {
             Ok(cell::array(Text, parts.into_iter().map(Datum::text).collect()))
         }
-        _ => {
-            let message = format!("string is not a valid identifier: \"{text}\"");
-            Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message))
-        }
+        _ => Err(error!(INVALID_PARAMETER_VALUE, "string is not a valid identifier: \"{text}\"")),
     }
 }
 

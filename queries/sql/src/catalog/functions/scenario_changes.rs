@@ -10,7 +10,7 @@ use rotabase_projection::verdict::Limits;
 use rotabase_values::Datum;
 use rotabase_values::PgType::{self, Jsonb, Text};
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::functions::define::{RowIterator, rows};
 use rotabase_values::functions::{FunctionTable, SetFunction};
 
@@ -53,11 +53,8 @@ fn check_readable(context: &EvalContext, table: &str) -> Result<()> {
     if class.is_some_and(|class| allows(system(context).state(), &objects, user, class, "SELECT")) {
         return Ok(());
     }
-    Err(SqlError::new(
-        SqlState::INSUFFICIENT_PRIVILEGE,
-        format!("permission denied for table {table}"),
-    )
-    .with_detail("The scenario changes rows of this table."))
+    Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for table {table}")
+        .with_detail("The scenario changes rows of this table."))
 }
 
 fn row(AppliedEntry { entry, conflict, .. }: AppliedEntry) -> Result<Vec<Datum>> {

@@ -2,7 +2,7 @@
 
 use rotabase_values::PgType::*;
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, bail, error};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 use rotabase_values::{Datum, Encoding};
@@ -101,15 +101,13 @@ fn setting(context: &EvalContext, name: &str) -> Option<Datum> {
 
 fn unknown(a: &[Datum]) -> SqlError {
     let name = a.text(0).unwrap_or_default();
-    let message = format!("unrecognized configuration parameter \"{name}\"");
-    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+    error!(UNDEFINED_OBJECT, "unrecognized configuration parameter \"{name}\"")
 }
 
 /// Queues a setting change that the session applies after the statement. A null value restores the default.
 fn set_config(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     if a.null(0) {
-        let message = "SET requires parameter name";
-        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        bail!(NULL_VALUE_NOT_ALLOWED, "SET requires parameter name");
     }
     let name = a.text(0)?.to_lowercase();
     if !name.contains('.') && !context.settings.all.contains_key(&name) {
@@ -155,8 +153,7 @@ fn client(context: &EvalContext, part: usize) -> Datum {
 fn reload(context: &EvalContext) -> Result<Datum> {
     let state = system(context).state();
     if !privileges::is_superuser(state, &context.settings.user) {
-        let message = "permission denied for function pg_reload_conf";
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        bail!(INSUFFICIENT_PRIVILEGE, "permission denied for function pg_reload_conf");
     }
     Ok(Datum::Bool(state.reload()))
 }
@@ -177,8 +174,7 @@ fn stop(context: &EvalContext, pid: i32, how: Stop) -> Result<Datum> {
         } else {
             "process is being terminated"
         };
-        let message = format!("must be a member of the role whose {what}");
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        bail!(INSUFFICIENT_PRIVILEGE, "must be a member of the role whose {what}");
     }
     Ok(Datum::Bool(state.stop_session(pid, how)))
 }

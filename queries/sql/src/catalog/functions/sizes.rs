@@ -2,7 +2,7 @@
 
 use rotabase_values::PgType::*;
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 use rotabase_values::numeric::compare;
@@ -28,8 +28,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
         if name == c.settings.database {
             return Ok(Datum::Int8(system(c).state().database_bytes().unwrap_or(0)));
         }
-        let message = format!("database \"{name}\" does not exist");
-        Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, message))
+        Err(error!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist"))
     }).volatile(),
     f(2324, "pg_database_size", &[Oid], Int8, |c, _| Ok(Datum::Int8(system(c).state().database_bytes().unwrap_or(0)))).volatile(),
     f(2322, "pg_tablespace_size", &[Oid], Int8, |c, _| Ok(Datum::Int8(system(c).state().database_bytes().unwrap_or(0)))).volatile(),
@@ -113,10 +112,7 @@ fn pretty_numeric(bytes: &Number) -> String {
 
 /// Implements `pg_size_bytes`, which parses a size with an optional unit into bytes.
 fn size_bytes(text: &str) -> Result<i64> {
-    let invalid = || {
-        let message = format!("invalid size: \"{text}\"");
-        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-    };
+    let invalid = || error!(INVALID_PARAMETER_VALUE, "invalid size: \"{text}\"");
     let trimmed = text.trim_matches(|it: char| it.is_ascii_whitespace());
     let number = |it: char| it.is_ascii_digit() || matches!(it, '.' | '+' | '-');
     let mut end = trimmed.find(|it| !number(it)).unwrap_or(trimmed.len());
