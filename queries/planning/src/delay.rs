@@ -15,7 +15,7 @@ use rotabase_executor::tables::legs::move_leg;
 use rotabase_executor::tables::{CommandRequest, follow_clocks_of_leg};
 use rotabase_projection::{LegRow, RotationLeg, Snapshot, TimeZones};
 use rotabase_values::context::Cancel;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use rustc_hash::FxHashMap;
 
 use crate::ground::continues;
@@ -97,7 +97,7 @@ pub(super) fn departing(leg: &Leg, departure: i64, time_zones: &TimeZones) -> Re
 }
 
 fn out_of_range() -> SqlError {
-    SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "timestamp out of range")
+    error!(DATETIME_FIELD_OVERFLOW, "timestamp out of range")
 }
 
 /// A leg's planned departure and id, which determine the processing order.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AggregateId, Leg, LegId};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, bail, error};
 use rotabase_queries::exec::{Cancel, Part, Reads};
 use rotabase_queries::planning::{Delay, Delayed, delay};
 use rotabase_queries::projection::Snapshot;
@@ -26,19 +26,17 @@ pub(super) fn delay_leg(
     cancel: Cancel,
 ) -> Result<ComputedChange> {
     let [Datum::Uuid(leg), Datum::Interval(by), optional @ ..] = arguments else {
-        let message = "delay_leg requires a leg id and an interval";
-        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        bail!(NULL_VALUE_NOT_ALLOWED, "delay_leg requires a leg id and an interval");
     };
     // A day always has 24 hours here, because schedules are stored in UTC.
     let microseconds = i64::try_from(span(*by))
-        .map_err(|_| SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
+        .map_err(|_| error!(DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
     let propagates = !matches!(optional, [Datum::Bool(false)]);
     let asked = Delay { leg: LegId(*leg), by: microseconds, propagates };
     let reads = access.transaction.open().and_then(OpenTransaction::serializable_reads);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let Some(delayed) = delay(snapshot, asked, &cancel)? else {
-            let message = format!("leg {} does not exist", asked.leg);
-            return Err(SqlError::new(SqlState::NO_DATA_FOUND, message));
+            bail!(NO_DATA_FOUND, "leg {} does not exist", asked.leg);
         };
         if let Some(reads) = &reads {
             note_rotations(reads, &delayed, snapshot)?;

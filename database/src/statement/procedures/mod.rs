@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{RotationId, ValueError};
 use rotabase_queries::catalog::{PUBLIC, ProcedureDefinition, ProcedureId, Upgrade};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Evaluator;
 use rotabase_queries::sql::CallProcedure;
 use rotabase_queries::types::Datum;
@@ -95,8 +95,7 @@ fn rotation_ids(access: &Access) -> impl Fn() -> RotationId + Send + Sync + use<
 /// Parses an argument that is a code, such as a carrier.
 fn parse_code<T: FromStr<Err = ValueError>>(code: &str) -> Result<T> {
     code.trim().parse().map_err(|error: ValueError| {
-        let message = format!("invalid {}: \"{}\"", error.what, error.text);
-        SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
+        error!(INVALID_TEXT_REPRESENTATION, "invalid {}: \"{}\"", error.what, error.text)
     })
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{Registration, UtcTime};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::{
     FERRY_COST_DEFAULT, FerryFlight, Fix, REPAIR_DELAY_MAX, Repair, Repaired, Rerouting,
@@ -29,12 +29,7 @@ pub(super) fn apply_fix(
 ) -> Result<ComputedChange> {
     let fix = match arguments {
         [Datum::Jsonb(fix)] => Fix::parse(&fix.to_string())?,
-        _ => {
-            return Err(SqlError::new(
-                SqlState::NULL_VALUE_NOT_ALLOWED,
-                "apply_fix requires a fix",
-            ));
-        }
+        _ => bail!(NULL_VALUE_NOT_ALLOWED, "apply_fix requires a fix"),
     };
     let new_id = rotation_ids(access);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::schedule::{AggregateId, LegId, RotationId, UtcTime};
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::context::Cancel;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use serde_json::{Value, json};
 
 use super::line::Line;
@@ -81,7 +81,7 @@ impl Fix {
             (!steps.is_empty() && distinct.len() == steps.len()).then_some(Self(steps))
         };
         parse().ok_or_else(|| {
-            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "malformed fix")
+            error!(INVALID_PARAMETER_VALUE, "malformed fix")
                 .with_hint("Pass the column \"fix\" of suggest_fixes unchanged.")
         })
     }
@@ -169,7 +169,7 @@ fn refuse_new_violations(snapshot: &Snapshot, rerouting: &Rerouting) -> Result<(
 }
 
 fn outdated(detail: String) -> SqlError {
-    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the fix no longer fits the schedule")
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the fix no longer fits the schedule")
         .with_detail(detail)
         .with_hint("Call suggest_fixes again.")
 }

@@ -8,7 +8,7 @@ use rotabase_projection::row::Fields;
 use rotabase_projection::rows::{Direction, Range, ReadRows as _};
 use rotabase_projection::{AirplaneRow, LegRow, Snapshot};
 use rotabase_values::context::Cancel;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, error};
 
 use super::line::{Line, Window};
 use crate::ground::all_rows;
@@ -144,7 +144,7 @@ impl Fleet {
             .map(|it| it.aircraft_type.map_or("none".to_owned(), |ty| ty.to_string()))
             .collect();
         let types = Vec::from_iter(types).join(", ");
-        Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("the window has too many legs to {verb}"))
+        Err(error!(PROGRAM_LIMIT_EXCEEDED, "the window has too many legs to {verb}")
             .with_detail(format!("The fleet of type {types} has {airplanes} airplanes, and can have at most {most} legs in the window."))
             .with_hint("Shorten the window."))
     }

@@ -11,7 +11,7 @@ use rotabase_projection::{MaintenanceProblem, Period, Snapshot};
 use rotabase_solver as solver;
 use rotabase_values::context::Cancel;
 use rotabase_values::datetime::{HOUR, MINUTE};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use super::fleet::{Fleets, Purpose, REPAIR_SIZE_MAX, RoutingWindow};
 use super::line::{Line, Window};
@@ -126,7 +126,7 @@ pub fn fit(
 
 /// Returns the error for an element of `registrations` that names no airplane.
 pub fn unknown_airplane(registration: &str) -> SqlError {
-    SqlError::new(SqlState::NO_DATA_FOUND, format!("airplane \"{registration}\" does not exist"))
+    error!(NO_DATA_FOUND, "airplane \"{registration}\" does not exist")
         .with_detail("Each element of registrations must name an airplane.")
         .with_hint("Pass values of the column \"registration\" of the table \"airplanes\".")
 }

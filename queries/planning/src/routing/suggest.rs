@@ -12,7 +12,7 @@ use rotabase_projection::verdict::{Identity, Limits};
 use rotabase_projection::{AirplaneRow, LegRow, MaintenanceProblem, Snapshot};
 use rotabase_solver::OPEN_LEG_COST;
 use rotabase_values::datetime::{HOUR, MINUTE};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use uuid::Uuid;
 
 use super::candidates::{CheckedLine, Exchange};
@@ -100,8 +100,7 @@ pub(super) fn suggest(
 }
 
 fn no_violation(wanted: &Wanted<'_>) -> SqlError {
-    let message = format!("leg {} has no violation of kind \"{}\"", wanted.leg, wanted.kind);
-    SqlError::new(SqlState::NO_DATA_FOUND, message)
+    error!(NO_DATA_FOUND, "leg {} has no violation of kind \"{}\"", wanted.leg, wanted.kind)
         .with_hint("Pass the columns \"kind\" and \"leg_id\" of a row of schedule_violations.")
 }
 

@@ -3,7 +3,7 @@
 use rotabase_executor::names;
 use rotabase_values::PgType::{self, *};
 use rotabase_values::context::EvalContext;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, bail};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{Arguments, Callee, FunctionTable, Procedure, ScalarFunction};
 use rotabase_values::{Datum, ObjectNames};
@@ -198,8 +198,7 @@ fn arguments(callee: Callee) -> String {
 fn function(oid: u32) -> Result<Datum> {
     let Some(callee) = callee(oid) else { return Ok(Datum::Null) };
     if matches!(callee, Callee::Aggregate(_)) {
-        let message = format!("\"{}\" is an aggregate function", callee.name());
-        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        bail!(WRONG_OBJECT_TYPE, "\"{}\" is an aggregate function", callee.name());
     }
     let (kind, schema, returns) = match result(callee) {
         Some(result) => ("FUNCTION", "pg_catalog", format!(" RETURNS {result}\n")),
