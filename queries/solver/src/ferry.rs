@@ -53,7 +53,8 @@ fn add_ferries(rules: &Rules<'_>, leg: Option<&Leg>, next: Option<&Leg>, all: &m
     }
 }
 
-fn longest_free_time(rules: &Rules<'_>, mut from: i64, until: i64) -> (i64, i64) {
+/// Returns the longest part of a time in which the airplane has no period.
+pub(crate) fn longest_free_time(rules: &Rules<'_>, mut from: i64, until: i64) -> (i64, i64) {
     let mut longest = (until, until);
     let periods = rules.blocked.iter().copied().take_while(|(starts, _)| *starts < until);
     for (starts, ends) in periods.chain([(until, until)]) {

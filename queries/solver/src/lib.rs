@@ -13,6 +13,7 @@ mod crossover;
 mod ferry;
 mod network;
 mod problem;
+mod rejoin;
 mod rules;
 mod search;
 mod solve;
@@ -23,4 +24,4 @@ pub use problem::{
     Airplane, Airport, Assignment, Flight, Leg, OPEN_LEG_COST, Options, Period, Plan, Problem,
     VIOLATION_COST,
 };
-pub use solve::{Solution, fit, repair};
+pub use solve::{Solution, fit, repair, with_early_ferries};

@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use crate::ferry::{Ferry, ferries};
-use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem};
+use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem, VIOLATION_COST};
+use crate::rejoin::rejoin;
 use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns, tolerated_turns};
 use crate::search::search;
 
@@ -20,6 +21,8 @@ const OVERLAP_DIVISOR: usize = 4;
 pub struct Solution {
     /// The plan. It is the current one if the search found none that is better.
     pub plan: Plan,
+    /// The cost of the plan.
+    pub cost: i64,
     /// The ferry flights that the plan needs.
     pub ferries: Vec<Ferry>,
 }
@@ -48,8 +51,31 @@ pub fn repair(problem: &Problem, options: Options, stopped: &dyn Fn() -> bool) -
         plans.push(plan_of(problem, &rules, &routes));
     }
     let plan = plans.into_iter().min_by_key(|plan| cost(problem, &rules, plan))?;
+    Some(solution_of(problem, &rules, plan))
+}
+
+/// Keeps more flights of a [`repair`] with ferry flights inside the window, if those cost less than a violation. The
+/// resulting cost counts each of these breaks as a violation.
+pub fn with_early_ferries(problem: &Problem, options: Options, mut solution: Solution) -> Solution {
+    if options.ferry_cost >= VIOLATION_COST {
+        return solution;
+    }
+    let current = problem.legs(&problem.current());
+    let turns = tolerated_turns(problem, &current);
+    let on_time = Objective::of_repair(Options { max_delay: 0, ..options });
+    let rules = rules_of(problem, on_time, &turns, &current);
+    for (rules, legs) in rules.iter().zip(problem.legs(&solution.plan)) {
+        if !rules.airplane.is_tolerant {
+            rejoin(rules, &legs, &mut solution.plan);
+        }
+    }
+    solution_of(problem, &rules, solution.plan)
+}
+
+fn solution_of(problem: &Problem, rules: &[Rules<'_>], plan: Plan) -> Solution {
     let routes = rules.iter().zip(problem.legs(&plan));
-    Some(Solution { ferries: routes.flat_map(|(it, legs)| ferries(it, &legs)).collect(), plan })
+    let ferries = routes.flat_map(|(it, legs)| ferries(it, &legs)).collect();
+    Solution { cost: cost(problem, rules, &plan), ferries, plan }
 }
 
 /// Assigns as many open flights as the search can, or returns `None` once `stopped` returns true. It tolerates all

@@ -32,6 +32,7 @@ pub struct FerryFlight {
     pub free_until: UtcTime,
 }
 
+#[derive(Clone)]
 pub(super) struct Model<'a> {
     pub(super) problem: Problem,
     /// The line of each of the problem's airplanes. Airplanes with conflicting rotations are left out.
@@ -126,6 +127,34 @@ impl<'a> Model<'a> {
             flight.continues_at = onward.map(|next| next.leg.block.departure().0).min();
         }
         Ok(())
+    }
+
+    /// Returns the model in which the through flights that a plan loses are split at the stop where their airplane breaks
+    /// down, or `None` if there is no such flight.
+    pub(super) fn split_at_breakdowns(&self, plan: &Plan) -> Option<Self> {
+        let mut parts = Vec::new();
+        for ((flight, rows), assignment) in self.problem.flights.iter().zip(&self.rows).zip(plan) {
+            let owner = flight.owner.filter(|_| assignment.is_none());
+            let periods = owner.map_or(&[][..], |at| &self.problem.airplanes[at].periods);
+            let breaks_down = |turn: &[solver::Leg]| {
+                let stop = turn[0].arrival..turn[1].arrival;
+                periods.iter().any(|it| stop.contains(&it.starts) && turn[1].departure < it.ends)
+            };
+            let (mut head, mut rows) = (flight.clone(), *rows);
+            if let Some(stop) = flight.legs.windows(2).position(breaks_down) {
+                let rest = solver::Flight { legs: head.legs.split_off(stop + 1), ..head };
+                head.continues_at = Some(rest.legs[0].departure);
+                parts.push((rest, &rows[stop + 1..]));
+                rows = &rows[..=stop];
+            }
+            parts.push((head, rows));
+        }
+        (parts.len() > self.rows.len()).then(|| {
+            parts.sort_shared_by_key(|(flight, _)| flight.legs[0].departure);
+            let mut split = self.clone();
+            (split.problem.flights, split.rows) = parts.into_iter().unzip();
+            split
+        })
     }
 
     /// Returns the legs that a plan changes, and adds the aggregates that its validity depends on to `depends_on`.

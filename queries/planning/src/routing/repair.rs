@@ -99,7 +99,7 @@ pub fn repair(
         if *max_delay > 0 {
             model.read_continuations(snapshot, cancel)?;
         }
-        let solution = solver::repair(&model.problem, options, &|| cancel.check().is_err());
+        let solution = solve_fleet(model, options, cancel);
         let ferries = solution.iter().flat_map(|it| &it.ferries);
         ferry_flights.extend(ferries.map(|ferry| model.ferry_flight(ferry)));
         Ok(solution.map(|it| it.plan))
@@ -109,6 +109,24 @@ pub fn repair(
     let after = snapshot.with(snapshot.newest(), &rerouting.events()?)?;
     repaired.add_violations([snapshot, &after], repair, &fleets, cancel)?;
     Ok((rerouting, repaired))
+}
+
+/// Repairs one fleet, or returns `None` once the statement is cancelled. A through flight is split only if it would
+/// otherwise be lost as a whole, and `model` then gets its parts.
+fn solve_fleet(
+    model: &mut Model<'_>,
+    options: solver::Options,
+    cancel: &Cancel,
+) -> Option<solver::Solution> {
+    let solve =
+        |model: &Model<'_>| solver::repair(&model.problem, options, &|| cancel.check().is_err());
+    let mut solution = solve(model)?;
+    if let Some(split) = model.split_at_breakdowns(&solution.plan)
+        && let Some(cheaper) = solve(&split).filter(|it| it.cost < solution.cost)
+    {
+        (*model, solution) = (split, cheaper);
+    }
+    Some(solver::with_early_ferries(&model.problem, options, solution))
 }
 
 /// Assigns as many open legs of a window as possible. Opens and delays no leg, and adds no violation.

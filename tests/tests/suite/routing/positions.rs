@@ -61,6 +61,35 @@ fn another_airplane_continues_a_through_flight_after_a_breakdown_at_its_stop() {
 }
 
 #[test]
+fn through_flight_within_the_window_is_split_only_if_it_would_be_lost() {
+    let through = "A: 1 FRA MUC 0800 0900, 1 MUC VIE 0940 1040";
+    let call = repair(", ferry_cost => 500");
+    for period in ["A 0900 1500", "A 0900 1500 MUC"] {
+        let plan = Timetable::of(&[through, "B: 9 FRA MUC -0300 -0200"]).with_period(period);
+        plan.check(&call, "1A 1B 9B", &["1 leg moved, 0 opened", "0 violations remain"]);
+    }
+    let plan = Timetable::of(&[through, "B: 9 MUC FRA -0300 -0200"]).with_period("A 0900 1500");
+    plan.check(&call, "1B 1B 9B", &[]);
+}
+
+#[test]
+fn stranded_airplane_rejoins_its_flights_with_an_early_ferry_flight() {
+    let plan = Timetable::of(&[
+        "A: 9 MUC FRA -0300 -0200, 1 FRA HAM 0800 0900, 2 HAM VIE 1400 1500, 3 VIE HAM 1530 1630,
+            4 HAM VIE 1800 1900, 5 VIE HAM 1930 2030, 6 HAM VIE 3000 3100",
+    ])
+    .with_period("A 0000 1200");
+    let call = repair(", ferry_cost => 500");
+    let ferry = "ferry: airplane D-A from FRA to HAM, free from 2026-11-02T12:00";
+    plan.check(&call, "1- 2A 3A 4A 5A 6A 9A", &["1 violation remains", ferry]);
+    plan.check(&repair(""), "1- 2- 3- 4- 5- 6A 9A", &["1 violation remains"]);
+    // One hour is too short for the ferry flight and its turn.
+    let plan = plan.with_period("A 1200 1300");
+    plan.check(&call, "1- 2- 3A 4A 5A 6A 9A", &["from FRA to VIE"]);
+    assert_eq!(plan.violations_after(&call), "continuity");
+}
+
+#[test]
 fn ferry_cost_limits_the_flights_given_up_for_a_distant_check() {
     let shuttle = |number: i32| {
         let route = if number % 2 == 1 { "FRA MUC" } else { "MUC FRA" };
