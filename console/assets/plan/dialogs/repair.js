@@ -89,8 +89,11 @@ export function openOutOfService(board, changes, leg, context) {
         ferry = null;
         const entered = read();
         if (typeof entered === 'string') return entered;
-        const { registration, start, end } = entered;
-        const window = `${windowStart(start, start < openedAt)}, ${instant(end + Number(days.value) * DAY)}`;
+        const { registration, airport, start, end } = entered;
+        const isPast = start < openedAt;
+        // An aircraft needs time to reach the airport of a future check.
+        const from = airport && !isPast ? start - DAY : start;
+        const window = `${windowStart(from, isPast)}, ${instant(end + Number(days.value) * DAY)}`;
         const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}`;
         const call = { sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})` };
         const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, call];
