@@ -367,6 +367,8 @@ fn schedule_module_does_not_use_storage() {
 #[test]
 fn values_crate_does_not_use_relations() {
     for (path, text) in sources_of("queries/values") {
+        // The examples in its documentation import the crate itself.
+        let text = text.replace("rotabase_values", "");
         for word in ["rotabase_", "Snapshot", "Relation", "Projection", "PlanNode", "ExecContext"] {
             assert!(!text.contains(word), "{} names {word}", path.display());
         }

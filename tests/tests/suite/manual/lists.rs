@@ -42,7 +42,9 @@ fn used_sqlstate_names() -> BTreeSet<String> {
         let path = file.strip_prefix(root()).unwrap().to_str().unwrap();
         if path.contains("/src/") && !path.contains("tests") {
             let source = read(path);
-            let uses = source.split("SqlState::").skip(1).filter_map(|rest| words(rest).next());
+            let uses = ["SqlState::", "error!(", "bail!("].map(|start| source.split(start).skip(1));
+            let uses =
+                uses.into_iter().flatten().filter_map(|rest| words(rest.trim_start()).next());
             names.extend(uses.map(str::to_owned));
         }
     }
