@@ -32,7 +32,10 @@ jobs:
       - name: Run the black-box tests, which open the released fixtures
         run: scripts/test.sh --ignore-default-filter --filterset 'package(rotabase-tests)'
       - run: .ci/wheel "$ROTABASE" dist
-      - run: packaging/debian/build "$ROTABASE" dist
+      - name: Make the Debian package from the archive's binary, which has no search path of the build
+        run: |
+          tar --extract --file dist/*.tar.gz --strip-components 1 --one-top-level=archive
+          packaging/debian/build archive/bin/rotabase dist
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.runner }}
