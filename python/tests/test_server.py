@@ -77,6 +77,20 @@ def test_deleted_directory_gets_a_new_server(db):
         assert query(new.uri, SELECT) == [("FRA",)]
 
 
+def test_server_of_a_deleted_directory_spares_its_successor(program):
+    owner = program(f"""
+        import rotabase
+        rotabase.connect("plan").execute("{INSERT.replace("FRA", "MUC")}")
+        input("started\\n")""")
+    owner.stdout.readline()
+    shutil.rmtree("plan")
+    with rotabase.start("plan") as db:
+        query(db.uri, INSERT)
+    owner.communicate("\n")
+    with rotabase.start("plan") as db:
+        assert query(db.uri, SELECT) == [("FRA",)]
+
+
 def test_start_waits_for_the_server_of_a_killed_parent(program):
     parent = program("import rotabase; print(rotabase.start('plan')._server.process.pid); input()")
     server = int(parent.stdout.readline())

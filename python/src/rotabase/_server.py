@@ -133,10 +133,10 @@ class Server:
 
     def stop(self) -> None:
         if os.getpid() == self.parent:
-            if self.link.resolve() == self.private:
+            if is_own := self.link.resolve() == self.private:
                 self.link.unlink()
-            if self.process:
-                self.process.terminate()
+            if self.process:  # A clean stop would write its files into a directory that has replaced its own.
+                self.process.terminate() if is_own else self.process.kill()
                 self.process.wait()
             self.release()
             remove(self.private)
