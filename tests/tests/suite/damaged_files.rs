@@ -118,7 +118,8 @@ fn single_node_reports_log_corruption_and_serves_projections() {
     let mut server = Server::start_on(&data, &[]);
     server.run(&INSERT_MUCH.repeat(8));
     assert!(server.terminate().success());
-    damage_middle(&tables(&data.join("log"))[0]);
+    // The entries are flushed first. Whether their file is also the largest depends on the RocksDB version.
+    damage_middle(tables(&data.join("log")).iter().min().expect("a file"));
     let server = Server::start_on(&data, &[]);
     let told = server.psql(EVENTS);
     assert!(!told.success && told.err.contains("corrupted"), "{told:?}");
