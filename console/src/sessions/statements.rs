@@ -42,7 +42,7 @@ pub(crate) fn settings() -> Settings {
     [("timezone", "UTC"), ("datestyle", "ISO"), ("intervalstyle", "postgres")].map(owned).into()
 }
 
-/// Begins a transaction for the following queries if the session is in a scenario, which each transaction applies anew.
+/// Begins a transaction for the following queries if the session is in a scenario, which each transaction applies again.
 /// The end of the request rolls it back.
 pub(crate) async fn group_reads(session: &mut Session) -> SqlResult<()> {
     if session.is_in_scenario() {

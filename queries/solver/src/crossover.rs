@@ -2,7 +2,7 @@
 //!
 //! The flights that an airplane has at the same time in both plans cut its route into stretches. Two stretches are
 //! connected if a flight is in one of them in the first plan and in the other in the second. Each connected component can
-//! come from either plan, whatever the others do. A long window has many independent problems, and no single plan solves
+//! come from either plan, independently of the others. A long window has many independent problems, and no single plan solves
 //! all at once.
 
 use crate::rules::{Departure, Routes, Rules};

@@ -118,7 +118,7 @@ impl<'p> Search<'p> {
     }
 
     /// Returns whether the prices prove that no plan is cheaper than the best one. They bound every plan's cost from below
-    /// by what the airplanes would pay if they could share flights. With delays the bound is a heuristic, because a
+    /// by the cost of a plan in which airplanes can share flights. With delays the bound is a heuristic, because a
     /// sweep can miss a route.
     fn is_optimal(&mut self) -> bool {
         let rewards: Vec<f64> = self.markets.iter().map(|market| -market.price).collect();

@@ -71,7 +71,7 @@ fn all_match(patterns: &[String], lines: &[String]) -> bool {
     patterns.len() == lines.len() && patterns.iter().zip(lines).all(|(it, line)| matches(it, line))
 }
 
-/// Returns whether a line equals a pattern, in which `…` stands for any text.
+/// Returns whether a line equals a pattern, in which `…` matches any text.
 fn matches(pattern: &str, line: &str) -> bool {
     let Some((prefix, pattern)) = pattern.split_once('…') else { return pattern == line };
     let Some(rest) = line.strip_prefix(prefix) else { return false };

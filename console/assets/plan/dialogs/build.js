@@ -20,7 +20,7 @@ const REASONS_MAX = 100;
 const NAMES_MAX = 3;
 
 /**
- * A rotation or a series of links with its obstacle, and the number of rotations or links that it stands for.
+ * A rotation or a series of links with its obstacle, and the number of rotations or links that it represents.
  * @typedef {{ name: string, reason: string, count: number }} Subject
  */
 /** @typedef {import('../outcomes.js').LinkSeries} LinkSeries */
