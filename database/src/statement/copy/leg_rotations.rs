@@ -23,6 +23,7 @@ use rotabase_raft::{Request, WriteError};
 use rustc_hash::FxHashMap;
 
 use super::input::CopyConverter;
+use super::listed_legs::ListedLegs;
 use super::moved_legs::MovedLegs;
 use super::record::Record;
 use super::rotation_names::{NamedRotations, is_blank};
@@ -54,7 +55,8 @@ struct DeferredAdditions {
     deferred: Vec<(u64, Request<Schedule>)>,
     /// With `ON_ERROR ignore`, all moves wait, so that those which cause an overlap can be left out.
     moved: MovedLegs,
-    /// The number of legs that are in their rotations already.
+    listed: ListedLegs,
+    /// The number of records whose legs are in their rotations already.
     unchanged: u64,
 }
 
@@ -292,7 +294,7 @@ fn send(
     waiting.reverse();
     found.reverse();
     while let Some((waiting, legs)) = waiting.pop().zip(found.pop()) {
-        match assign(&waiting, legs) {
+        match assign(&waiting, legs, &mut arrivals.listed) {
             Ok(None) => arrivals.unchanged += 1,
             Ok(Some(requests)) if converter.output.skipped.is_some() => {
                 arrivals.moved.push(waiting.line, requests.into_iter().collect())?;
@@ -311,9 +313,14 @@ fn send(
     Ok(())
 }
 
-/// Returns the two commands that move a record's leg into its rotation, or `None` if the leg is already there.
-fn assign(waiting: &PendingRecord, legs: DesignatorLegs) -> Result<Option<[CommandRequest; 2]>> {
-    let PendingRecord { designator, rotation, .. } = waiting;
+/// Returns the two commands that move a record's leg into its rotation, or `None` if the leg is already there or an
+/// earlier record moves it there.
+fn assign(
+    waiting: &PendingRecord,
+    legs: DesignatorLegs,
+    listed: &mut ListedLegs,
+) -> Result<Option<[CommandRequest; 2]>> {
+    let PendingRecord { line, designator, rotation } = waiting;
     let row = match legs {
         DesignatorLegs::None => {
             return Err(error!(FOREIGN_KEY_VIOLATION, "leg {} does not exist", designator.label())
@@ -328,7 +335,7 @@ fn assign(waiting: &PendingRecord, legs: DesignatorLegs) -> Result<Option<[Comma
         }
     };
     let before = row.rotation();
-    if before == Some(*rotation) {
+    if !listed.is_first(*line, &row.leg, *rotation)? || before == Some(*rotation) {
         return Ok(None);
     }
     Ok(Some(move_leg(&row.leg, before, &row.leg, Some(*rotation))))
@@ -387,6 +394,8 @@ fn typed(
 mod tests {
     use std::fmt::Write as _;
 
+    use rotabase_queries::error::SqlState;
+
     use crate::session::client::Session;
     use crate::state::node::Database;
 
@@ -398,21 +407,50 @@ mod tests {
         rows.concat().into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn legs_are_assigned_across_several_lookup_batches() {
-        let directory = tempfile::tempdir().unwrap();
-        let database = Database::open(directory.path()).await.unwrap();
-        let mut session = database.session("rotabase").unwrap();
+    /// Stores 300 open legs, and returns the records that assign them to seven rotations.
+    async fn records_of_new_legs(session: &mut Session) -> String {
         let legs = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
                 departure_time, arrival_time)
             SELECT 'LH', n, '2026-03-29', 'FRA', 'MUC', timestamptz '2026-03-29 00:00Z' + n * interval '2 hours',
                 timestamptz '2026-03-29 01:00Z' + n * interval '2 hours' FROM generate_series(1, 300) n";
-        answer(&mut session, legs).await;
+        answer(session, legs).await;
         let mut input = String::new();
         for number in 1..=300 {
             let rotation = number % 7;
             writeln!(input, "R{rotation},LH,{number},,FRA,2026-03-29").unwrap();
         }
+        input
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn repeated_leg_must_keep_its_rotation() {
+        let directory = tempfile::tempdir().unwrap();
+        let database = Database::open(directory.path()).await.unwrap();
+        let mut session = database.session("rotabase").unwrap();
+        let input = records_of_new_legs(&mut session).await;
+        let rotation = "SELECT name FROM legs l JOIN rotations r ON r.id = l.rotation_id WHERE flight_number = 2";
+        // The leg is open in the first round, and already in its rotation in the second.
+        for _ in 0..2 {
+            let contradicting = format!("{input}R3,LH,2,,FRA,2026-03-29\n");
+            let error = session.copy_in(COPY, contradicting.as_bytes()).await.unwrap_err();
+            assert_eq!(error.state, SqlState::CARDINALITY_VIOLATION, "{error:?}");
+            assert_eq!(error.detail.unwrap(), "Line 2 assigns it to another rotation.");
+            assert!(error.context.unwrap().ends_with("line 301"));
+
+            let repeating = format!("{input}R2,LH,2,,FRA,2026-03-29\n");
+            assert_eq!(session.copy_in(COPY, repeating.as_bytes()).await.unwrap(), "COPY 301");
+            assert_eq!(answer(&mut session, rotation).await, "R2");
+        }
+        drop(session);
+        database.close().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn legs_are_assigned_across_several_lookup_batches() {
+        let directory = tempfile::tempdir().unwrap();
+        let database = Database::open(directory.path()).await.unwrap();
+        let mut session = database.session("rotabase").unwrap();
+        let input = records_of_new_legs(&mut session).await;
         // The error lists the bad records of all batches in line order, and nothing is stored.
         let mut faulty: Vec<&str> = input.lines().collect();
         for line in [290, 170, 100, 10] {

@@ -23,6 +23,7 @@ mod identity;
 pub(crate) mod input;
 mod leg_rotations;
 mod leg_warnings;
+mod listed_legs;
 mod messages;
 mod moved_legs;
 mod on_conflict;
