@@ -162,22 +162,13 @@ pub(super) async fn attract<D: Domain>(node: &Node<D>, voters: &[Voters]) -> boo
         is_target && shard.leader_elsewhere().is_some() && !shard.yields() && !shard.log.is_full()
     };
     let wanted: Vec<_> = inner.shards.iter().filter(|it| is_wanted(it)).map(|it| it.id).collect();
-    if !wanted.is_empty() && is_caught_up(node).await {
+    if !wanted.is_empty() && node.catch_up_within(CATCH_UP_TIMEOUT).await.is_ok() {
         tracing::info!(shards = wanted.len(), "requesting leaderships for this node's writes");
         let requests = join_all(wanted.iter().map(|shard| node.transfer_leader(*shard, here)));
         // The next attempt repeats the requests that fail.
         let _ = tokio::time::timeout(RETRY, requests).await;
     }
     true
-}
-
-async fn is_caught_up<D: Domain>(node: &Node<D>) -> bool {
-    let caught_up = async {
-        let Ok(committed) = node.read_barrier(CATCH_UP_TIMEOUT).await else { return false };
-        node.inner.feed.reach(&committed).await;
-        true
-    };
-    tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await.unwrap_or(false)
 }
 
 #[cfg(test)]

@@ -7,11 +7,11 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use openraft::base::BoxFuture;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use rotabase_engine::position::{LogIndex, ShardId};
 
 use super::control::ClusterState;
 use super::voter_placement::Voters;
-use super::{ClusterNetwork, DEADLINE, LoggedRows, leader_affinity, log_repair, manager};
+use super::{ClusterNetwork, LoggedRows, leader_affinity, log_repair, manager};
 use crate::node::Node;
 use crate::replica::type_config::NodeId;
 use crate::shard::ShardStatus;
@@ -125,19 +125,7 @@ impl<D: Domain> ManagedNode for Node<D> {
     }
 
     fn catch_up(&self) -> BoxFuture<'_, Result<(), String>> {
-        let caught_up = async {
-            let committed = self.read_barrier(DEADLINE).await.map_err(|error| error.to_string())?;
-            let mut stored = Positions::default();
-            for shard in self.stored_shards() {
-                stored.advance(shard, committed.get(shard));
-            }
-            self.inner.feed.reach(&stored).await;
-            Ok(())
-        };
-        let lags = |_| Err("this node is still catching up".to_owned());
-        tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up)
-            .map(move |it| it.unwrap_or_else(lags))
-            .boxed()
+        self.catch_up_within(CATCH_UP_TIMEOUT).boxed()
     }
 
     fn is_full(&self) -> bool {

@@ -42,6 +42,22 @@ impl<D: Domain> Node<D> {
         self.barrier(Some(Timestamp::default()), deadline).await
     }
 
+    /// Waits until the node has applied all entries that are committed in the shards that it stores. The error is the
+    /// reason why it has not.
+    pub(crate) async fn catch_up_within(&self, timeout: Duration) -> Result<(), String> {
+        let caught_up = async {
+            let committed = self.read_barrier(timeout).await.map_err(|error| error.to_string())?;
+            let mut stored = Positions::default();
+            for shard in self.stored_shards() {
+                stored.advance(shard, committed.get(shard));
+            }
+            self.inner.feed.reach(&stored).await;
+            Ok(())
+        };
+        let lags = |_| Err("this node is still catching up".to_owned());
+        tokio::time::timeout(timeout, caught_up).await.unwrap_or_else(lags)
+    }
+
     /// Returns the latest applied timestamp across all shards.
     pub fn newest_time(&self) -> Timestamp {
         let newest = |shard| self.inner.log.applied(ShardId(shard)).map(|it| it.timestamp);
