@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use crate::postgres::Postgres;
+use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 

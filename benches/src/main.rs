@@ -74,8 +74,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use postgres::{Installation, Postgres};
+use postgres::Installation;
 use report::Report;
+use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.

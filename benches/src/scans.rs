@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use crate::postgres::Postgres;
+use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use tokio_postgres::{Client, SimpleQueryMessage};
 

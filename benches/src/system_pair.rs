@@ -3,7 +3,7 @@
 //! PostgreSQL gets `postgres/schema.sql`, all of Rotabase's columns (`postgres/columns.sql`), and further indexes
 //! (`postgres/indexes.sql`). For writes, it also rejects overlaps and records history (`postgres/writes.sql`).
 
-use crate::postgres::Postgres;
+use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use tempfile::TempDir;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::postgres::Postgres;
+use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use tokio_postgres::types::ToSql;
 use uuid::Uuid;

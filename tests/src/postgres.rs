@@ -1,6 +1,6 @@
-//! Runs a temporary PostgreSQL 15 server as the reference for comparison tests.
+//! Runs a temporary PostgreSQL server as the reference for comparison tests and benchmarks.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -8,25 +8,73 @@ use tempfile::TempDir;
 use crate::cluster::free_port;
 use crate::tool::{self, ProgramOutput};
 
-/// A running PostgreSQL with an empty database.
+/// A running PostgreSQL server. Dropping it stops the server and deletes its data.
 #[derive(Debug)]
 pub struct Postgres {
+    programs: PathBuf,
     directory: TempDir,
     /// Its port.
     pub port: u16,
 }
 
 impl Postgres {
-    /// Starts a server, or returns `None` if PostgreSQL is not installed.
-    pub fn find() -> Option<Self> {
-        Self::find_with(&[])
+    /// Starts PostgreSQL 15 with an empty database.
+    pub fn start() -> Self {
+        let initdb = tool::postgres_program("initdb");
+        Self::start_in(initdb.parent().expect("a program has a directory"), &["--no-sync"], &[])
     }
 
-    /// Like [`Self::find`], with server settings such as `jit=off`.
-    pub fn find_with(settings: &[&str]) -> Option<Self> {
-        let mut initdb = Command::new(tool::postgres_program("initdb"));
-        let found = initdb.arg("--version").output().is_ok_and(|it| it.status.success());
-        found.then(|| Self::start_with(settings))
+    /// Starts the PostgreSQL in the directory `programs`, with further options of `initdb` and with settings such as
+    /// `jit=off`. An empty directory name stands for `PATH`.
+    pub fn start_in(programs: &Path, initdb: &[&str], settings: &[&str]) -> Self {
+        let initdb =
+            [&["-U", "rotabase", "-A", "trust", "-E", "UTF8", "--locale=C"], initdb].concat();
+        let server = Self::create(programs, "initdb", &initdb, settings);
+        let conninfo = format!("{} dbname=postgres", server.conninfo());
+        tool::run(Command::new("psql").args(["-X", &conninfo]), "CREATE DATABASE rotabase")
+            .expect_success();
+        server
+    }
+
+    /// Starts a standby that streams from this server.
+    #[must_use]
+    pub fn start_standby(&self) -> Self {
+        let backup = ["-d", &self.conninfo(), "--write-recovery-conf", "--checkpoint=fast"];
+        Self::create(&self.programs, "pg_basebackup", &backup, &[])
+    }
+
+    /// Creates a data directory with `program` and its `arguments`, and starts a server on it.
+    fn create(programs: &Path, program: &str, arguments: &[&str], settings: &[&str]) -> Self {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        if is_root() {
+            tool::run(Command::new("chown").arg("postgres").arg(directory.path()), "")
+                .expect_success();
+        }
+        let server = Self { programs: programs.to_owned(), directory, port: free_port() };
+        tool::run(server.command(program).args(arguments), "").expect_success();
+        let options = format!(
+            "-p {} -c listen_addresses=127.0.0.1 -c unix_socket_directories={}",
+            server.port,
+            server.directory.path().display()
+        );
+        let options = settings.iter().fold(options, |options, &setting| options + " -c " + setting);
+        let start = ["-o", &options, "-l", "log", "-w", "start"];
+        tool::run(server.command("pg_ctl").args(start), "").expect_success();
+        server
+    }
+
+    /// Returns a command for the data directory. PostgreSQL rejects root, so root runs it as the user `postgres`.
+    fn command(&self, program: &str) -> Command {
+        let program = self.programs.join(program);
+        let mut command = if is_root() {
+            let mut command = Command::new("runuser");
+            command.args(["-u", "postgres", "--"]).arg(program);
+            command
+        } else {
+            Command::new(program)
+        };
+        command.args(["-D", "data"]).current_dir(self.directory.path());
+        command
     }
 
     /// Returns the process id of the postmaster.
@@ -36,48 +84,14 @@ impl Postgres {
         text.lines().next().and_then(|line| line.parse().ok()).expect("a process id")
     }
 
-    /// Runs `initdb` in a temporary directory and starts the server. Under root it runs as the user `postgres`, because
-    /// PostgreSQL refuses to run as root.
-    pub fn start() -> Self {
-        Self::start_with(&[])
-    }
-
-    fn start_with(settings: &[&str]) -> Self {
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let port = free_port();
-        if is_root() {
-            run("chown", &["postgres", path(directory.path())]);
-        }
-        let data = directory.path().join("data");
-        as_postgres(
-            "initdb",
-            &["-D", path(&data), "-U", "rotabase", "-A", "trust", "-E", "UTF8", "--locale=C", "-N"],
-        );
-        let options = format!(
-            "-p {port} -c listen_addresses=127.0.0.1 -c unix_socket_directories={}",
-            path(directory.path())
-        );
-        let options = settings.iter().fold(options, |options, &setting| options + " -c " + setting);
-        let log = directory.path().join("log");
-        as_postgres(
-            "pg_ctl",
-            &["-D", path(&data), "-o", &options, "-l", path(&log), "-w", "start"],
-        );
-        let postgres = Self { directory, port };
-        let url = format!("host=127.0.0.1 port={port} user=rotabase dbname=postgres");
-        tool::run(Command::new("psql").args(["-X", &url, "-c", "create database rotabase"]), "")
-            .expect_success();
-        postgres
-    }
-
-    /// Returns a libpq connection string.
+    /// Returns a libpq connection string for TCP.
     pub fn conninfo(&self) -> String {
         format!("host=127.0.0.1 port={} user=rotabase dbname=rotabase", self.port)
     }
 
     /// Returns a libpq connection string for the Unix socket.
     pub fn local_conninfo(&self) -> String {
-        let directory = path(self.directory.path());
+        let directory = self.directory.path().display();
         format!("host={directory} port={} user=rotabase dbname=rotabase", self.port)
     }
 
@@ -89,54 +103,18 @@ impl Postgres {
 
     /// Runs a psql script with unaligned output, stopping at the first error.
     pub fn psql(&self, script: &str) -> ProgramOutput {
-        tool::run(
-            Command::new("psql").args(["-X", &self.conninfo(), "-v", "ON_ERROR_STOP=1", "-At"]),
-            script,
-        )
+        let arguments = ["-X", &self.conninfo(), "-v", "ON_ERROR_STOP=1", "-At"];
+        tool::run(Command::new("psql").args(arguments), script)
     }
 }
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        let data = self.directory.path().join("data");
-        let mut command = command("pg_ctl", &["-D", path(&data), "-m", "immediate", "stop"]);
-        let _ = command.output();
+        // Ignore the error: the server may have failed to start.
+        let _ = self.command("pg_ctl").args(["-m", "immediate", "stop"]).output();
     }
 }
 
-fn path(path: &Path) -> &str {
-    path.to_str().expect("temporary paths are UTF-8")
-}
-
 fn is_root() -> bool {
-    let output = Command::new("id").arg("-u").output().expect("id is there");
-    output.stdout.trim_ascii() == b"0"
-}
-
-fn command(program: &str, arguments: &[&str]) -> Command {
-    let program = tool::postgres_program(program);
-    let mut command = if is_root() {
-        let mut command = Command::new("runuser");
-        command.args(["-u", "postgres", "--"]).arg(program);
-        command
-    } else {
-        Command::new(program)
-    };
-    command.args(arguments).current_dir("/");
-    command
-}
-
-fn as_postgres(program: &str, arguments: &[&str]) {
-    let status = command(program, arguments).stdout(std::process::Stdio::null()).status();
-    let status = status.unwrap_or_else(|error| {
-        panic!("could not run {program}: {error}. Install: {}", tool::PACKAGES)
-    });
-    assert!(status.success(), "{program} failed");
-}
-
-fn run(program: &str, arguments: &[&str]) {
-    assert!(
-        Command::new(program).args(arguments).status().is_ok_and(|it| it.success()),
-        "{program} failed"
-    );
+    tool::run(Command::new("id").arg("-u"), "").expect_success().trim() == "0"
 }
