@@ -315,6 +315,9 @@ async fn append_all(
     let requests = futures::stream::unfold(requests, |mut requests| async move {
         requests.recv().await.map(|request| (request, requests))
     });
+    // A replica leaves the network before it closes, and openraft logs an error for each later request.
+    let network = Arc::clone(&shared);
+    let requests = requests.take_while(move |_| std::future::ready(network.replica(to).is_some()));
     let mut responses = std::pin::pin!(replica.stream_append(requests));
     while let Some(Ok(response)) = responses.next().await {
         let response = response.map_err(StreamAppendError::from);

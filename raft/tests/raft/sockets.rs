@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
+use rotabase_engine::position::ShardId;
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 use rotabase_raft::transport::{Service, Session};
@@ -114,6 +115,25 @@ async fn nodes_replicate_over_tcp_and_tolerate_one_failure() {
     }
     let refused = cluster.nodes[0].read_barrier(Duration::from_secs(1)).await;
     assert!(refused.is_err(), "an isolated node must not serve reads: {refused:?}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn open_stream_ends_when_its_replica_leaves_the_network() {
+    let cluster = Cluster::start().await;
+    let account = one_in_each_shard(&cluster.nodes[0], SHARDS)[0];
+    let writer = &cluster.nodes[0];
+    execute(writer, vec![deposit(account, 1, 1)]).await.unwrap();
+    cluster.settle().await;
+    let left = (1..3).find(|at| !cluster.nodes[*at].status()[0].leading).unwrap();
+    let replica = cluster.nodes[left].replica_id(ShardId(0)).unwrap();
+    cluster.networks[left].space(0).leave(ShardId(0), replica);
+    let stored = || cluster.nodes[left].status()[0].last_index;
+    let before = stored();
+    for tag in 2..50 {
+        execute(writer, vec![deposit(account, 1, tag)]).await.unwrap();
+    }
+    assert_eq!(stored(), before);
     cluster.stop().await;
 }
 
