@@ -32,7 +32,7 @@ const KEEP: Duration = Duration::from_secs(10);
 /// The interval between two attempts to get the missing leaderships.
 const RETRY: Duration = Duration::from_secs(2);
 
-/// How long a node that kept its leaderships balances them instead, after [`LeaderAffinity::pause`].
+/// How long a node balances its leaderships after [`LeaderAffinity::pause`].
 const PAUSE: Duration = Duration::from_secs(30);
 
 /// The time within which the node must apply all committed entries. A transfer to a slower node would block writes.
@@ -87,12 +87,17 @@ impl LeaderAffinity {
         self.own_events.fetch_add(events, Ordering::Relaxed);
     }
 
-    /// Makes a node that keeps its leaderships balance them for a while. It then does not undo a requested transfer,
-    /// and a restarted peer leads again, which a rolling upgrade waits for.
+    /// Makes the node balance its leaderships for a while, whatever its load.
     pub(crate) fn pause(&self) {
+        self.state.lock().pause(tokio::time::Instant::now());
+    }
+
+    /// Like [`Self::pause`], but only if the node keeps its leaderships or is paused. It then does not undo a requested
+    /// transfer, and shares with a new peer. A new cluster need not wait.
+    pub(crate) fn pause_if_keeping(&self) {
         let (mut state, now) = (self.state.lock(), tokio::time::Instant::now());
-        if state.keep_until.take().is_some() || state.is_paused(now) {
-            state.paused_until = Some(now + PAUSE);
+        if state.keep_until.is_some() || state.is_paused(now) {
+            state.pause(now);
         }
     }
 
@@ -109,6 +114,10 @@ impl LeaderAffinity {
 }
 
 impl State {
+    fn pause(&mut self, now: Instant) {
+        (self.keep_until, self.paused_until) = (None, Some(now + PAUSE));
+    }
+
     fn is_paused(&self, now: Instant) -> bool {
         self.paused_until.is_some_and(|until| now < until)
     }
@@ -258,14 +267,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn pause_affects_only_a_node_that_keeps_its_leaderships() {
+    async fn conditional_pause_affects_only_a_node_that_keeps_its_leaderships() {
         let mut load = Load::new();
-        load.affinity.pause();
+        load.affinity.pause_if_keeping();
         assert_eq!(load.run(SUSTAINED, 8, 0).await.last(), Some(&Action::Request));
-        load.affinity.pause();
+        load.affinity.pause_if_keeping();
         assert_eq!(load.run(KEEP, 8, 0).await.last(), Some(&Action::Balance));
-        // A second restart extends the pause.
-        load.affinity.pause();
+        // A second transfer extends the pause.
+        load.affinity.pause_if_keeping();
         let actions = load.run(PAUSE, 8, 0).await;
         assert_eq!(actions.iter().position(|it| *it != Action::Balance), Some(actions.len() - 1));
         assert_eq!(actions.last(), Some(&Action::Request));

@@ -27,7 +27,7 @@ impl<D: Domain> Node<D> {
         to: NodeId,
     ) -> Result<(), WriteError<D>> {
         if to != self.inner.config.node_address.id {
-            self.inner.affinity.pause();
+            self.inner.affinity.pause_if_keeping();
         }
         self.transfer_local(shard, to).await
     }

@@ -149,7 +149,7 @@ impl Link {
     /// Connects and reconnects until the network stops or the peer is removed.
     async fn connect_again_and_again(&self, shared: Weak<NetworkState>) {
         let mut pause = PAUSE_MIN;
-        let mut was_connected = false;
+        let (mut was_connected, mut is_again) = (false, false);
         loop {
             let (dialling, mut stopped, traffic) = {
                 let Some(shared) = shared.upgrade() else { return };
@@ -165,9 +165,10 @@ impl Link {
                 Ok((connection, version)) => {
                     (pause, was_connected) = (PAUSE_MIN, true);
                     let error = tokio::select! {
-                        error = self.drive(connection, version, traffic, &shared) => error,
+                        error = self.drive((connection, version), is_again, traffic, &shared) => error,
                         _ = stopped.wait_for(|stopped| *stopped) => io::ErrorKind::Interrupted.into(),
                     };
+                    is_again = true;
                     if let Some(live) = self.live.lock().take() {
                         live.close();
                     }
@@ -227,8 +228,8 @@ impl Link {
     /// Sends queued messages and dispatches responses until the connection fails.
     async fn drive(
         &self,
-        connection: Connection,
-        version: u16,
+        (connection, version): (Connection, u16),
+        is_again: bool,
         traffic: Arc<Traffic>,
         shared: &Weak<NetworkState>,
     ) -> io::Error {
@@ -251,7 +252,7 @@ impl Link {
         if self.purpose == Purpose::Data
             && let Some(shared) = shared.upgrade()
         {
-            shared.found(self.target);
+            shared.found(self.target, is_again);
         }
         let (reading, mut writing) = tokio::io::split(connection);
         let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);

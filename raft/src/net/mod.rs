@@ -445,9 +445,14 @@ impl NetworkState {
         self.all_services().iter().for_each(|service| service.lost(node_id));
     }
 
-    /// Notifies the local services that a peer is connected.
-    fn found(&self, node_id: NodeId) {
-        self.all_services().iter().for_each(|service| service.found(node_id));
+    /// Notifies the local services that a peer is connected, for the first time or again.
+    fn found(&self, node_id: NodeId, is_again: bool) {
+        for service in self.all_services() {
+            service.found(node_id);
+            if is_again {
+                service.found_again();
+            }
+        }
     }
 
     fn all_services(&self) -> Vec<Arc<dyn Service>> {

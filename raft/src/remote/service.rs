@@ -52,8 +52,15 @@ impl<D: Domain> Service for NodeService<D> {
         if let Some(node) = self.node.upgrade() {
             // A restarted node does not know the lease that its previous process granted.
             node.pacing.set_lease(node_id, false);
-            node.affinity.pause();
+            node.affinity.pause_if_keeping();
             crate::runtime::spawn(resume_replication(node, node_id));
+        }
+    }
+
+    fn found_again(&self) {
+        // A rolling upgrade waits until the restarted peer leads, even if its clients have just moved here.
+        if let Some(node) = self.node.upgrade() {
+            node.affinity.pause();
         }
     }
 

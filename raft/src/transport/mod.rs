@@ -86,6 +86,9 @@ pub trait Service: Debug + Send + Sync + 'static {
     /// Called whenever a connection to a peer is established.
     fn found(&self, node_id: NodeId);
 
+    /// Called after [`Self::found`] if this process had a connection to the peer before, which has probably restarted.
+    fn found_again(&self) {}
+
     /// Returns whether `node_id` is known to lead any shard.
     fn is_led_by(&self, node_id: NodeId) -> bool;
 }

@@ -221,3 +221,19 @@ fn peers_without_a_valid_certificate_are_rejected() {
     let refused = cluster.command(1, &["status"]);
     assert!(!refused.success, "no certificate: {refused:?}");
 }
+
+/// A rolling upgrade waits for the restarted node's leaders, while its clients move to another node.
+#[tokio::test(flavor = "multi_thread")]
+async fn restarted_node_keeps_leading_when_a_peer_becomes_busy() {
+    let mut cluster = Cluster::start(3);
+    cluster.stop(3);
+    cluster.restart(3);
+    cluster.wait_for_voters(&[1, 2, 3]);
+    let log = Arc::new(WriteLog::default());
+    let clients = (0..12).map(|_| log.client(cluster.node(1))).collect();
+    log.wait_for_more(100).await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    let shards = cluster.shards(1);
+    log.stop(clients).await;
+    assert!(shards.iter().any(|(leader, ..)| leader == "3"), "{shards:?}");
+}
