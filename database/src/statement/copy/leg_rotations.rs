@@ -1,6 +1,7 @@
 //! `COPY leg_rotations`: assigns legs to rotations, which SSIM files do not specify.
 //!
-//! A record identifies its rotation by UUID or by name. A rotation that does not exist is created.
+//! A record identifies its rotation by UUID or by name. A rotation that does not exist is created with its first leg,
+//! so that a skipped record creates none.
 //!
 //! Only overlaps that remain at the end of the file are refused. To allow this, a leg enters a rotation that already
 //! has legs only after all legs have left their old rotations.
@@ -43,6 +44,7 @@ pub(crate) struct LegRotations {
     together: usize,
     /// The previous batch, whose legs are being looked up in the background.
     looked_up: Option<LookUp>,
+    listed: ListedLegs,
     arrivals: DeferredAdditions,
 }
 
@@ -55,7 +57,6 @@ struct DeferredAdditions {
     deferred: Vec<(u64, Request<Schedule>)>,
     /// With `ON_ERROR ignore`, all moves wait, so that those which cause an overlap can be left out.
     moved: MovedLegs,
-    listed: ListedLegs,
     /// The number of records whose legs are in their rotations already.
     unchanged: u64,
 }
@@ -156,6 +157,7 @@ impl LegRotations {
             waiting: Vec::new(),
             together: LOOKED_UP_FIRST,
             looked_up: None,
+            listed: ListedLegs::default(),
             arrivals: DeferredAdditions::default(),
         }
     }
@@ -187,7 +189,7 @@ impl LegRotations {
         let rotation = match &self.last {
             Some((name, id)) if name == rotation => *id,
             _ => {
-                let id = self.rotations.find_or_create(converter, line, rotation)?;
+                let id = self.rotations.resolve(rotation, &converter.snapshot)?;
                 self.last = Some((rotation.to_owned(), id));
                 id
             }
@@ -205,8 +207,7 @@ impl LegRotations {
         let before = self.looked_up.take().map(LookUp::end).transpose()?;
         let waiting = std::mem::take(&mut self.waiting);
         self.looked_up = Some(LookUp::begin(waiting, &converter.snapshot));
-        before
-            .map_or(Ok(()), |(waiting, found)| send(converter, &mut self.arrivals, waiting, found))
+        before.map_or(Ok(()), |(waiting, found)| self.send(converter, waiting, found))
     }
 
     /// Sends all remaining commands, after the last record. Returns the number of legs that stay as they are.
@@ -232,7 +233,40 @@ impl LegRotations {
                 (waiting, found)
             }
         };
-        send(converter, &mut self.arrivals, waiting, found)
+        self.send(converter, waiting, found)
+    }
+
+    /// Sends the commands for a batch of records whose legs have been looked up.
+    fn send(
+        &mut self,
+        converter: &mut CopyConverter,
+        mut waiting: Vec<PendingRecord>,
+        mut found: Vec<DesignatorLegs>,
+    ) -> Result<()> {
+        // Pop from the end, so that the vectors can shrink while the statement's memory grows.
+        waiting.reverse();
+        found.reverse();
+        while let Some((waiting, legs)) = waiting.pop().zip(found.pop()) {
+            match assign(&waiting, legs, &mut self.listed) {
+                Ok(None) => self.arrivals.unchanged += 1,
+                Ok(Some(requests)) => {
+                    self.rotations.create_if_new(converter, waiting.line, waiting.rotation)?;
+                    if converter.output.skipped.is_some() {
+                        self.arrivals.moved.push(waiting.line, requests.into_iter().collect())?;
+                    } else {
+                        let [removal, addition] =
+                            requests.map(|it| Request::new(it.id, it.command));
+                        converter.send(waiting.line, [removal])?;
+                        self.arrivals.add(converter, &waiting, addition)?;
+                    }
+                }
+                Err(error) => converter.fault(error, TABLE, waiting.line),
+            }
+            if found.len().is_multiple_of(GIVEN_BACK_TOGETHER) {
+                found.shrink_to_fit();
+            }
+        }
+        Ok(())
     }
 
     fn designator(
@@ -281,36 +315,6 @@ impl LegRotations {
         self.last_day = Some((bytes.to_vec(), DayOfOrigin(day)));
         Ok(DayOfOrigin(day))
     }
-}
-
-/// Sends the commands for a batch of records whose legs have been looked up.
-fn send(
-    converter: &mut CopyConverter,
-    arrivals: &mut DeferredAdditions,
-    mut waiting: Vec<PendingRecord>,
-    mut found: Vec<DesignatorLegs>,
-) -> Result<()> {
-    // Pop from the end, so that the vectors can shrink while the statement's memory grows.
-    waiting.reverse();
-    found.reverse();
-    while let Some((waiting, legs)) = waiting.pop().zip(found.pop()) {
-        match assign(&waiting, legs, &mut arrivals.listed) {
-            Ok(None) => arrivals.unchanged += 1,
-            Ok(Some(requests)) if converter.output.skipped.is_some() => {
-                arrivals.moved.push(waiting.line, requests.into_iter().collect())?;
-            }
-            Ok(Some(requests)) => {
-                let [removal, addition] = requests.map(|it| Request::new(it.id, it.command));
-                converter.send(waiting.line, [removal])?;
-                arrivals.add(converter, &waiting, addition)?;
-            }
-            Err(error) => converter.fault(error, TABLE, waiting.line),
-        }
-        if found.len().is_multiple_of(GIVEN_BACK_TOGETHER) {
-            found.shrink_to_fit();
-        }
-    }
-    Ok(())
 }
 
 /// Returns the two commands that move a record's leg into its rotation, or `None` if the leg is already there or an
@@ -434,13 +438,18 @@ mod tests {
             let contradicting = format!("{input}R3,LH,2,,FRA,2026-03-29\n");
             let error = session.copy_in(COPY, contradicting.as_bytes()).await.unwrap_err();
             assert_eq!(error.state, SqlState::CARDINALITY_VIOLATION, "{error:?}");
-            assert_eq!(error.detail.unwrap(), "Line 2 assigns it to another rotation.");
-            assert!(error.context.unwrap().ends_with("line 301"));
+            assert!(error.message.ends_with("lines 2 and 301"), "{error:?}");
 
             let repeating = format!("{input}R2,LH,2,,FRA,2026-03-29\n");
             assert_eq!(session.copy_in(COPY, repeating.as_bytes()).await.unwrap(), "COPY 301");
             assert_eq!(answer(&mut session, rotation).await, "R2");
         }
+        let skipped = "rotation,carrier,flight_number,departure_airport,day_of_origin\n\
+            N1,LH,2,FRA,2026-03-29\nN2,LH,2,FRA,2026-03-29\nN3,LH,999,FRA,2026-03-29\n";
+        let copy = "COPY schedule FROM STDIN (ON_ERROR ignore)";
+        assert_eq!(session.copy_in(copy, skipped.as_bytes()).await.unwrap(), "COPY 1");
+        let created = "SELECT name FROM rotations WHERE name LIKE 'N%'";
+        assert_eq!(answer(&mut session, created).await, "N1");
         drop(session);
         database.close().await;
     }

@@ -34,9 +34,10 @@ impl ListedLegs {
         match self.legs.entry(leg.id) {
             Entry::Occupied(first) if first.get().rotation == rotation => Ok(false),
             Entry::Occupied(first) => {
-                let (leg, line) = (leg.designator.label(), first.get().line);
-                Err(error!(CARDINALITY_VIOLATION, "leg {leg} is listed under two rotations")
-                    .with_detail(format!("Line {line} assigns it to another rotation."))
+                let (leg, first) = (leg.designator.label(), u64::from(first.get().line));
+                let lines = format!("lines {} and {}", first.min(line), first.max(line));
+                Err(error!(CARDINALITY_VIOLATION, "leg {leg} has different rotations in {lines}")
+                    .with_detail("A leg belongs to at most one rotation.")
                     .with_hint("Remove one of the two lines."))
             }
             Entry::Vacant(new) => {

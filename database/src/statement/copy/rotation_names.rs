@@ -28,37 +28,54 @@ pub(super) struct NamedRotations {
     names: RotationNames,
     /// The rotations identified by UUID that exist or are being created.
     known: FxHashSet<RotationId>,
-    /// The names or ids of the new rotations.
+    /// The new rotations that no command creates yet, each with its name.
+    uncreated: FxHashMap<RotationId, Option<String>>,
+    /// The names or ids of the created rotations.
     pub(super) created: Vec<String>,
 }
 
 impl NamedRotations {
-    /// Resolves a rotation's UUID or name.
+    /// Resolves a rotation's UUID or name, and creates the rotation if it is new.
     pub(super) fn find_or_create(
         &mut self,
         converter: &mut CopyConverter,
         line: u64,
         text: &str,
     ) -> Result<RotationId> {
-        let create =
-            |id, name| Request::new(AggregateId::Rotation(id), Command::CreateRotation(name));
+        let id = self.resolve(text, &converter.snapshot)?;
+        self.create_if_new(converter, line, id).map(|()| id)
+    }
+
+    /// Resolves a rotation's UUID or name. A new rotation gets an id, but exists only after [`Self::create_if_new`].
+    pub(super) fn resolve(&mut self, text: &str, snapshot: &Snapshot) -> Result<RotationId> {
         let trimmed = text.trim_matches(is_blank);
         if let Ok(id) = Uuid::parse_str(trimmed).map(RotationId) {
-            if self.known.insert(id) && converter.snapshot.rotation(id)?.is_none() {
-                converter.send(line, [create(id, None)])?;
-                self.created.push(id.to_string());
+            if self.known.insert(id) && snapshot.rotation(id)?.is_none() {
+                self.uncreated.entry(id).or_default();
             }
             return Ok(id);
         }
-        if let Some(id) = self.names.find(text, &converter.snapshot)? {
+        if let Some(id) = self.names.find(text, snapshot)? {
             return Ok(id);
         }
-        let id = unused_id(text, &converter.snapshot)?;
-        converter
-            .send(line, [create(id, Some(plain(trimmed))).expecting(Some(Version::default()))])?;
+        let id = unused_id(text, snapshot)?;
         self.names.create(text, id);
-        self.created.push(plain(trimmed));
+        self.uncreated.insert(id, Some(plain(trimmed)));
         Ok(id)
+    }
+
+    /// Sends the command that creates a resolved rotation, unless it exists.
+    pub(super) fn create_if_new(
+        &mut self,
+        converter: &mut CopyConverter,
+        line: u64,
+        id: RotationId,
+    ) -> Result<()> {
+        let Some(name) = self.uncreated.remove(&id) else { return Ok(()) };
+        self.created.push(name.clone().unwrap_or_else(|| id.to_string()));
+        let version = name.is_some().then(Version::default);
+        let request = Request::new(AggregateId::Rotation(id), Command::CreateRotation(name));
+        converter.send(line, [request.expecting(version)])
     }
 }
 
