@@ -24,8 +24,8 @@ impl Postgres {
         Self::start_in(initdb.parent().expect("a program has a directory"), &["--no-sync"], &[])
     }
 
-    /// Starts the PostgreSQL in the directory `programs`, with further options of `initdb` and with settings such as
-    /// `jit=off`. An empty directory name stands for `PATH`.
+    /// Starts a server from the directory `programs`, with further options of `initdb` and with settings such as
+    /// `jit=off`. An empty path selects the programs in `PATH`.
     pub fn start_in(programs: &Path, initdb: &[&str], settings: &[&str]) -> Self {
         let initdb =
             [&["-U", "rotabase", "-A", "trust", "-E", "UTF8", "--locale=C"], initdb].concat();

@@ -32,7 +32,7 @@ const KEEP: Duration = Duration::from_secs(10);
 /// The interval between two attempts to get the missing leaderships.
 const RETRY: Duration = Duration::from_secs(2);
 
-/// How long a node balances its leaderships after [`LeaderAffinity::pause`].
+/// How long a node balances its leaderships after a restart or a transfer.
 const PAUSE: Duration = Duration::from_secs(30);
 
 /// The time within which the node must apply all committed entries. A transfer to a slower node would block writes.
@@ -87,7 +87,7 @@ impl LeaderAffinity {
         self.own_events.fetch_add(events, Ordering::Relaxed);
     }
 
-    /// Makes the node balance its leaderships for a while, whatever its load.
+    /// Makes the node balance its leaderships for [`PAUSE`], even under load.
     pub(crate) fn pause(&self) {
         self.state.lock().pause(tokio::time::Instant::now());
     }
