@@ -4,13 +4,13 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::Parser as _;
-use mimalloc::MiMalloc;
 use rotabase::cli::{self, Arguments};
 
 /// RocksDB also uses this allocator. It returns the memory of a bulk load to the OS within ten seconds, whereas the
 /// system allocator keeps it.
+#[cfg(target_os = "linux")]
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     match cli::run(Arguments::parse()) {

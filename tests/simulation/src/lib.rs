@@ -47,7 +47,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use mimalloc::MiMalloc;
 use rotabase_engine::db::DiskFaults;
 use rotabase_engine::planted;
 use rotabase_raft::cluster::BOOTSTRAP_NODE;
@@ -75,8 +74,9 @@ use transactions::Transactions;
 use workload::{Statement, Workload};
 
 /// The server's allocator. The system allocator took a fifth of a simulation's time.
+#[cfg(target_os = "linux")]
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The planted bugs that only a cluster with write nodes can have.
 pub const WRITE_NODE_BUGS: [Bug; 2] = [Bug::ReplicaIdReused, Bug::OutcomeAssumed];
