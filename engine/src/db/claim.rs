@@ -7,50 +7,70 @@
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{Error, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, fcntl_lock};
 
 use crate::db::StoreError;
+use crate::db::directory::{FileId, OpenDirectory};
+
+/// The file that RocksDB locks.
+const LOCK_FILE: &str = "LOCK";
 
 /// The directories that this process has open.
-static CLAIMED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+static CLAIMED: Mutex<BTreeSet<FileId>> = Mutex::new(BTreeSet::new());
 
 /// This process's exclusive claim on a directory, released on drop.
 #[derive(Debug)]
-pub(crate) struct DirectoryClaim(PathBuf);
+pub(crate) struct DirectoryClaim {
+    directory: OpenDirectory,
+    lock_file: Option<FileId>,
+}
 
 impl DirectoryClaim {
     /// Claims the directory, creating it if it is missing. Fails if any process, including this one, has it open.
-    pub(crate) fn new(directory: &Path) -> Result<Self, StoreError> {
-        let failed =
-            |error: &Error| StoreError::Io(format!("\"{}\": {error}", directory.display()));
-        match std::fs::create_dir(directory) {
-            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(failed(&error)),
+    pub(crate) fn new(path: &Path) -> Result<Self, StoreError> {
+        let failed = |error: Error| StoreError::of_file(path, &error);
+        match std::fs::create_dir(path) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(failed(error)),
             Ok(()) | Err(_) => {}
         }
-        let canonical = directory.canonicalize().map_err(|error| failed(&error))?;
-        let locked = || StoreError::Locked(directory.display().to_string());
-        if !CLAIMED.lock().insert(canonical.clone()) {
+        let directory = OpenDirectory::open(path).map_err(failed)?;
+        let locked = || StoreError::Locked(path.display().to_string());
+        if !CLAIMED.lock().insert(directory.id()) {
             return Err(locked());
         }
-        let claim = Self(canonical);
-        match OpenOptions::new().write(true).open(claim.0.join("LOCK")) {
-            Ok(file) => {
-                fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive)
-                    .map_err(|_| locked())?;
-            }
-            // Without a lock file, the directory has never been opened.
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => return Err(failed(&error)),
-        }
+        let mut claim = Self { directory, lock_file: None };
+        let lock_path = claim.stable_path().join(LOCK_FILE);
+        let file = OpenOptions::new().append(true).create(true).open(&lock_path).map_err(failed)?;
+        fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|_| locked())?;
+        claim.lock_file = FileId::at(&lock_path).map_err(failed)?;
         Ok(claim)
+    }
+
+    /// Returns the path with which RocksDB must open the directory.
+    pub(crate) fn stable_path(&self) -> &Path {
+        self.directory.stable_path()
+    }
+
+    /// Fails if the lock file is no longer at its original path. This one lookup detects a moved directory, a deleted
+    /// or emptied one, and one that a second process could now open.
+    pub(crate) fn check_in_place(&self) -> Result<(), StoreError> {
+        let path = self.directory.opened_at();
+        let found = FileId::at(&path.join(LOCK_FILE));
+        if found.map_err(|error| StoreError::of_file(path, &error))? == self.lock_file {
+            return Ok(());
+        }
+        Err(StoreError::Io(format!(
+            "directory \"{}\" or its file {LOCK_FILE} was moved or deleted while the database was open",
+            path.display()
+        )))
     }
 }
 
 impl Drop for DirectoryClaim {
     fn drop(&mut self) {
-        CLAIMED.lock().remove(&self.0);
+        CLAIMED.lock().remove(&self.directory.id());
     }
 }

@@ -68,8 +68,7 @@ impl Db {
         )?);
         let mut files = Self::corrupt_files(path);
         files.retain(|file| !names.contains(&file.family.as_str()));
-        write_record(path, &files)
-            .map_err(|error| StoreError::Io(format!("\"{}\": {error}", path.display())))
+        write_record(path, &files).map_err(|error| StoreError::of_file(path, &error))
     }
 
     /// Returns the error, and records it if it reports corruption.

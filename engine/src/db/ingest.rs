@@ -71,7 +71,7 @@ impl Db {
             let path = file(path, number);
             match std::fs::remove_file(&path) {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    return Err(StoreError::Io(format!("\"{}\": {error}", path.display())));
+                    return Err(StoreError::of_file(&path, &error));
                 }
                 Ok(()) | Err(_) => {}
             }
@@ -142,7 +142,7 @@ impl CompleteFile {
         let read = File::open(path).and_then(|file| {
             std::io::copy(&mut BufReader::with_capacity(READ_BYTES, file), &mut std::io::sink())
         });
-        read.map(drop).map_err(|error| StoreError::Io(format!("\"{}\": {error}", path.display())))
+        read.map(drop).map_err(|error| StoreError::of_file(path, &error))
     }
 }
 

@@ -25,6 +25,7 @@
 
 mod claim;
 mod corruption;
+mod directory;
 mod disk_usage;
 mod ingest;
 mod memory;
@@ -49,12 +50,14 @@ use rocksdb::{
 };
 
 use self::claim::DirectoryClaim;
+use self::directory::with_real_paths;
 use self::memory::{BatchOperation, MemoryDb};
 use self::options::{database_options, family_options, shared_resources};
 use self::scan_guard::ScanGuard;
 use self::wal::DurableLengths;
 
 pub use self::corruption::CorruptFile;
+pub use self::directory::OpenDirectory;
 pub use self::ingest::{CompleteFile, INGESTED_FILES_MAX, Ingestion, IngestionWriter};
 pub use self::memory::{DiskFaults, MemoryDisk};
 pub use self::options::{
@@ -87,6 +90,11 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// Describes a failed operation on a file or directory.
+    pub(crate) fn of_file(path: &Path, error: &std::io::Error) -> Self {
+        Self::Io(format!("\"{}\": {error}", with_real_paths(&path.to_string_lossy())))
+    }
+
     /// Returns whether a write failed because the disk is full.
     pub fn is_disk_full(&self) -> bool {
         matches!(self, Self::Io(reason) if reason.contains("No space left on device"))
@@ -109,9 +117,10 @@ impl From<StoreError> for std::io::Error {
 
 impl From<rocksdb::Error> for StoreError {
     fn from(error: rocksdb::Error) -> Self {
+        let message = with_real_paths(error.as_ref());
         match error.kind() {
-            ErrorKind::Corruption => Self::Corrupted(error.into_string()),
-            _ => Self::Io(error.into_string()),
+            ErrorKind::Corruption => Self::Corrupted(message),
+            _ => Self::Io(message),
         }
     }
 }
@@ -208,7 +217,7 @@ pub struct Db {
     corrupt: Vec<CorruptFile>,
     scan_guard: ScanGuard,
     /// Declared last, so that the claim is released after RocksDB has closed the directory.
-    _claim: Option<DirectoryClaim>,
+    claim: Option<DirectoryClaim>,
 }
 
 /// The storage implementation behind a [`Db`].
@@ -269,8 +278,9 @@ impl Db {
             .zip(&tuned)
             .map(|(it, tuned)| ColumnFamilyDescriptor::new(it.name(), tuned.clone()));
         let unknown = stored.iter().map(|name| ColumnFamilyDescriptor::new(name, dropped.clone()));
+        let descriptors = known.chain(unknown);
         let mut raw =
-            DB::open_cf_descriptors(&database_options(options), path, known.chain(unknown))
+            DB::open_cf_descriptors(&database_options(options), claim.stable_path(), descriptors)
                 .map_err(|error| open_error(path, error))?;
         for name in &stored {
             raw.drop_cf(name)?;
@@ -289,7 +299,7 @@ impl Db {
             reserve,
             corrupt,
             scan_guard,
-            _claim: Some(claim),
+            claim: Some(claim),
             ..opened
         });
         if let Some(reserve) = &opened.reserve {
@@ -314,13 +324,18 @@ impl Db {
             reserve: None,
             buffered: AtomicU64::new(0),
             rests: AtomicBool::new(false),
-            _claim: None,
+            claim: None,
         }
     }
 
     /// Returns the torn tail that was truncated from the write-ahead log at the open, if any.
     pub fn torn_tail(&self) -> Option<&TornTail> {
         self.torn_tail.as_ref()
+    }
+
+    /// Fails if the directory was moved or deleted since it was opened.
+    pub fn check_in_place(&self) -> Result<(), StoreError> {
+        self.claim.as_ref().map_or(Ok(()), DirectoryClaim::check_in_place)
     }
 
     /// Returns whether the directory contains a database.
@@ -476,7 +491,9 @@ impl Db {
     pub fn sync_wal(&self) -> Result<(), StoreError> {
         match &self.backend {
             Backend::Directory(raw) => {
-                raw.flush_wal(true).map_err(|error| self.record_corruption(error))
+                raw.flush_wal(true).map_err(|error| self.record_corruption(error))?;
+                // The sync of a deleted file succeeds too.
+                self.check_in_place()
             }
             Backend::Memory(db) => db.sync(),
         }

@@ -18,7 +18,8 @@ use std::io::{ErrorKind, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
-use crate::db::{Backend, Db, StoreError};
+use crate::db::directory::with_real_paths;
+use crate::db::{Backend, Db, Family, StoreError};
 use crate::entry::{has_event_type_from, has_idempotency_key};
 use crate::record;
 
@@ -115,9 +116,14 @@ impl Db {
     /// `is_flushed` states that every column family has been flushed.
     pub(crate) fn record_durable_lengths(&self, is_flushed: bool) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
+        self.check_in_place()?;
         let mut noted = self.noted.lock();
         // Measure before the sync, which may not cover concurrent writes.
-        let lengths = lengths(raw.path())?;
+        let mut lengths = lengths(raw.path())?;
+        if lengths.is_empty() || noted.check_lengths(raw.path(), &lengths).is_err() {
+            self.replace_wal()?;
+            lengths = self::lengths(raw.path())?;
+        }
         let format = self.format.load(Ordering::Relaxed);
         let note = DurableLengths { lengths, is_flushed, format };
         if noted.lengths == note.lengths && noted.is_flushed >= is_flushed && noted.format == format
@@ -128,6 +134,23 @@ impl Db {
         note.write(raw.path())?;
         *noted = note;
         self.recorded_format.store(format, Ordering::Release);
+        Ok(())
+    }
+
+    /// Saves the records of a WAL file that another program has deleted or truncated. They are still in the memtables,
+    /// and flushing those also starts a new WAL file.
+    fn replace_wal(&self) -> Result<(), StoreError> {
+        let Backend::Directory(raw) = &self.backend else { return Ok(()) };
+        // RocksDB keeps its WAL file if all memtables are empty. The default column family has no rows to lose.
+        raw.delete([])?;
+        raw.flush()?;
+        let families: Vec<Family> = self.families.iter().map(|it| self.family(it.name())).collect();
+        self.flush(&families)?;
+        tracing::warn!(
+            directory = with_real_paths(&raw.path().to_string_lossy()),
+            "a file of the write-ahead log was deleted or truncated, and its records were saved from memory; the \
+             files *.log in this directory hold data, so exclude them from log rotation"
+        );
         Ok(())
     }
 }
@@ -213,7 +236,7 @@ impl DurableLengths {
                 }
             }),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(failed(&path, &error)),
+            Err(error) => Err(StoreError::of_file(&path, &error)),
         }
     }
 
@@ -226,7 +249,7 @@ impl DurableLengths {
             file.sync_data()?;
             std::fs::rename(&next, directory.join(NOTE_FILE))
         };
-        write().map_err(|error| failed(&next, &error))
+        write().map_err(|error| StoreError::of_file(&next, &error))
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -265,7 +288,7 @@ struct WalScan {
 
 impl WalScan {
     fn of(path: &Path) -> Result<Self, StoreError> {
-        let mut file = File::open(path).map_err(|error| failed(path, &error))?;
+        let mut file = File::open(path).map_err(|error| StoreError::of_file(path, &error))?;
         let mut readable = Self { bytes: 0, has_more: false };
         let mut start = 0;
         let mut block = Vec::with_capacity(BLOCK_BYTES);
@@ -274,7 +297,7 @@ impl WalScan {
             block.clear();
             let limit = u64::try_from(BLOCK_BYTES).expect("small");
             let read = Read::by_ref(&mut file).take(limit).read_to_end(&mut block);
-            if read.map_err(|error| failed(path, &error))? == 0 {
+            if read.map_err(|error| StoreError::of_file(path, &error))? == 0 {
                 return Ok(readable);
             }
             if is_broken {
@@ -339,11 +362,11 @@ fn wal_path(directory: &Path, number: u64) -> PathBuf {
 fn lengths(directory: &Path) -> Result<Lengths, StoreError> {
     let entries = match std::fs::read_dir(directory) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Lengths::new()),
-        entries => entries.map_err(|error| failed(directory, &error))?,
+        entries => entries.map_err(|error| StoreError::of_file(directory, &error))?,
     };
     let mut lengths = Lengths::new();
     for entry in entries {
-        let entry = entry.map_err(|error| failed(directory, &error))?;
+        let entry = entry.map_err(|error| StoreError::of_file(directory, &error))?;
         let name = entry.file_name();
         let number = name.to_str().and_then(|name| name.strip_suffix(".log"));
         let Some(number) = number.and_then(|number| number.parse().ok()) else { continue };
@@ -351,7 +374,7 @@ fn lengths(directory: &Path) -> Result<Lengths, StoreError> {
             Ok(metadata) => lengths.insert(number, metadata.len()),
             // RocksDB deleted the file after it was listed.
             Err(error) if error.kind() == ErrorKind::NotFound => None,
-            Err(error) => return Err(failed(&entry.path(), &error)),
+            Err(error) => return Err(StoreError::of_file(&entry.path(), &error)),
         };
     }
     Ok(lengths)
@@ -363,11 +386,7 @@ fn cut(path: &Path, bytes: u64) -> Result<(), StoreError> {
         file.set_len(bytes)?;
         file.sync_all()
     };
-    cut().map_err(|error| failed(path, &error))
-}
-
-fn failed(path: &Path, error: &std::io::Error) -> StoreError {
-    StoreError::Io(format!("\"{}\": {error}", path.display()))
+    cut().map_err(|error| StoreError::of_file(path, &error))
 }
 
 #[cfg(test)]

@@ -87,19 +87,16 @@ impl WriterState {
         }
     }
 
-    /// Periodically records how much of the WAL is durable.
+    /// Periodically records how much of the WAL is durable. An idle writer stores nothing, but notices deleted files.
     pub(super) fn record_durable_loop(&self) {
         let mut queue = self.queue.lock();
-        let mut noted = 0;
         while !queue.closing && queue.failed.is_none() {
             self.noting.wait_for(&mut queue, NOTE_EVERY);
-            let accepted = queue.accepted;
-            if accepted != noted && !queue.closing {
+            if !queue.closing {
                 drop(queue);
                 if let Err(error) = self.store.record_durable_lengths() {
                     self.fail(&error);
                 }
-                noted = accepted;
                 queue = self.queue.lock();
             }
         }

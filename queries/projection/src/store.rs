@@ -77,6 +77,8 @@ struct StoreInner {
 impl Drop for StoreInner {
     fn drop(&mut self) {
         let is_discarded = self.discarded.load(Ordering::Acquire);
+        // After a move of the data directory, the path can belong to another database.
+        let owns_path = self.buffer.as_ref().is_some_and(|it| it.db().check_in_place().is_ok());
         // Dropping the buffer closes the database. A `StoreSnapshot` drops its own database reference before its
         // reference to `StoreInner`.
         if let Some(buffer) = self.buffer.take()
@@ -86,7 +88,7 @@ impl Drop for StoreInner {
             // If the flush fails, the next startup applies the lost batches again.
             let _ = buffer.flush();
         }
-        if is_discarded {
+        if is_discarded && owns_path {
             // If the removal fails, the next startup retries it.
             let _ = std::fs::remove_dir_all(&self.path);
         }

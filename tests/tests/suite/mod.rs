@@ -60,6 +60,7 @@ mod memory;
 mod messages;
 mod model;
 mod monitoring;
+mod moved_directory;
 mod moved_leaders;
 mod multi_leg_updates;
 mod object_storage;

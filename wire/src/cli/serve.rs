@@ -2,12 +2,13 @@
 //! `check`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use rotabase_console::{Console, ConsoleOptions, PasswordPolicy};
+use rotabase_engine::db::OpenDirectory;
 use rotabase_engine::env::Random;
 use tokio::net::TcpListener;
 use tokio::signal::unix::Signal;
@@ -63,7 +64,7 @@ pub(crate) struct Serving {
     database: Database,
     database_health: Arc<DatabaseHealth>,
     reloader: Arc<Reloader>,
-    port_file: PathBuf,
+    directory: OpenDirectory,
     console: Option<Console>,
 }
 
@@ -114,14 +115,15 @@ impl Serving {
         let http = HttpServer::start(http_listener, metrics, health, pages, tls)
             .map_err(|error| CliError::io("start the HTTP server", error))?;
         let port_file = source.data.join(HTTP_PORT_FILE);
-        std::fs::write(&port_file, format!("{}\n", http.address().port()))
+        let directory = std::fs::write(&port_file, format!("{}\n", http.address().port()))
+            .and_then(|()| OpenDirectory::open(&source.data))
             .map_err(|error| CliError::io(format!("write \"{}\"", port_file.display()), error))?;
         let (address, http_address) = (server.address(), http.address());
         let shown = has_tcp.then_some(tracing::field::display(address));
         tracing::info!(address = shown, http = %http_address, version = env!("CARGO_PKG_VERSION"), "accepting connections");
         build_info::warn_if_unfit();
         exposure::warn(config, address, &database);
-        Ok(Self { server, http, database, database_health, reloader, port_file, console })
+        Ok(Self { server, http, database, database_health, reloader, directory, console })
     }
 
     /// Returns the PostgreSQL address and the HTTP address.
@@ -190,7 +192,7 @@ impl Serving {
     }
 
     async fn stop(self, repairs: bool) {
-        let Self { server, http, database, database_health, reloader, port_file, console } = self;
+        let Self { server, http, database, database_health, reloader, directory, console } = self;
         if !server.shutdown(reloader.grace()).await {
             tracing::warn!("some sessions did not end in time");
         }
@@ -200,7 +202,7 @@ impl Serving {
         drop((database_health, reloader, console));
         database.close().await;
         probes.stop().await;
-        let _ = std::fs::remove_file(port_file);
+        let _ = std::fs::remove_file(directory.stable_path().join(HTTP_PORT_FILE));
         tracing::info!("stopped");
     }
 }

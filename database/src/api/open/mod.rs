@@ -291,6 +291,7 @@ impl Database {
             backed_up: AtomicI64::new(0),
             reporter: std::sync::OnceLock::new(),
             objects: ObjectStore::open(&config.path)?.with_origins(&origins),
+            directory: files::open_directory(&config.path)?,
             origins,
             log,
             archive,

@@ -57,7 +57,7 @@ pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
         if noted.as_ref() == Some(&complete) {
             continue;
         }
-        if let Err(error) = complete.write(&database.shared().config.path) {
+        if let Err(error) = complete.write(database.shared().directory.stable_path()) {
             tracing::debug!(%error, "could not record the log's completeness marker");
         }
         noted = Some(complete);

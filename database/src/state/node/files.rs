@@ -5,7 +5,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, StoreError};
+use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, OpenDirectory, StoreError};
 use rotabase_engine::log::{Identity, LogOptions, TAIL_BYTES_DEFAULT};
 use rotabase_engine::writer::OnFatal;
 use rotabase_queries::error::{Result, SqlError, error};
@@ -37,6 +37,13 @@ pub fn make_directory(path: &Path) -> Result<()> {
     };
     made().map_err(|error| {
         error!(IO_ERROR, "could not create directory \"{}\": {error}", path.display())
+    })
+}
+
+/// Opens a descriptor of an existing data directory.
+pub(crate) fn open_directory(path: &Path) -> Result<Arc<OpenDirectory>> {
+    OpenDirectory::open(path).map(Arc::new).map_err(|error| {
+        error!(IO_ERROR, "could not open directory \"{}\": {error}", path.display())
     })
 }
 

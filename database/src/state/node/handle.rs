@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use rotabase_backup::Archive;
-use rotabase_engine::db::DiskReserve;
+use rotabase_engine::db::{DiskReserve, OpenDirectory};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::LogStore;
 use rotabase_engine::position::{Positions, SharedPositions};
@@ -65,6 +65,8 @@ pub(crate) struct DatabaseState {
     /// Declared first so that its thread stops before the other fields are dropped.
     pub(crate) _watcher: Watcher,
     pub(crate) config: DatabaseConfig,
+    /// The data directory. Write files through it, because `config.path` can lead to another database after a move.
+    pub(crate) directory: Arc<OpenDirectory>,
     /// The runtime of the background tasks and of embedded connections.
     pub(crate) runtime: Handle,
     pub(crate) failures: FailurePolicy,
@@ -314,7 +316,7 @@ impl Database {
         let others = self.shared.membership().is_none_or(|it| it.state().members.len() > 1);
         let is_repaired = others && crate::state::cluster::has_repair_source(config);
         if is_repaired {
-            crate::state::cluster::mark_for_repair(&config.path, what)?;
+            crate::state::cluster::mark_for_repair(self.shared.directory.stable_path(), what)?;
         }
         Ok(is_repaired)
     }

@@ -229,7 +229,7 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
         return;
     }
     let caught_up = replica.caught_up.clone();
-    let data = database.shared().config.path.clone();
+    let directory = Arc::clone(&database.shared().directory);
     let projections = Arc::clone(database.projections());
     let (reached, waiting) = tokio::sync::oneshot::channel();
     let ready = Box::new(move |result: Result<(), StoreError>| drop(reached.send(result)));
@@ -237,7 +237,7 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
     tokio::spawn(async move {
         let _registered = registered;
         if matches!(waiting.await, Ok(Ok(()))) {
-            seeding::end(&data);
+            seeding::end(directory.stable_path());
             caught_up.send_replace(true);
         }
     });

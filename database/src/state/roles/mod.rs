@@ -21,6 +21,7 @@ pub(crate) use effects::Effects;
 pub use membership::PUBLIC_ROLE;
 use parking_lot::{Mutex, RwLock};
 pub use role::{Attribute, Membership, Privilege, Role};
+use rotabase_engine::db::OpenDirectory;
 use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use serde::{Deserialize, Serialize};
@@ -196,6 +197,7 @@ pub(crate) trait Publisher: std::fmt::Debug + Send + Sync {
 #[derive(Debug)]
 pub struct ObjectStore {
     path: PathBuf,
+    directory: OpenDirectory,
     current: RwLock<Arc<Objects>>,
     /// Incremented whenever `current` is replaced.
     revision: AtomicU64,
@@ -217,6 +219,7 @@ impl ObjectStore {
         };
         Ok(Self {
             path,
+            directory: OpenDirectory::open(data).map_err(|error| io_error(data, &error))?,
             current: RwLock::new(Arc::new(objects)),
             revision: AtomicU64::new(0),
             writing: Mutex::new(()),
@@ -283,7 +286,9 @@ impl ObjectStore {
     }
 
     fn write(&self, objects: &Objects) -> std::io::Result<()> {
-        let temporary = self.path.with_extension("new");
+        self.directory.check_in_place()?;
+        let path = self.directory.stable_path().join(CATALOG_FILE);
+        let temporary = path.with_extension("new");
         // Restrict access, because the file contains password verifiers.
         let mut file = File::options()
             .write(true)
@@ -293,9 +298,8 @@ impl ObjectStore {
             .open(&temporary)?;
         file.write_all(&serde_json::to_vec_pretty(objects)?)?;
         file.sync_all()?;
-        std::fs::rename(&temporary, &self.path)?;
-        let directory = self.path.parent().unwrap_or(Path::new("."));
-        File::open(directory)?.sync_all()
+        std::fs::rename(&temporary, &path)?;
+        self.directory.sync()
     }
 }
 
