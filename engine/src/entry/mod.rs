@@ -123,6 +123,11 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// Returns the ids of the transactions whose events the entry holds.
+    pub fn transactions(&self) -> impl Iterator<Item = uuid::Uuid> {
+        self.metadata.iter().filter_map(|metadata| metadata.transaction)
+    }
+
     /// Encodes the entry. Adjacent equal metadata are stored once.
     pub fn encode(&self) -> Result<Bytes, EntryError> {
         self.encode_first(self.events.len())

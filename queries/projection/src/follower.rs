@@ -469,6 +469,13 @@ impl Follower {
     }
 
     fn fold_events(&mut self, committed: CommittedEntry) {
+        if tracing::enabled!(tracing::Level::DEBUG) && self.until.is_none() {
+            let (shard, entry) = (committed.shard.0, committed.index.0);
+            for change in committed.entry.transactions() {
+                // Any session's thread can apply an entry, so the line omits that session's span.
+                tracing::debug!(parent: None, %change, shard, entry, "projecting a log entry");
+            }
+        }
         let timestamp = committed.entry.timestamp;
         self.newest = self.newest.max(timestamp);
         self.oldest = self.oldest.min(timestamp);

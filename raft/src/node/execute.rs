@@ -216,7 +216,9 @@ impl<D: Domain> Node<D> {
 
     /// Returns a statement's transaction id, assigning a new one if it has none.
     pub(crate) fn transaction_of(&self, metadata: &mut Metadata) -> Uuid {
-        *metadata.transaction.get_or_insert_with(|| self.new_transaction())
+        let change = *metadata.transaction.get_or_insert_with(|| self.new_transaction());
+        tracing::debug!(%change, "submitting a change");
+        change
     }
 
     /// Generates a time-ordered transaction id.

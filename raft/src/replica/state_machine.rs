@@ -218,6 +218,7 @@ impl StateMachine {
         let entry = resolved.entry;
         batch.bytes += row.bytes();
         if effect != Effect::Void {
+            self.log_changes(row, &entry);
             self.clock.observe(entry.timestamp);
             if let Some(attempt) = entry.step.attempt() {
                 self.clock.observe(attempt.timestamp());
@@ -240,6 +241,24 @@ impl StateMachine {
             Effect::None => {}
         }
         effect
+    }
+
+    /// Links each change in a committed entry to the entry's position, in the debug log.
+    fn log_changes(&self, row: &LogRow, entry: &rotabase_engine::entry::Entry) {
+        if !tracing::enabled!(tracing::Level::DEBUG) {
+            return;
+        }
+        let step = match entry.step {
+            CommitStep::Events => "events",
+            CommitStep::Prepare { .. } => "prepare",
+            CommitStep::Decision { commit: true, .. } => "decision",
+            CommitStep::Outcome { commit: true, .. } => "outcome",
+            CommitStep::Decision { .. } | CommitStep::Outcome { .. } => "abort",
+        };
+        let (shard, index, term) = (self.shard.0, row.index.0, row.leader.term);
+        for change in entry.transactions() {
+            tracing::debug!(%change, shard, entry = index, term, step, "committed a log entry");
+        }
     }
 
     /// Submits a batch's update of the event index, publishes its entries and responds to openraft.

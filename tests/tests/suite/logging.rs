@@ -1,8 +1,9 @@
 //! Tests the logging of connections, statements and role changes.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
-use rotabase_tests::server::Server;
+use rotabase_tests::server::{Server, make_sharded};
 use rotabase_tests::tool::{self, ProgramOutput};
 
 fn as_user(server: &Server, user: &str, more: &str, script: &str) -> ProgramOutput {
@@ -142,4 +143,39 @@ fn only_administrators_change_logging_settings() {
         "all\n64MB\n"
     );
     server.wait_for_log("statement: SHOW log_statement");
+}
+
+/// Returns the value of a field in a log line.
+fn field<'a>(line: &'a str, name: &str) -> &'a str {
+    let (_, rest) = line.split_once(&format!("{name}=")).unwrap_or_else(|| panic!("{line}"));
+    rest.split(' ').next().unwrap()
+}
+
+#[test]
+fn change_id_leads_from_a_statement_to_its_entries_and_their_projection() {
+    let data = tempfile::tempdir().unwrap();
+    make_sharded(data.path());
+    let server = Server::start_on(data.path(), &["--log-level", "debug"]);
+    for (note, statement) in [
+        ("single", "INSERT INTO airports (code) VALUES ('FRA');"),
+        ("shards", "INSERT INTO rotations (name) SELECT 'R' || generate_series(1, 20);"),
+        ("transaction", "BEGIN; UPDATE rotations SET name = name || 'x'; COMMIT;"),
+        ("copy", "COPY airports (code) FROM STDIN;\nMUC\n\\."),
+    ] {
+        let found = server.rows(&format!(
+            "SET rotabase.note = '{note}'; SET log_statement = 'all'; {statement}
+             SELECT id, pg_backend_pid() FROM changes WHERE note = '{note}';
+             SELECT 'end of {note}' FROM airports LIMIT 0;"
+        ));
+        let (change, session) = found.trim().split_once('|').unwrap();
+        let log = lines(&server.wait_for_log(&format!("end of {note}")), change).join("\n");
+        assert_eq!(field(&lines(&log, "submitting a change")[0], "session"), session, "{log}");
+        let entries = |message: &str| -> BTreeSet<String> {
+            let effective = lines(&log, message).into_iter().filter(|it| !it.contains("prepare"));
+            effective.map(|it| format!("{}/{}", field(&it, "shard"), field(&it, "entry"))).collect()
+        };
+        let committed = entries("committed a log entry");
+        assert!(!committed.is_empty(), "{log}");
+        assert_eq!(committed, entries("projecting a log entry"), "{log}");
+    }
 }
