@@ -300,9 +300,25 @@ async fn backup_of_47dd4662_restores_to_its_end_and_to_a_timestamp() {
     check_backup("47dd4662").await;
 }
 
+#[tokio::test]
+async fn restored_directory_of_bf880692_opens_with_both_timelines() {
+    Fixture::new("bf880692", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+async fn single_nodes_of_bf880692_open() {
+    check_single_nodes("bf880692").await;
+}
+
+#[tokio::test]
+async fn backup_of_bf880692_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("bf880692").await;
+}
+
 /// One test covers all releases, because their clusters have the same peer addresses.
 #[tokio::test]
 async fn clusters_of_all_releases_open() {
     check_clusters("91ed30c").await;
     check_clusters("47dd4662").await;
+    check_clusters("bf880692").await;
 }
