@@ -3,7 +3,7 @@
 
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use tokio::net::{UnixListener, UnixStream};
@@ -16,6 +16,8 @@ const MODE: u32 = 0o777;
 pub struct LocalListener {
     listener: UnixListener,
     path: PathBuf,
+    /// The inode of the socket file.
+    inode: u64,
     port: u16,
 }
 
@@ -33,7 +35,8 @@ impl LocalListener {
             }
         }
         let listener = UnixListener::bind(&path)?;
-        let listener = Self { listener, path, port };
+        let inode = fs::metadata(&path)?.ino();
+        let listener = Self { listener, path, inode, port };
         fs::set_permissions(&listener.path, Permissions::from_mode(MODE))?;
         Ok(listener)
     }
@@ -56,7 +59,10 @@ impl LocalListener {
 
 impl Drop for LocalListener {
     fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
+        // After a move of the directory, the path can lead to another server's socket.
+        if fs::metadata(&self.path).is_ok_and(|file| file.ino() == self.inode) {
+            let _ = fs::remove_file(&self.path);
+        }
     }
 }
 
