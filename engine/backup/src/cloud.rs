@@ -26,6 +26,7 @@ pub(crate) fn open(
         return Ok(None);
     };
     // Keep the crypto provider if the program has already installed one.
+    #[expect(deprecated, reason = "ring lacks only post-quantum key exchange")]
     let _ = ring::default_provider().install_default();
     let (store, prefix) = parse_url_opts(&url, storage_options(environment))?;
     Ok(Some(Arc::new(PrefixStore::new(store, prefix))))

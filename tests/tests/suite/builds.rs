@@ -51,3 +51,17 @@ fn only_a_development_build_warns_about_its_speed() {
     let log = server.wait_for_log("stopped");
     assert_eq!(warnings(&log), usize::from(is_development), "{log}");
 }
+
+/// glibc 2.44 calls `free(NULL)` before the server's allocator is initialised. A preloaded library does the same here.
+#[test]
+#[cfg(target_os = "linux")]
+fn allocator_accepts_a_null_pointer_before_main() {
+    let directory = tempfile::tempdir().unwrap();
+    let library = directory.path().join("early_free.so");
+    let source = "void free(void *); __attribute__((constructor)) void early(void) { free(0); }";
+    let mut compile = Command::new("cc");
+    compile.args(["-shared", "-fPIC", "-fno-builtin", "-Wl,-z,initfirst", "-xc", "-", "-o"]);
+    tool::run(compile.arg(&library), source).expect_success();
+    let version = tool::run(Command::new(binary()).arg("--version").env("LD_PRELOAD", library), "");
+    assert!(version.expect_success().starts_with("rotabase"));
+}

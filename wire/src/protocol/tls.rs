@@ -47,6 +47,7 @@ impl Tls {
         }
         let private = PrivateKeyDer::from_pem_file(key)
             .map_err(|error| unreadable(key, error.to_string()))?;
+        #[expect(deprecated, reason = "ring lacks only post-quantum key exchange")]
         let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

@@ -20,6 +20,7 @@ use super::{TlsError, certificates};
 pub(crate) fn builder(
     authority: Option<&Path>,
 ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
+    #[expect(deprecated, reason = "ring lacks only post-quantum key exchange")]
     let provider = Arc::new(crypto::ring::default_provider());
     let verifier = AnyCertificate(provider.signature_verification_algorithms);
     let builder =

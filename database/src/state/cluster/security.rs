@@ -76,6 +76,7 @@ impl PeerTls {
     /// Loads this node's certificate chain and private key, and the certificate authority that signs all nodes'
     /// certificates. All files are PEM.
     pub fn load(certificate: &Path, key: &Path, authority: &Path) -> Result<Self, TlsError> {
+        #[expect(deprecated, reason = "ring lacks only post-quantum key exchange")]
         let provider: Arc<CryptoProvider> = Arc::new(ring::default_provider());
         let chain = certificates(certificate)?;
         let mut roots = RootCertStore::empty();
