@@ -51,6 +51,7 @@ pub mod metrics;
 pub mod net;
 pub mod node;
 mod node_type;
+pub mod offload;
 mod pacing;
 pub mod placement;
 pub mod remote;

@@ -275,7 +275,7 @@ impl Session {
                 let (bound, values) = Box::pin(self.named(execute)).await?;
                 Box::pin(self.run(&bound, values, in_sequence)).await
             }
-            Bound::CreateView(create) => create_view(access, create),
+            Bound::CreateView(create) => Box::pin(create_view(access, create, &statement)).await,
             Bound::Truncate(tables) => Box::pin(truncate(access, tables, bound, &statement)).await,
             Bound::Call(called) => Box::pin(call(access, called, &statement, parameters)).await,
             Bound::Skipped(skipped) => {

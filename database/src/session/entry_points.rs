@@ -1,7 +1,7 @@
 //! Implements [`SessionApi`], through which the protocol layer drives a [`Session`].
 
 use std::collections::VecDeque;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::sql::{self, Effect};
 use rotabase_queries::types::Datum;
+use rotabase_raft::offload;
 
 use super::client::Session;
 use super::prepare::unbound;
@@ -52,8 +53,9 @@ impl Session {
         options: ExecuteOptions,
     ) -> BoxFuture<'s, Result<Execution>> {
         Box::pin(async move {
-            let result =
-                catch_async_panic(pin!(self.execute_one(prepared, parameters, options))).await;
+            // A long script or pipeline of quick statements never waits, and would keep its worker.
+            tokio::task::coop::consume_budget().await;
+            let result = guarded(pin!(self.execute_one(prepared, parameters, options))).await;
             result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
         })
     }
@@ -66,7 +68,7 @@ impl Session {
     ) -> BoxFuture<'s, Vec<Result<Execution>>> {
         Box::pin(async move {
             let waiting = runs.len();
-            let results = catch_async_panic(self.execute_runs(prepared, runs)).await;
+            let results = guarded(pin!(self.execute_runs(prepared, runs))).await;
             results.unwrap_or_else(|error| {
                 // Return the error for every parameter set that was taken from `runs`. Take at least one, so that the
                 // caller makes progress.
@@ -82,7 +84,7 @@ impl Session {
     #[inline(never)]
     fn ending_copy(&mut self, options: ExecuteOptions) -> BoxFuture<'_, Result<String>> {
         Box::pin(async move {
-            let result = catch_async_panic(self.end_copy(options)).await;
+            let result = guarded(pin!(self.end_copy(options))).await;
             result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
         })
     }
@@ -95,10 +97,15 @@ impl Session {
                 self.after_write().await;
                 Ok(())
             };
-            let result = catch_async_panic(commit).await;
+            let result = guarded(pin!(commit)).await;
             result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
         })
     }
+}
+
+/// Lets a statement offload itself, and converts its panic into an error.
+fn guarded<F: Future>(statement: Pin<&mut F>) -> impl Future<Output = Result<F::Output>> {
+    catch_async_panic(offload::scope(statement))
 }
 
 impl SessionApi for Session {

@@ -84,7 +84,7 @@ impl Session {
             }
             Utility::Nothing(_) => {}
             _ => {
-                define(access, utility)?;
+                Box::pin(define(access, utility, statement)).await?;
                 self.log_definition(utility);
             }
         }

@@ -1,13 +1,13 @@
 //! Commits changes to roles, grants and views atomically with a transaction's schedule changes.
 //!
 //! The catalog and the events are stored separately, so COMMIT has three steps: record the catalog change as
-//! [`Pending`], commit the events, and apply the change ([`ObjectStore::conclude`]). The log determines the outcome.
+//! [`Pending`], commit the events, and apply the change ([`Objects::conclude`]). The log determines the outcome.
 //! After a crash between the steps, recovery searches the log for the transaction ([`crate::state::node`]).
 
 use std::collections::BTreeMap;
 
 use rotabase_engine::position::Positions;
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::error::Result;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -48,6 +48,11 @@ impl Pending {
         }
     }
 
+    /// Returns the views that the change creates or alters.
+    pub(crate) fn views(&self) -> impl Iterator<Item = &StoredView> {
+        self.views.values().flatten()
+    }
+
     fn apply(&self, objects: &mut Objects) {
         apply(&self.roles, &mut objects.roles);
         apply(&self.views, &mut objects.views);
@@ -83,49 +88,45 @@ impl ObjectStore {
     /// Changes the catalog atomically and durably. Fails with 40001 if a committing transaction changes the same role
     /// or view.
     pub fn change(&self, change: impl FnOnce(&mut Objects) -> Result<()>) -> Result<()> {
-        self.rewrite(|objects| {
-            if objects.pending.is_empty() {
-                return change(objects);
-            }
-            let before = objects.clone();
-            change(objects)?;
-            let storing =
-                CommitInfo { transaction: Uuid::nil(), after: Positions::default(), now: 0 };
-            check_conflict(&Pending::between(&storing, &before, objects), &before)
-        })
+        self.rewrite(|objects| objects.change(change))
+    }
+}
+
+impl Objects {
+    /// Applies `change`. Fails with 40001 if a pending change affects the same role or view.
+    pub(crate) fn change(&mut self, change: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+        if self.pending.is_empty() {
+            return change(self);
+        }
+        let before = self.clone();
+        change(self)?;
+        let storing = CommitInfo { transaction: Uuid::nil(), after: Positions::default(), now: 0 };
+        check_conflict(&Pending::between(&storing, &before, self), &before)
     }
 
-    /// Durably records the effect of `change` as pending, without applying it.
+    /// Records the effect of `change` as pending, without applying it.
     pub(crate) fn prepare(
-        &self,
+        &mut self,
         storing: &CommitInfo,
-        change: impl FnOnce(&mut Objects) -> Result<()>,
+        change: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<Pending> {
-        let mut prepared = None;
-        self.rewrite(|objects| {
-            let mut then = objects.clone();
-            change(&mut then)?;
-            then.check_count()?;
-            let pending = Pending::between(storing, objects, &then);
-            check_conflict(&pending, objects)?;
-            objects.pending.push(pending.clone());
-            prepared = Some(pending);
-            Ok(())
-        })?;
-        prepared.ok_or_else(|| SqlError::internal("pending catalog change was not recorded"))
+        let mut then = self.clone();
+        change(&mut then)?;
+        then.check_count()?;
+        let pending = Pending::between(storing, self, &then);
+        check_conflict(&pending, self)?;
+        self.pending.push(pending.clone());
+        Ok(pending)
     }
 
     /// Applies a pending change if its transaction committed (`is_stored`), and discards it otherwise. Does nothing if
     /// it is already resolved.
-    pub(crate) fn conclude(&self, pending: &Pending, is_stored: bool) -> Result<()> {
-        self.rewrite(|objects| {
-            let before = objects.pending.len();
-            objects.pending.retain(|it| it.transaction != pending.transaction);
-            if is_stored && objects.pending.len() < before {
-                pending.apply(objects);
-            }
-            Ok(())
-        })
+    pub(crate) fn conclude(&mut self, pending: &Pending, is_stored: bool) {
+        let before = self.pending.len();
+        self.pending.retain(|it| it.transaction != pending.transaction);
+        if is_stored && self.pending.len() < before {
+            pending.apply(self);
+        }
     }
 }
 
@@ -152,6 +153,20 @@ mod tests {
         }
     }
 
+    fn prepare(
+        store: &ObjectStore,
+        change: impl FnOnce(&mut Objects) -> Result<()>,
+    ) -> Result<Pending> {
+        store.rewrite(|objects| objects.prepare(&storing(), change))
+    }
+
+    fn conclude(store: &ObjectStore, pending: &Pending, is_stored: bool) -> Result<()> {
+        store.rewrite(|objects| {
+            objects.conclude(pending, is_stored);
+            Ok(())
+        })
+    }
+
     fn has(store: &ObjectStore, name: &str) -> bool {
         store.current().roles.contains_key(name)
     }
@@ -162,7 +177,7 @@ mod tests {
             let directory = tempfile::tempdir().expect("a directory");
             let store = ObjectStore::open(directory.path()).expect("new");
             store.change(create("old")).expect("written");
-            let prepared = store.prepare(&storing(), |objects| {
+            let prepared = prepare(&store, |objects| {
                 objects.roles.remove("old");
                 create("new")(objects)
             });
@@ -174,11 +189,11 @@ mod tests {
             let [pending] = &store.current().pending[..] else {
                 panic!("one pending change remains")
             };
-            store.conclude(pending, is_stored).expect("written");
+            conclude(&store, pending, is_stored).expect("written");
             let found = ["old", "new", "beside"].map(|name| has(&store, name));
             assert_eq!(found, [!is_stored, is_stored, true]);
             assert!(store.current().pending.is_empty());
-            store.conclude(pending, true).expect("concluding twice succeeds");
+            conclude(&store, pending, true).expect("concluding twice succeeds");
             assert_eq!(has(&store, "new"), is_stored);
         }
     }
@@ -187,13 +202,13 @@ mod tests {
     fn changes_that_conflict_with_a_pending_change_are_rejected() {
         let directory = tempfile::tempdir().expect("a directory");
         let store = ObjectStore::open(directory.path()).expect("new");
-        let pending = store.prepare(&storing(), create("new")).expect("the change is prepared");
+        let pending = prepare(&store, create("new")).expect("the change is prepared");
         assert_eq!(store.change(create("new")).expect_err("the changes conflict").state.0, "40001");
         assert_eq!(
-            store.prepare(&storing(), create("new")).expect_err("the changes conflict").state.0,
+            prepare(&store, create("new")).expect_err("the changes conflict").state.0,
             "40001"
         );
-        store.conclude(&pending, false).expect("written");
+        conclude(&store, &pending, false).expect("written");
         store.change(create("new")).expect("no pending change conflicts");
     }
 }

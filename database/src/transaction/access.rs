@@ -178,8 +178,9 @@ impl Access {
 
     /// Changes roles, grants or views. In a transaction the change is deferred until commit; otherwise it is stored
     /// immediately.
-    pub(crate) fn define(
+    pub(crate) async fn define(
         &mut self,
+        statement: &running::Statement,
         change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
     ) -> Result<()> {
         if self.settings.in_transaction() {
@@ -187,9 +188,9 @@ impl Access {
             self.settings.show_objects(system);
             return Ok(());
         }
-        self.database.shared().objects.change(change)?;
-        self.database.refresh_catalog();
-        Ok(())
+        // Only the wait can be cancelled, so that the client learns the outcome.
+        let writer = statement.wait(self.database.catalog_writer()).await??;
+        writer.change(change).await
     }
 
     /// Discards the transaction's changes to roles, grants and views, so that the session sees the committed ones

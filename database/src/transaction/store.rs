@@ -54,15 +54,14 @@ async fn store_changes(
         (None, None) => Ok(()),
         (Some(txn), None) => commit_transaction(access, txn, statement).await,
         (Some(txn), Some(names)) if txn.has_written() => {
-            store_both(access, txn, names, statement).await
+            Box::pin(store_both(access, txn, names, statement)).await
         }
         (txn, Some(names)) => {
             if let Some(txn) = txn {
                 commit_transaction(access, txn, statement).await?;
             }
-            access.database.shared().objects.change(|objects| names.apply(objects))?;
-            access.database.refresh_catalog();
-            Ok(())
+            let writer = statement.wait(access.database.catalog_writer()).await??;
+            Box::pin(writer.change(|objects| names.apply(objects))).await
         }
     }
 }
@@ -74,7 +73,7 @@ async fn store_both(
     statement: &running::Statement,
 ) -> Result<()> {
     let database = access.database.clone();
-    let (shared, now) = (database.shared(), access.now());
+    let shared = database.shared();
     let named = access.transaction.name();
     // A write node has no position in the shards that it does not store.
     let after = if database.is_write_node() {
@@ -82,12 +81,15 @@ async fn store_both(
     } else {
         shared.node.applied()
     };
+    let writer = statement.wait(database.catalog_writer()).await??;
+    // A pending change counts as abandoned by its age, which must not include the wait.
+    let now = access.now();
     let storing = CommitInfo {
         transaction: named.unwrap_or_else(|| shared.config.random.uuid_v7(now)),
         after,
         now,
     };
-    let pending = shared.objects.prepare(&storing, |objects| names.apply(objects))?;
+    let pending = writer.rewrite(|objects| objects.prepare(&storing, |it| names.apply(it))).await?;
     access.transaction.store_as(Some(storing.transaction));
     let stored = commit_transaction(access, txn, statement).await;
     access.transaction.store_as(None);
@@ -106,8 +108,8 @@ async fn store_both(
 async fn conclude(database: &Database, pending: &Pending, is_stored: bool) -> Result<()> {
     let until = Instant::now() + LEADER_WAIT_TIMEOUT;
     loop {
-        match database.shared().objects.conclude(pending, is_stored) {
-            Ok(()) => break,
+        match database.conclude_pending(pending, is_stored).await {
+            Ok(()) => return Ok(()),
             Err(_) if Instant::now() < until => tokio::time::sleep(RETRY).await,
             Err(error) => {
                 tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
@@ -116,6 +118,4 @@ async fn conclude(database: &Database, pending: &Pending, is_stored: bool) -> Re
             }
         }
     }
-    database.refresh_catalog();
-    Ok(())
 }

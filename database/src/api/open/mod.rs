@@ -292,6 +292,7 @@ impl Database {
             reporter: std::sync::OnceLock::new(),
             objects: ObjectStore::open(&config.path)?.with_origins(&origins),
             directory: files::open_directory(&config.path)?,
+            catalog_queue: tokio::sync::Mutex::default(),
             origins,
             log,
             archive,
@@ -367,7 +368,6 @@ impl Database {
     async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
         schedule_node::reconcile(&membership, &self.shared.node);
         crate::state::cluster::publish_initial_catalog(self, &membership).await?;
-        crate::state::cluster::attach(self, &membership);
         self.spawn_task(crate::state::cluster::publish_origins);
         time_zones::start(self);
         crate::transaction::idempotency::lookup::serve_write_nodes(self);

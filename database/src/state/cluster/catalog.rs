@@ -1,46 +1,55 @@
 //! Replicates roles, grants and views. They are part of the cluster state, and each node keeps a copy in its catalog
 //! file.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_raft::WriteError;
 use rotabase_raft::cluster::Cluster;
-use rotabase_raft::cluster::control::Refusal;
+use rotabase_raft::cluster::control::{Control, Refusal};
+use rotabase_raft::{WriteError, offload};
 use tokio::sync::watch;
 
 use crate::state::node::{Database, schedule_resolve_pending};
 use crate::state::roles;
-use crate::state::roles::{Objects, Publisher};
+use crate::state::roles::{ObjectStore, Objects};
 
 /// The delay before the publication of the origins is retried.
 const ORIGINS_RETRY: Duration = Duration::from_secs(1);
 
-impl Publisher for Cluster {
-    fn newest(&self) -> (u64, Option<Bytes>) {
-        let state = self.state();
-        (state.catalog_revision, state.catalog.clone())
-    }
+/// Applies `change` to the cluster's catalog, waits for a quorum, and installs the result in `store`.
+pub(crate) async fn replicate_change<T>(
+    cluster: &Cluster,
+    store: &ObjectStore,
+    change: impl FnOnce(&mut Objects) -> Result<T>,
+) -> Result<T> {
+    let state = cluster.state();
+    let (value, catalog) = offload::run(|| {
+        let mut objects = match &state.catalog {
+            Some(catalog) => roles::parse(catalog)?,
+            None => Objects::clone(&store.current()),
+        };
+        let value = change(&mut objects)?;
+        objects.check_count()?;
+        serialize(&objects).map(|catalog| (value, catalog))
+    })?;
+    let replaced = cluster.replace_catalog(state.catalog_revision, catalog.clone()).await;
+    replaced.map_err(replication_error)?;
+    store.install(state.catalog_revision + 1, &catalog)?;
+    Ok(value)
+}
 
-    fn publish(&self, revision: u64, catalog: Bytes) -> Result<()> {
-        let publishing = self.replace_catalog(revision, catalog);
-        // Blocking the thread is acceptable: catalog changes are rare, and on a single node the same call blocks on a
-        // disk write.
-        let published =
-            tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(publishing));
-        published.map_err(|error| match error {
-            WriteError::Refused { refusal: Refusal::CatalogChanged, .. } => {
-                crate::state::sqlstate::conflict()
-            }
-            WriteError::OutcomeUnknown => SqlError::new(
-                SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
-                "the outcome of the statement is unknown: leadership was lost before it was confirmed",
-            ),
-            error => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
-                .with_detail("Nothing was stored."),
-        })
+fn replication_error(error: WriteError<Control>) -> SqlError {
+    match error {
+        WriteError::Refused { refusal: Refusal::CatalogChanged, .. } => {
+            crate::state::sqlstate::conflict()
+        }
+        WriteError::OutcomeUnknown => SqlError::new(
+            SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
+            "the outcome of the statement is unknown: leadership was lost before it was confirmed",
+        ),
+        error => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
+            .with_detail("Nothing was stored."),
     }
 }
 
@@ -63,7 +72,7 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
             && state.catalog_revision != seen
         {
             seen = state.catalog_revision;
-            match database.shared().objects.replace(catalog) {
+            match database.shared().objects.install(seen, catalog) {
                 Ok(true) => {
                     database.refresh_catalog();
                     if !database.shared().objects.current().pending.is_empty() {
@@ -110,23 +119,22 @@ pub(crate) async fn publish_origins(database: Database, mut stop: watch::Receive
 }
 
 async fn add_origins(cluster: &Cluster, origins: &[String]) -> Result<()> {
-    let (revision, Some(catalog)) = cluster.newest() else { return Ok(()) };
-    let mut objects = roles::parse(&catalog)?;
+    let state = cluster.state();
+    let Some(catalog) = &state.catalog else { return Ok(()) };
+    let mut objects = roles::parse(catalog)?;
     if !objects.add_origins(origins) {
         return Ok(());
     }
-    publish(cluster, revision, &objects).await
+    publish(cluster, state.catalog_revision, &objects).await
 }
 
 /// Replaces the cluster's catalog if it is still at `revision`.
 async fn publish(cluster: &Cluster, revision: u64, objects: &Objects) -> Result<()> {
-    let catalog = serde_json::to_vec(objects);
-    let catalog = catalog.map_err(|error| SqlError::internal(error.to_string()))?;
-    let replaced = cluster.replace_catalog(revision, Bytes::from(catalog)).await;
+    let replaced = cluster.replace_catalog(revision, serialize(objects)?).await;
     replaced.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))
 }
 
-/// Routes this node's future catalog changes through the cluster.
-pub(crate) fn attach(database: &Database, cluster: &Cluster) {
-    database.shared().objects.publish_through(Arc::new(cluster.clone()));
+fn serialize(objects: &Objects) -> Result<Bytes> {
+    let catalog = serde_json::to_vec(objects);
+    catalog.map(Bytes::from).map_err(|error| SqlError::internal(error.to_string()))
 }

@@ -18,7 +18,9 @@ mod member;
 mod options;
 mod security;
 
-pub(crate) use catalog::{attach, follow, knows_origins, publish_initial_catalog, publish_origins};
+pub(crate) use catalog::{
+    follow, knows_origins, publish_initial_catalog, publish_origins, replicate_change,
+};
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
 #[expect(deprecated, reason = "released programs use this name")]

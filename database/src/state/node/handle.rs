@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockUpgradableReadGuard};
 use rotabase_backup::Archive;
 use rotabase_engine::db::{DiskReserve, OpenDirectory};
 use rotabase_engine::env::Timestamp;
@@ -23,7 +23,7 @@ use rotabase_queries::types::context::Cancel;
 use rotabase_queries::undo;
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::net::{Claim, Traffic};
-use rotabase_raft::{Node, ShardStatus, Subscription};
+use rotabase_raft::{Node, ShardStatus, Subscription, offload};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
@@ -77,6 +77,8 @@ pub(crate) struct DatabaseState {
     pub(crate) node: Node<Schedule>,
     pub(crate) projections: Arc<Projections>,
     pub(crate) objects: ObjectStore,
+    /// Orders the changes to `objects`. Each session has at most one in the queue.
+    pub(crate) catalog_queue: tokio::sync::Mutex<()>,
     pub(crate) cluster: uuid::Uuid,
     /// The time at which the last backup taken from this node completed, in microseconds since 2000-01-01 UTC. 0 if
     /// there has been none since startup.
@@ -469,10 +471,14 @@ impl Database {
 
     /// Rebuilds the catalog after a view, a role or a grant has changed.
     pub(crate) fn refresh_catalog(&self) {
-        let catalog = self.shared.catalog_of(&self.shared.objects.current());
-        self.shared.system.publish(Arc::clone(&catalog));
-        *self.shared.catalog.write() = catalog;
-        self.shared.generation.fetch_add(1, Ordering::Release);
+        offload::run(|| {
+            // This lock admits readers but no second rebuild, which could otherwise finish first with newer objects.
+            let current = self.shared.catalog.upgradable_read();
+            let catalog = self.shared.catalog_of(&self.shared.objects.current());
+            self.shared.system.publish(Arc::clone(&catalog));
+            *RwLockUpgradableReadGuard::upgrade(current) = catalog;
+            self.shared.generation.fetch_add(1, Ordering::Release);
+        });
     }
 }
 

@@ -29,6 +29,7 @@ pub fn new_runtime() -> std::io::Result<Runtime> {
         // Worker and blocking threads recurse when they bind, run or drop deep plans.
         .thread_stack_size(EXEC_STACK_BYTES)
         .thread_name("rotabase")
+        .on_thread_start(rotabase_raft::offload::enable_on_this_thread)
         .enable_all()
         .build()
 }

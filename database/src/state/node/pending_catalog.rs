@@ -35,8 +35,7 @@ pub(crate) async fn resolve_pending(database: &Database, at_once: bool) -> Resul
             is_stored,
             "resolved a pending change of roles and views"
         );
-        shared.objects.conclude(pending, is_stored)?;
-        database.refresh_catalog();
+        database.conclude_pending(pending, is_stored).await?;
     }
     Ok(())
 }

@@ -13,10 +13,9 @@ use std::fs::File;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 
-use bytes::Bytes;
 pub(crate) use effects::Effects;
 pub use membership::PUBLIC_ROLE;
 use parking_lot::{Mutex, RwLock};
@@ -24,6 +23,7 @@ pub use role::{Attribute, Membership, Privilege, Role};
 use rotabase_engine::db::OpenDirectory;
 use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_raft::offload;
 use serde::{Deserialize, Serialize};
 
 use crate::state::definitions::Pending;
@@ -152,7 +152,8 @@ impl Objects {
 
     /// Returns an unused OID for a new view.
     pub fn next_oid(&self) -> u32 {
-        self.views.values().map(|view| view.oid + 1).max().unwrap_or(VIEW_OID_MIN)
+        let views = self.views.values().chain(self.pending.iter().flat_map(Pending::views));
+        views.map(|view| view.oid + 1).max().unwrap_or(VIEW_OID_MIN)
     }
 
     /// Fails with 54000 if there are more than [`OBJECTS_MAX`] roles and views.
@@ -184,15 +185,6 @@ pub fn no_role(name: &str) -> SqlError {
     error!(UNDEFINED_OBJECT, "role \"{name}\" does not exist")
 }
 
-/// Replicates the catalog to the other members of a cluster.
-pub(crate) trait Publisher: std::fmt::Debug + Send + Sync {
-    /// Returns the revision of the replicated catalog, and its content if one has been published.
-    fn newest(&self) -> (u64, Option<Bytes>);
-
-    /// Replaces the replicated catalog if it is still at `revision`. Blocks until the change is durable.
-    fn publish(&self, revision: u64, catalog: Bytes) -> Result<()>;
-}
-
 /// Stores the roles and views in the catalog file and caches them in memory.
 #[derive(Debug)]
 pub struct ObjectStore {
@@ -201,9 +193,8 @@ pub struct ObjectStore {
     current: RwLock<Arc<Objects>>,
     /// Incremented whenever `current` is replaced.
     revision: AtomicU64,
-    writing: Mutex<()>,
-    /// On a cluster member, replicates each change before it is written locally.
-    publisher: OnceLock<Arc<dyn Publisher>>,
+    /// The revision of the cluster's catalog that the file has, or 0. Only [`Self::with_file`] locks it.
+    installed: Mutex<u64>,
 }
 
 impl ObjectStore {
@@ -222,8 +213,7 @@ impl ObjectStore {
             directory: OpenDirectory::open(data).map_err(|error| io_error(data, &error))?,
             current: RwLock::new(Arc::new(objects)),
             revision: AtomicU64::new(0),
-            writing: Mutex::new(()),
-            publisher: OnceLock::new(),
+            installed: Mutex::new(0),
         })
     }
 
@@ -243,46 +233,54 @@ impl ObjectStore {
         self.revision.load(Ordering::Acquire)
     }
 
-    fn set_current(&self, objects: Objects) {
-        *self.current.write() = Arc::new(objects);
-        self.revision.fetch_add(1, Ordering::Release);
+    /// Runs `work` with exclusive access to the file. No runtime worker waits for the lock or for the disk.
+    fn with_file<T>(&self, work: impl FnOnce(&mut u64) -> T) -> T {
+        offload::run(|| work(&mut self.installed.lock()))
     }
 
-    /// Applies `change` to the catalog, including its pending list, atomically. The change is durable on success.
-    pub(crate) fn rewrite(&self, change: impl FnOnce(&mut Objects) -> Result<()>) -> Result<()> {
-        let _writing = self.writing.lock();
-        let shared = self.publisher.get().map(|publisher| (publisher, publisher.newest()));
-        let mut objects = match &shared {
-            Some((_, (_, Some(catalog)))) => parse(catalog)?,
-            _ => Objects::clone(&self.current.read()),
-        };
-        change(&mut objects)?;
-        objects.check_count()?;
-        if let Some((publisher, (revision, _))) = shared {
-            let catalog = serde_json::to_vec(&objects);
-            let catalog = catalog.map_err(|error| SqlError::internal(error.to_string()))?;
-            publisher.publish(revision, catalog.into())?;
-        }
-        self.write(&objects).map_err(|error| io_error(&self.path, &error))?;
-        self.set_current(objects);
-        Ok(())
+    /// Applies `change` to the catalog of a single node, including its pending list, atomically. The change is durable
+    /// on success.
+    pub(crate) fn rewrite<T>(&self, change: impl FnOnce(&mut Objects) -> Result<T>) -> Result<T> {
+        self.with_file(|_| {
+            let mut objects = Objects::clone(&self.current());
+            let value = change(&mut objects)?;
+            objects.check_count()?;
+            self.store(objects)?;
+            Ok(value)
+        })
     }
 
-    /// Routes later changes through `publisher`. Only the first call has an effect.
-    pub(crate) fn publish_through(&self, publisher: Arc<dyn Publisher>) {
-        let _ = self.publisher.set(publisher);
-    }
-
-    /// Replaces the catalog with a serialized one from another node. Returns whether it changed.
+    /// Replaces the catalog with a serialized one from a replica's upstream. Returns whether it changed.
     pub(crate) fn replace(&self, catalog: &[u8]) -> Result<bool> {
-        let _writing = self.writing.lock();
+        self.with_file(|_| self.store_if_different(catalog))
+    }
+
+    /// Replaces the catalog with a revision of the cluster's, unless that one or a later one is installed. Returns
+    /// whether it changed.
+    pub(crate) fn install(&self, revision: u64, catalog: &[u8]) -> Result<bool> {
+        self.with_file(|installed| {
+            if revision <= *installed {
+                return Ok(false);
+            }
+            let is_changed = self.store_if_different(catalog)?;
+            *installed = revision;
+            Ok(is_changed)
+        })
+    }
+
+    fn store_if_different(&self, catalog: &[u8]) -> Result<bool> {
         let objects = parse(catalog)?;
         if objects == *self.current() {
             return Ok(false);
         }
+        self.store(objects).map(|()| true)
+    }
+
+    fn store(&self, objects: Objects) -> Result<()> {
         self.write(&objects).map_err(|error| io_error(&self.path, &error))?;
-        self.set_current(objects);
-        Ok(true)
+        *self.current.write() = Arc::new(objects);
+        self.revision.fetch_add(1, Ordering::Release);
+        Ok(())
     }
 
     fn write(&self, objects: &Objects) -> std::io::Result<()> {

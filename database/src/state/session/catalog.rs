@@ -10,6 +10,7 @@ use rotabase_queries::catalog::{Catalog, PUBLIC, System};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::RequiredPrivileges;
 use rotabase_queries::tables::Target;
+use rotabase_raft::offload;
 
 use super::settings::is_for_superusers;
 use crate::state::node::Database;
@@ -278,9 +279,11 @@ impl SessionCatalog {
         if changes.is_empty() {
             return Ok(self.forget_changes());
         }
-        let mut objects = Objects::clone(&self.database.shared().objects.current());
-        changes.iter().try_for_each(|change| change(&mut objects))?;
-        Ok(Some(self.see(changes, objects)))
+        offload::run(|| {
+            let mut objects = Objects::clone(&self.database.shared().objects.current());
+            changes.iter().try_for_each(|change| change(&mut objects))?;
+            Ok(Some(self.see(changes, objects)))
+        })
     }
 
     /// Returns the transaction's uncommitted catalog changes.

@@ -5,16 +5,18 @@ use rotabase_queries::sql::{DefaultsChange, RoleName};
 
 use super::roles::{require_role_admin, role_name};
 use crate::state::node::is_database_name;
-use crate::state::roles::PUBLIC_ROLE;
+use crate::state::roles::{Objects, PUBLIC_ROLE};
+use crate::state::session::running;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
 use crate::transaction::Access;
 
 /// Changes the session defaults of one role, or of all roles if `role` is `None`.
-pub(super) fn alter_defaults(
+pub(super) async fn alter_defaults(
     access: &mut Access,
     role: Option<&RoleName>,
     database: Option<&str>,
     change: &DefaultsChange,
+    statement: &running::Statement,
 ) -> Result<()> {
     if let Some(name) = database.filter(|name| !is_database_name(name)) {
         bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
@@ -34,7 +36,7 @@ pub(super) fn alter_defaults(
         }
     };
     let change = checked(access, change)?;
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         if name == PUBLIC_ROLE {
             objects.roles.entry(name.clone()).or_default();
         }
@@ -48,7 +50,8 @@ pub(super) fn alter_defaults(
             }
         }
         Ok(())
-    })
+    };
+    access.define(statement, change).await
 }
 
 enum CheckedChange {

@@ -4,12 +4,17 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{GrantRole, RoleName};
 
 use super::roles::{is_role_admin, role_name};
-use crate::state::roles::no_role;
+use crate::state::roles::{Objects, no_role};
 use crate::state::session::api::Severity;
+use crate::state::session::running;
 use crate::transaction::Access;
 
 /// Grants or revokes role memberships.
-pub(super) fn grant_role(access: &mut Access, grant: &GrantRole) -> Result<()> {
+pub(super) async fn grant_role(
+    access: &mut Access,
+    grant: &GrantRole,
+    statement: &running::Statement,
+) -> Result<()> {
     for of in &grant.granted {
         check_may_grant(access, of)?;
     }
@@ -19,7 +24,7 @@ pub(super) fn grant_role(access: &mut Access, grant: &GrantRole) -> Result<()> {
     let members: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
     report_redundant_memberships(access, grant, &members);
     let GrantRole { grant: grants, granted, admin_option, .. } = grant.clone();
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         for of in &granted {
             for member in &members {
                 if grants {
@@ -30,7 +35,8 @@ pub(super) fn grant_role(access: &mut Access, grant: &GrantRole) -> Result<()> {
             }
         }
         Ok(())
-    })
+    };
+    access.define(statement, change).await
 }
 
 fn check_may_grant(access: &Access, of: &str) -> Result<()> {

@@ -6,23 +6,29 @@ use rotabase_queries::catalog::{Entry, PUBLIC};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions, pgbench_hint};
 use rotabase_queries::types::{Datum, PgType, text};
-use rotabase_raft::Feature;
+use rotabase_raft::{Feature, offload};
 
 use crate::state::roles;
 use crate::state::roles::{Attribute, Objects, Privilege, Role, StoredView};
 use crate::state::scram::{SALT_BYTES, ScramVerifier};
 use crate::state::session::api::{Execution, Severity};
+use crate::state::session::running;
 use crate::transaction::Access;
 
 /// Executes CREATE VIEW.
-pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Execution> {
+pub(crate) async fn create_view(
+    access: &mut Access,
+    create: &CreateView,
+    statement: &running::Statement,
+) -> Result<Execution> {
     access.names.require_superuser("create views")?;
+    offload::rest().await;
     let view = StoredView::of(&create.view, access.names.user());
     let (catalog, _) = access.names.catalog();
     // A view may shadow a built-in view, and some relations.
     let is_built_in = matches!(catalog.find(Some(&view.schema), &view.name, &[]), Some(Entry::Relation(it)) if !it.can_be_shadowed());
     let replace = create.replace;
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         let name = &view.name;
         let before = objects.views.get(name).cloned();
         if is_built_in && replace {
@@ -43,7 +49,8 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
         };
         objects.views.insert(name.clone(), stored);
         Ok(())
-    })?;
+    };
+    access.define(statement, change).await?;
     Ok(Execution::Done("CREATE VIEW".to_owned()))
 }
 
@@ -61,7 +68,12 @@ pub(super) fn require_role_admin(access: &Access, what: &str, name: &str) -> Res
     if is_role_admin(access, name) { Ok(()) } else { access.names.require_superuser(what) }
 }
 
-pub(super) fn create_role(access: &mut Access, name: &str, options: &RoleOptions) -> Result<()> {
+pub(super) async fn create_role(
+    access: &mut Access,
+    name: &str,
+    options: &RoleOptions,
+    statement: &running::Statement,
+) -> Result<()> {
     require_role_admin(access, "create role", name)?;
     for of in &options.in_roles {
         let of = role_name(access, of);
@@ -73,7 +85,7 @@ pub(super) fn create_role(access: &mut Access, name: &str, options: &RoleOptions
     let (in_roles, members, admins) =
         (named(&options.in_roles), named(&options.members), named(&options.admins));
     let (name, options) = (name.to_owned(), given(access, options)?);
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         if objects.roles.contains_key(&name) {
             bail!(DUPLICATE_OBJECT, "role \"{name}\" already exists");
         }
@@ -89,13 +101,15 @@ pub(super) fn create_role(access: &mut Access, name: &str, options: &RoleOptions
             }
         }
         Ok(())
-    })
+    };
+    access.define(statement, change).await
 }
 
-pub(super) fn alter_role(
+pub(super) async fn alter_role(
     access: &mut Access,
     role: &RoleName,
     options: &RoleOptions,
+    statement: &running::Statement,
 ) -> Result<()> {
     let name = role_name(access, role);
     // Every role may change its own password, but no other attribute.
@@ -110,13 +124,19 @@ pub(super) fn alter_role(
         }
     }
     let options = given(access, options)?;
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         options.apply(objects.role_mut(&name)?);
         Ok(())
-    })
+    };
+    access.define(statement, change).await
 }
 
-pub(super) fn rename_role(access: &mut Access, role: &RoleName, new: &str) -> Result<()> {
+pub(super) async fn rename_role(
+    access: &mut Access,
+    role: &RoleName,
+    new: &str,
+    statement: &running::Statement,
+) -> Result<()> {
     let (name, new) = (role_name(access, role), new.to_owned());
     require_role_admin(access, "rename role", &name)?;
     if name == access.names.session_user() {
@@ -128,10 +148,15 @@ pub(super) fn rename_role(access: &mut Access, role: &RoleName, new: &str) -> Re
     if name == roles::BOOTSTRAP_ROLE {
         return Err(SqlError::unsupported("the bootstrap role cannot be renamed"));
     }
-    access.define(move |objects| objects.rename_role(&name, &new))
+    access.define(statement, move |objects| objects.rename_role(&name, &new)).await
 }
 
-pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: bool) -> Result<()> {
+pub(super) async fn drop_roles(
+    access: &mut Access,
+    names: &[RoleName],
+    if_exists: bool,
+    statement: &running::Statement,
+) -> Result<()> {
     let names: Vec<String> = names.iter().map(|name| role_name(access, name)).collect();
     for name in &names {
         require_role_admin(access, "drop role", name)?;
@@ -149,7 +174,7 @@ pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: boo
             error!(SUCCESSFUL_COMPLETION, "role \"{name}\" does not exist, skipping"),
         );
     }
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         for name in &names {
             if objects.remove_role(name) {
                 check_owns_no_view(objects, name)?;
@@ -158,7 +183,8 @@ pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: boo
             }
         }
         Ok(())
-    })
+    };
+    access.define(statement, change).await
 }
 
 /// Fails with 2BP01 if `role` owns a view. Such a role cannot be dropped, because the view runs with its privileges.
@@ -228,7 +254,11 @@ fn connection_limit(limit: i32) -> Result<Option<u32>> {
         .map_err(|_| error!(INVALID_PARAMETER_VALUE, "invalid connection limit: {limit}"))
 }
 
-pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
+pub(super) async fn grant(
+    access: &mut Access,
+    grant: &Grant,
+    statement: &running::Statement,
+) -> Result<()> {
     access.names.require_superuser("grant privileges")?;
     let (GrantObjects::Tables(_) | GrantObjects::AllTablesInSchemas(_)) = &grant.objects else {
         // Grants on schemas and on the database have no effect, because every role that can connect may use them.
@@ -241,7 +271,7 @@ pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
     if privileges.contains(&Privilege::Truncate) {
         check_truncate(access, grants, &privileges, (&names, &tables))?;
     }
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         for name in &names {
             if name == "public" {
                 objects.roles.entry(name.clone()).or_default();
@@ -258,7 +288,8 @@ pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
             role.grants.retain(|_, held| !held.is_empty());
         }
         Ok(())
-    })
+    };
+    access.define(statement, change).await
 }
 
 /// Refuses a grant of TRUNCATE that older nodes could not read, and warns about a REVOKE that leaves it in effect.

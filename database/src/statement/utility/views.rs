@@ -6,24 +6,26 @@ use rotabase_queries::sql::{self, ViewChange};
 
 use crate::state::roles::Objects;
 use crate::state::session::api::Severity;
+use crate::state::session::running;
 use crate::transaction::Access;
 
 /// The maximum size of a comment. Every change to a role or view rewrites the whole catalog, including its comments.
 const COMMENT_BYTES_MAX: usize = 64 * 1024;
 
 /// Executes DROP VIEW for views that existed when the statement was bound.
-pub(super) fn drop_views(
+pub(super) async fn drop_views(
     access: &mut Access,
     views: &[(Option<String>, String)],
     if_exists: bool,
     cascade: bool,
+    statement: &running::Statement,
 ) -> Result<()> {
     access.names.require_superuser("drop views")?;
     let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
     let (catalog, _) = access.names.catalog();
     let cascaded =
         if cascade { dependents(&catalog, &access.names.objects(), &names) } else { Vec::new() };
-    access.define(move |objects| {
+    let change = move |objects: &mut Objects| {
         let is_missing = |name: &&String| !if_exists && !objects.views.contains_key(*name);
         if let Some(name) = names.iter().find(is_missing) {
             return Err(no_view(name));
@@ -35,7 +37,8 @@ pub(super) fn drop_views(
             }
         }
         Ok(())
-    })?;
+    };
+    access.define(statement, change).await?;
     let lines: Vec<String> =
         cascaded.iter().map(|it| format!("drop cascades to view {it}")).collect();
     let notice = |message: String| SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
@@ -64,29 +67,37 @@ fn dependents(catalog: &Catalog, objects: &Objects, names: &[String]) -> Vec<Str
 }
 
 /// Executes ALTER VIEW or COMMENT.
-pub(super) fn alter_view(access: &mut Access, name: &str, change: &ViewChange) -> Result<()> {
+pub(super) async fn alter_view(
+    access: &mut Access,
+    name: &str,
+    change: &ViewChange,
+    statement: &running::Statement,
+) -> Result<()> {
     access.names.require_superuser("alter views")?;
     let name = name.to_owned();
     match change.clone() {
         ViewChange::Rename(new) => {
             let (catalog, _) = access.names.catalog();
-            access.define(move |objects| rename(&catalog, objects, &name, &new))
+            access.define(statement, move |objects| rename(&catalog, objects, &name, &new)).await
         }
         ViewChange::Comment { text: Some(text), .. } if text.len() > COMMENT_BYTES_MAX => {
             Err(error!(PROGRAM_LIMIT_EXCEEDED, "comment is too long")
                 .with_detail(format!("A comment has at most {COMMENT_BYTES_MAX} bytes.")))
         }
-        ViewChange::Comment { column, text } => access.define(move |objects| {
-            let view = objects.views.get_mut(&name).ok_or_else(|| no_view(&name))?;
-            match (&column, &text) {
-                (None, _) => view.comment.clone_from(&text),
-                (Some(column), None) => _ = view.column_comments.remove(column),
-                (Some(column), Some(text)) => {
-                    view.column_comments.insert(column.clone(), text.clone());
+        ViewChange::Comment { column, text } => {
+            let change = move |objects: &mut Objects| {
+                let view = objects.views.get_mut(&name).ok_or_else(|| no_view(&name))?;
+                match (&column, &text) {
+                    (None, _) => view.comment.clone_from(&text),
+                    (Some(column), None) => _ = view.column_comments.remove(column),
+                    (Some(column), Some(text)) => {
+                        view.column_comments.insert(column.clone(), text.clone());
+                    }
                 }
-            }
-            Ok(())
-        }),
+                Ok(())
+            };
+            access.define(statement, change).await
+        }
     }
 }
 
