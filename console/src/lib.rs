@@ -30,13 +30,17 @@ mod guard;
 mod pages;
 mod sessions;
 
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use axum::extract::Request;
+use axum::response::Response;
 use axum::routing::post;
 use axum::{Extension, Router, middleware};
 use parking_lot::RwLock;
 use rotabase_database::Database;
+use rotabase_database::session::offload;
 use rotabase_engine::env::Random;
 use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{NotForContentType, Predicate as _, SizeAbove};
@@ -112,11 +116,17 @@ impl Console {
         // The routes are nested, because a router's own middleware runs after routing.
         Router::new()
             .fallback_service(routes)
+            .layer(middleware::from_fn(allow_offloading))
             .layer(middleware::from_fn(changes::finish_saves))
             .layer(middleware::from_fn(scope::enter))
             .layer(CompressionLayer::new().compress_when(predicate))
             .layer(middleware::from_fn_with_state(Arc::clone(&self.shared), guard::guard))
     }
+}
+
+/// Lets a handler that has read many rows render them off the runtime's workers.
+async fn allow_offloading(request: Request, next: middleware::Next) -> Response {
+    offload::scope(pin!(next.run(request))).await
 }
 
 /// Periodically ends expired logins and idle sessions, until the console is dropped.

@@ -15,6 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::IncomingStream;
 use rotabase_console::Peer;
+use rotabase_raft::offload;
 use serde::Deserialize;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -124,7 +125,7 @@ async fn attach_peer(
 
 async fn page(State(shared): State<HttpState>) -> Response {
     let kind = "text/plain; version=0.0.4; charset=utf-8";
-    ([(header::CONTENT_TYPE, kind)], shared.metrics.render()).into_response()
+    ([(header::CONTENT_TYPE, kind)], offload::run(|| shared.metrics.render())).into_response()
 }
 
 async fn alive(State(shared): State<HttpState>) -> (StatusCode, String) {

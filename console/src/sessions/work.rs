@@ -12,7 +12,9 @@ use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use rotabase_database::session::{CancelHandle, CopyStep, Session, SessionApi as _, TypedNotice};
+use rotabase_database::session::{
+    CancelHandle, CopyStep, Session, SessionApi as _, TypedNotice, offload,
+};
 use rotabase_queries::error::SqlState;
 use serde::Serialize;
 use tokio::sync::mpsc;
@@ -106,7 +108,7 @@ impl AuthenticatedRequest {
             session.client_waits(true);
             session.omit_conflict_warnings();
             let result = match set(&mut session, &settings).await {
-                Ok(()) => work(&mut session).await,
+                Ok(()) => offload::scope(work(&mut session).as_mut()).await,
                 Err(error) => Err(error),
             };
             *handle.lock() = None;
@@ -156,7 +158,9 @@ impl AuthenticatedRequest {
                 Ok(all)
             })
         });
-        Ok(result.await?.value)
+        let all: [Vec<TextRow>; N] = result.await?.value;
+        offload::rest_if_large(all.iter().map(Vec::len).sum()).await;
+        Ok(all)
     }
 
     /// Runs one statement and returns its rows. Times are in UTC.
@@ -168,7 +172,9 @@ impl AuthenticatedRequest {
         let result = self.work(settings(), move |session| {
             Box::pin(async move { texts(session, &sql, &parameters).await })
         });
-        Ok(result.await?.value)
+        let rows = result.await?.value;
+        offload::rest_if_large(rows.len()).await;
+        Ok(rows)
     }
 
     /// Like [`Self::query`], for parameters that are not NULL.

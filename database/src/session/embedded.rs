@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::{Datum, text};
+use rotabase_raft::offload;
 
 use super::client::Session;
 use crate::state::session::api::{CopyStep, ExecuteOptions, Execution, RowsTag, SessionApi};
@@ -90,6 +91,7 @@ impl Session {
                 while rows.len() <= rows_max
                     && let Some(batch) = source.next_batch().await?
                 {
+                    offload::rest_if_large(rows.len() + batch.rows).await;
                     rows.extend(batch.iter().map(<[Datum]>::to_vec));
                 }
                 let has_more = rows.len() > rows_max;

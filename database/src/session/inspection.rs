@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use rotabase_engine::schedule::ScenarioEntry;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::planning::scenario::replay::Replay;
+use rotabase_raft::offload;
 
 use super::client::Session;
 use super::embedded::Reply;
@@ -50,7 +51,7 @@ impl Session {
     #[doc(hidden)]
     pub fn written_rows(&self) -> WrittenRows {
         match self.access.transaction.open() {
-            Some(open) => open.written_rows(),
+            Some(open) => offload::run_if_large(open.size(), || open.written_rows()),
             None => WrittenRows::default(),
         }
     }

@@ -24,6 +24,7 @@ pub use client::Session;
 pub use connect::ClientInfo;
 pub use embedded::Reply;
 pub use log::LOG_TARGET;
+pub use rotabase_raft::offload;
 
 pub use crate::state::panics::{catch_async_panic, catch_panic};
 #[expect(deprecated, reason = "the former name stays available")]

@@ -84,7 +84,7 @@ impl Session {
     /// Rolls back the implicit transaction, if there is one.
     pub(crate) fn drop_implicit(&mut self) {
         if self.access.transaction.is_idle() && self.access.in_transaction() {
-            self.access.transaction.end();
+            self.access.transaction.discard();
             self.transaction_ended(false);
         }
     }
@@ -157,7 +157,8 @@ impl Session {
             self.drop_implicit();
             return Ok(());
         }
-        let modes = self.access.transaction.end().map(|txn| txn.modes);
+        let modes = self.access.transaction.open().map(|txn| txn.modes);
+        self.access.transaction.discard();
         self.transaction_ended(false);
         self.chain(modes.filter(|_| chain));
         Ok(())

@@ -28,7 +28,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Conflict;
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::remote::RetryBudget;
-use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
+use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError, offload};
 use uuid::Uuid;
 
 use super::new_leg_ids;
@@ -146,7 +146,9 @@ async fn store_finished(
     finished: &Arc<CommitRequest>,
     statement: &running::Statement,
 ) -> Result<Outcome> {
-    let is_short = finished.length() <= CHUNK_REQUESTS;
+    let length = finished.length();
+    offload::rest_if_large(length).await;
+    let is_short = length <= CHUNK_REQUESTS;
     let mut checked = usize::from(!is_short || finished.needs_check());
     let mut has_locked = false;
     let mut moves = RetryBudget::default();

@@ -12,7 +12,7 @@ use rotabase_queries::exec::Part;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::CommandRequest;
 use rotabase_queries::undo::Limits;
-use rotabase_raft::{AttemptError, PIECE_REQUESTS_MAX, Request, WriteError};
+use rotabase_raft::{AttemptError, PIECE_REQUESTS_MAX, Request, WriteError, offload};
 use uuid::Uuid;
 
 use super::cascade::missing_cascade;
@@ -148,7 +148,9 @@ impl ComputedChange {
             }
             effects.check().map(|()| (requests, notices))
         });
-        computed.await
+        let (requests, notices) = computed.await?;
+        offload::rest_if_large(requests.len()).await;
+        Ok((requests, notices))
     }
 
     /// Splits requests into the pieces that are submitted one by one.

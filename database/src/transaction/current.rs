@@ -2,7 +2,7 @@
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::exec::AggregateKind;
-use rotabase_raft::{HeldRows, Node};
+use rotabase_raft::{HeldRows, Node, offload};
 use uuid::Uuid;
 
 use super::open::OpenTransaction;
@@ -100,10 +100,17 @@ impl Transaction {
         self.status = Status::Open;
     }
 
-    /// Ends the transaction and returns its uncommitted state, for the caller to store or drop.
+    /// Ends the transaction and returns its uncommitted state, for the caller to store.
     pub(crate) fn end(&mut self) -> Option<OpenTransaction> {
         self.status = Status::Idle;
         self.open.take()
+    }
+
+    /// Ends the transaction and frees its uncommitted state.
+    pub(crate) fn discard(&mut self) {
+        if let Some(open) = self.end() {
+            offload::run_if_large(open.size(), || drop(open));
+        }
     }
 
     /// Records that a statement reads aggregates of these kinds outside a query. Only SERIALIZABLE checks such reads.
@@ -145,6 +152,12 @@ impl Transaction {
     /// Sets the id under which the transaction is stored, or clears it after the commit.
     pub(crate) fn store_as(&mut self, name: Option<Uuid>) {
         self.stored_as = name;
+    }
+}
+
+impl Drop for Transaction {
+    fn drop(&mut self) {
+        self.discard();
     }
 }
 

@@ -7,7 +7,7 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::remote::RetryBudget;
-use rotabase_raft::{Decided, Request, WriteError};
+use rotabase_raft::{Decided, Request, WriteError, offload};
 
 use super::commit::serial_aggregate;
 use super::submit::{Commands, dispatch};
@@ -44,6 +44,7 @@ pub(crate) async fn preview_versions(
     statement: &running::Statement,
 ) -> Result<Decided> {
     let deferred = access.transaction.open().map_or(&[][..], OpenTransaction::deferred);
+    offload::rest_if_large(deferred.len()).await;
     let affected: BTreeSet<_> = deferred.iter().rev().take(count).map(|it| it.id).collect();
     let requests: Vec<_> =
         deferred.iter().filter(|it| affected.contains(&it.id)).cloned().collect();

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use rotabase_queries::error::{Result, SqlState};
-use rotabase_raft::WriteError;
 use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
+use rotabase_raft::{WriteError, offload};
 use tokio::time::Instant;
 
 use super::commit::commit_transaction;
@@ -27,6 +27,7 @@ pub(crate) async fn store_transaction(
     txn: Option<OpenTransaction>,
     statement: &running::Statement,
 ) -> Result<()> {
+    offload::rest_if_large(txn.as_ref().map_or(0, OpenTransaction::size)).await;
     let is_keyed = access.key.transaction_writes && access.settings.idempotency_key().is_some();
     if !is_keyed {
         return store_changes(access, txn, statement).await;

@@ -11,10 +11,9 @@ use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
-use rotabase_raft::{Decided, Feature, Outcome, Request};
+use rotabase_raft::{Decided, Feature, Outcome, Request, offload};
 
 use super::open_write::{self, Attempt, AttemptResult};
-use crate::state::blocking::blocking;
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::running;
@@ -26,8 +25,8 @@ use crate::transaction::open::OpenTransaction;
 use crate::transaction::time_zone_names::warn_if_ambiguous;
 use crate::transaction::unique_keys;
 
-/// The maximum number of commands that a statement in a transaction decides on the connection's task. Larger statements
-/// use a blocking thread.
+/// The maximum number of commands that a statement in a transaction decides on a runtime worker. Each may read its
+/// aggregate from the projections.
 const DECIDED_INLINE_MAX: usize = 64;
 
 /// Commands, and where their values come from.
@@ -72,6 +71,11 @@ pub(super) async fn dispatch(
     if commands.requests.is_empty() {
         return Ok(Decided::default());
     }
+    if commands.requests.len() > offload::INLINE_ITEMS_MAX {
+        offload::rest().await;
+        // Building so many commands takes long enough for a cancel request or a timeout to arrive.
+        statement.check()?;
+    }
     if admit(access, &commands.requests)? {
         access.visibility.note_time_zones();
     }
@@ -79,7 +83,7 @@ pub(super) async fn dispatch(
         return Box::pin(open_write::decide(access, commands, statement)).await;
     }
     if let Some(txn) = access.transaction.lend_open() {
-        return add_to_transaction(access, txn, commands).await;
+        return add_to_transaction(access, txn, commands);
     }
     let Commands { requests, computed, leg_ids, .. } = commands;
     if access.database.is_write_node() && requests.iter().any(is_assignment) {
@@ -154,7 +158,7 @@ fn admit(access: &mut Access, requests: &[Request<Schedule>]) -> Result<bool> {
 
 /// Decides commands against the transaction's view, and puts the transaction back. A write node has no view, and
 /// defers the commands until COMMIT.
-async fn add_to_transaction(
+fn add_to_transaction(
     access: &mut Access,
     mut txn: OpenTransaction,
     Commands { requests, leg_ids, source, .. }: Commands<'_>,
@@ -168,11 +172,7 @@ async fn add_to_transaction(
         txn.decide(&requests, source)
     } else {
         txn.note_leg_ids(leg_ids);
-        let source = source.cloned();
-        let deciding = blocking(move || Ok((txn.decide(&requests, source.as_ref()), txn)));
-        let (decided, returned) = deciding.await?;
-        txn = returned;
-        decided
+        offload::run(|| txn.decide(&requests, source))
     };
     access.transaction.put_back(txn);
     decided

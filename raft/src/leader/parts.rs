@@ -91,13 +91,10 @@ impl<D: Domain> LeaderTask<D> {
         };
         part.after = part.after.max(time);
         let StatementPart { draft, entries, .. } = &mut part;
-        let decided = self.speculation.decide_long(
-            draft,
-            &requests,
-            &metadata,
-            entries,
-            crate::runtime::parallelism(),
-        );
+        let decided = crate::offload::run_if_large(requests.len(), || {
+            let parallelism = crate::runtime::parallelism();
+            self.speculation.decide_long(draft, &requests, &metadata, entries, parallelism)
+        });
         let response = match decided {
             Ok(Decided { versions, emitted }) => {
                 self.prepare_early(leader, timestamp, (attempt, deciding), &mut part).await;

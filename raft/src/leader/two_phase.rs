@@ -165,23 +165,27 @@ impl<D: Domain> LeaderTask<D> {
         Ok(())
     }
 
+    /// Reads the prepared entries of an attempt from the log. Also returns their aggregates, in order.
+    fn read_prepares(&self, open: &OpenAttempt) -> Result<(Vec<Entry>, Vec<D::Id>), StoreError> {
+        let (mut entries, mut ids) = (Vec::with_capacity(open.prepares.len()), Vec::new());
+        for index in &open.prepares {
+            let entry = Entry::decode(read_row(&*self.shard.log, self.shard.id, *index)?.payload)?;
+            for event in entry.events.iter() {
+                ids.push(D::decode_id(event.aggregate)?);
+            }
+            entries.push(entry);
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        Ok((entries, ids))
+    }
+
     async fn recover_attempt(
         &mut self,
         attempt: Attempt,
         open: &OpenAttempt,
     ) -> Result<(), StoreError> {
-        let mut entries = Vec::with_capacity(open.prepares.len());
-        for index in &open.prepares {
-            let row = read_row(&*self.shard.log, self.shard.id, *index)?;
-            entries.push(Entry::decode(row.payload)?);
-        }
-        let events = || entries.iter().flat_map(|entry| entry.events.iter());
-        let mut ids = Vec::new();
-        for event in events() {
-            ids.push(D::decode_id(event.aggregate)?);
-        }
-        ids.sort_unstable();
-        ids.dedup();
+        let (entries, ids) = crate::offload::run(|| self.read_prepares(open))?;
         let missing = self.speculation.missing(ids.iter());
         // Keep retrying during an archive outage instead of stepping down. No leader of this shard could accept
         // commands before it has recovered the prepared transaction.
@@ -192,7 +196,8 @@ impl<D: Domain> LeaderTask<D> {
             tracing::warn!(shard = self.shard.id.0, %error, "recovery of a transaction is waiting for the log archive");
             tokio::time::sleep(ARCHIVE_RETRY).await;
         }
-        let draft = self.speculation.redraft(events())?;
+        let events = || entries.iter().flat_map(|entry| entry.events.iter());
+        let draft = crate::offload::run(|| self.speculation.redraft(events()))?;
         let write = self.attempts.held.remove(&attempt).unwrap_or_else(|| {
             self.attempts.recovered += 1;
             WriteId(RECOVERED_IDS + self.attempts.recovered)

@@ -173,7 +173,8 @@ impl ReadReplica {
                 indexer.apply(&row, None);
                 continue;
             };
-            let effect = indexer.apply(&row, Some(&resolved));
+            let index = || indexer.apply(&row, Some(&resolved));
+            let effect = crate::offload::run_if_large(resolved.entry.events.len(), index);
             let entry = resolved.entry;
             match effect {
                 Effect::Events => {

@@ -214,7 +214,8 @@ impl StateMachine {
     }
 
     fn apply_events(&mut self, row: &LogRow, resolved: ResolvedEntry, batch: &mut Batch) -> Effect {
-        let effect = self.indexer.apply(row, Some(&resolved));
+        let index = || self.indexer.apply(row, Some(&resolved));
+        let effect = crate::offload::run_if_large(resolved.entry.events.len(), index);
         let entry = resolved.entry;
         batch.bytes += row.bytes();
         if effect != Effect::Void {

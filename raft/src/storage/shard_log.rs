@@ -149,15 +149,18 @@ pub(crate) fn resolve_all<'r>(
         Ok::<_, StoreError>((row.index, entry))
     };
     let entries = rows.map(decode).collect::<Result<Vec<_>, _>>()?;
-    let outcomes = entries.iter().filter_map(|(_, entry)| entry.as_ref()?.required_prepare());
+    let outcomes =
+        entries.iter().filter_map(|(_, entry)| entry.as_ref()?.required_prepare()).count();
     let parallelism =
-        if outcomes.count() > 1 { crate::runtime::parallelism() } else { Parallelism::single() };
+        if outcomes > 1 { crate::runtime::parallelism() } else { Parallelism::single() };
     let resolve = |(index, entry): (_, Option<Entry>)| {
         let prepare =
             |prepared| Ok(Entry::decode_verified(read_row(log, shard, prepared)?.payload)?);
         entry.map(|entry| ResolvedEntry::new(index, entry, prepare)).transpose()
     };
-    parallelism.each(entries, resolve).into_iter().collect()
+    let resolve_each = || parallelism.each(entries, resolve).into_iter().collect();
+    // A read replica can receive all outcomes of a large statement at once.
+    if outcomes > RESOLVED_TOGETHER { crate::offload::run(resolve_each) } else { resolve_each() }
 }
 
 /// Resolves one entry to the events that take effect with it.

@@ -11,9 +11,11 @@ use std::sync::Arc;
 
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::Settings;
+use rotabase_raft::offload;
 
 use super::failure::{Failure, Outcome};
 use super::input::{Body, Frame};
+use super::limits::INLINE_MESSAGE_BYTES_MAX;
 use super::link::{Link, Wake};
 use super::metrics::ProtocolMetrics;
 use super::timeouts::Timeouts;
@@ -131,7 +133,7 @@ impl<S: SessionApi> Connection<S> {
         }
         let letter = frame.letter;
         // The session catches its own panics. This covers decoding parameters and encoding rows.
-        let dispatched = catch_async_panic(pin!(self.dispatch(frame))).await;
+        let dispatched = catch_async_panic(offload::scope(pin!(self.dispatch(frame)))).await;
         let dispatched = dispatched.unwrap_or_else(|error| {
             self.link.output.discard_incomplete_message();
             Err(error.into())
@@ -156,6 +158,9 @@ impl<S: SessionApi> Connection<S> {
     }
 
     async fn dispatch(&mut self, frame: Frame) -> Outcome<Flow> {
+        if frame.body.len() > INLINE_MESSAGE_BYTES_MAX {
+            offload::rest().await;
+        }
         let frame = self.link.convert_input(frame)?;
         match frame.letter {
             b'B' => self.bind(&frame)?,
@@ -296,6 +301,8 @@ pub(crate) async fn send_rows(
 ) -> Outcome<(u64, bool)> {
     let mut sent = 0;
     loop {
+        // A query streams small batches, but RETURNING and FETCH return all their rows in one.
+        offload::rest_if_large(cursor.batch.rows).await;
         let width = cursor.batch.width;
         while cursor.next < cursor.batch.rows {
             if limit != 0 && sent == limit {

@@ -12,6 +12,9 @@ pub(crate) const SMALL_MESSAGE_BYTES_MAX: usize = 10_000;
 /// The maximum message size of the protocol. COPY data up to this size is processed in chunks.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 0x3fff_ffff;
 
+/// The maximum size of a message that is decoded and handled on a runtime worker.
+pub(crate) const INLINE_MESSAGE_BYTES_MAX: usize = 256 << 10;
+
 /// The amount of buffered output that triggers a flush, even if more input is pending.
 pub(crate) const OUTPUT_BYTES: usize = 64 << 10;
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::{Datum, binary, text};
+use rotabase_raft::offload;
 use tokio::sync::{mpsc, watch};
 
 use super::messages::{
@@ -139,7 +140,8 @@ impl Worker {
         let cancel = self.session.cancel_handle();
         self.session.client_waits(true);
         let result = {
-            let mut performing = pin!(catch_async_panic(self.perform(action, caller)));
+            let performing = pin!(self.perform(action, caller));
+            let mut performing = pin!(catch_async_panic(offload::scope(performing)));
             tokio::select! {
                 biased;
                 result = &mut performing => result,
@@ -430,6 +432,7 @@ async fn read_rows(mut result: ResultRows, mode: &Mode, caller: &Caller) -> Resu
     }
     let mut outcome = Outcome::default();
     while let Some(batch) = result.next_batch().await? {
+        offload::rest_if_large(batch.rows).await;
         outcome.count += u64::try_from(batch.rows).unwrap_or(0);
         if !matches!(mode, Mode::Count) {
             let rows = batch.iter().map(|row| Row::encode(&columns, &result.columns, row));

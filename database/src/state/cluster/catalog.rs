@@ -57,7 +57,7 @@ fn replication_error(error: WriteError<Control>) -> SqlError {
 pub(crate) fn knows_origins(database: &Database) -> Result<bool> {
     let Some(cluster) = database.shared().membership() else { return Ok(true) };
     let state = cluster.state();
-    let catalog = state.catalog.as_deref().map(roles::parse).transpose()?;
+    let catalog = offload::run(|| state.catalog.as_deref().map(roles::parse)).transpose()?;
     let (published, known) = (catalog.map(|it| it.origins).unwrap_or_default(), database.origins());
     Ok(state.last >= cluster.node_address().id && published.iter().all(|it| known.contains(it)))
 }

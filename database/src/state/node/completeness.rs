@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rotabase_engine::position::Positions;
+use rotabase_raft::offload;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -57,7 +58,8 @@ pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
         if noted.as_ref() == Some(&complete) {
             continue;
         }
-        if let Err(error) = complete.write(database.shared().directory.stable_path()) {
+        let data = database.shared().directory.stable_path();
+        if let Err(error) = offload::run(|| complete.write(data)) {
             tracing::debug!(%error, "could not record the log's completeness marker");
         }
         noted = Some(complete);

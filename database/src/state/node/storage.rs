@@ -7,6 +7,7 @@ use rotabase_queries::catalog::StorageRow;
 use rotabase_queries::exec::Settings;
 use rotabase_queries::projection::past_directory;
 use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_raft::offload;
 use uuid::Uuid;
 
 use super::{Database, DatabaseState, PROJECTIONS_DIRECTORY};
@@ -84,7 +85,7 @@ fn of_rows(part: &'static str, size: Size) -> StorageRow {
 }
 
 fn of_files(part: &'static str, directory: &Path) -> StorageRow {
-    let (files, bytes) = measure(directory, DEPTH_MAX);
+    let (files, bytes) = offload::run(|| measure(directory, DEPTH_MAX));
     StorageRow { part, bytes: signed(bytes), rows: None, files: Some(signed(files)) }
 }
 

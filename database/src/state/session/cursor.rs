@@ -14,6 +14,7 @@ use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::FetchDirection;
 use rotabase_queries::types::size::bytes_of;
+use rotabase_raft::offload;
 
 use super::api::{ResultRows, RowsTag};
 use super::portals::{Formats, RowCursor, cannot_run};
@@ -72,6 +73,15 @@ pub(crate) struct Cursor {
 impl std::fmt::Debug for Cursor {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Cursor").field("position", &self.position).finish_non_exhaustive()
+    }
+}
+
+impl Drop for Cursor {
+    fn drop(&mut self) {
+        let (kept, ready) = (self.kept.take(), self.source.rows.take_ready());
+        let batches = [kept, ready, Some(std::mem::take(&mut self.source.batch))];
+        let rows = batches.iter().flatten().map(|batch| batch.rows).sum();
+        offload::run_if_large(rows, || drop(batches));
     }
 }
 
@@ -256,6 +266,7 @@ impl Cursor {
                     .pass(end.saturating_sub(kept.rows), Some(&mut *kept), &mut self.memory)
                     .await?;
                 let end = end.min(kept.rows);
+                offload::rest_if_large(end - self.position).await;
                 copy(kept, self.position..end, rows);
                 end - self.position
             }
@@ -273,7 +284,9 @@ impl Cursor {
         let first = self.position.saturating_sub(count);
         let passed = first.max(1)..self.position;
         if let Some(kept) = &self.kept {
-            passed.clone().rev().for_each(|row| copy(kept, row - 1..row, rows));
+            offload::run_if_large(passed.len(), || {
+                passed.clone().rev().for_each(|row| copy(kept, row - 1..row, rows));
+            });
         }
         self.position = first;
         passed.len()
@@ -359,6 +372,7 @@ impl RowCursor {
                 if rows.rows + (end - self.next) > CURSOR_ROWS_MAX {
                     return Err(too_many());
                 }
+                offload::rest_if_large(end - self.next).await;
                 let width = self.batch.width;
                 let values = &mut self.batch.values[self.next * width..end * width];
                 memory.grow(bytes_of(values))?;

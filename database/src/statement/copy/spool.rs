@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rotabase_engine::db::DiskReserve;
 use rotabase_queries::error::{Result, SqlError, bail};
+use rotabase_raft::offload;
 use rotabase_sheets::Seekable;
 
 /// The maximum number of input bytes kept in memory. Longer input goes to a file.
@@ -49,7 +50,7 @@ impl Spool {
         }
         self.memory.extend_from_slice(data);
         if self.memory.len() > SPOOL_MEMORY_MAX {
-            self.flush().map_err(|error| disk_error(&error))?;
+            offload::run(|| self.flush()).map_err(|error| disk_error(&error))?;
         }
         Ok(())
     }
@@ -62,7 +63,7 @@ impl Spool {
     /// Ends the input and makes it readable.
     pub(crate) fn complete(mut self) -> Result<Spooled> {
         if self.file.is_some() {
-            self.flush().map_err(|error| disk_error(&error))?;
+            offload::run(|| self.flush()).map_err(|error| disk_error(&error))?;
         }
         Ok(Spooled { memory: self.memory.into(), file: self.file })
     }

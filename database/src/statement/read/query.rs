@@ -19,8 +19,8 @@ use rotabase_queries::exec::{
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
-use rotabase_raft::WriteError;
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
+use rotabase_raft::{WriteError, offload};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -129,7 +129,8 @@ fn read_short_result(cursor: &mut Cursor) -> Result<Option<Batch>> {
     Ok(Some(all))
 }
 
-/// Runs a plan to completion and returns its rows together with the context.
+/// Runs a plan to completion and returns its rows together with the context. If they are many, offloads the rest of
+/// the statement.
 pub(crate) async fn collect(
     access: &Access,
     planned: &Planned,
@@ -145,6 +146,7 @@ pub(crate) async fn collect(
         let (done, unread) =
             direct.run(context, &mut batch).map_err(|error| statement.explain(error))?;
         if done {
+            offload::rest_if_large(batch.rows).await;
             return Ok((batch.into_rows(), unread));
         }
         context = unread;
@@ -157,6 +159,7 @@ pub(crate) async fn collect(
     } else {
         Box::pin(collect_on_thread(access, planned, context.clone(), statement)).await?
     };
+    offload::rest_if_large(rows.len()).await;
     Ok((rows, context))
 }
 
@@ -177,6 +180,7 @@ async fn collect_measured(
     };
     let (rows, measured) = blocking_for(statement, run).await?;
     *measuring.lock() = Some(measured);
+    offload::rest_if_large(rows.len()).await;
     Ok(rows)
 }
 
@@ -277,7 +281,8 @@ impl Stream {
         if self.cursor.is_none() && self.first.is_empty() {
             let batch = first.unwrap_or(Batch { width: columns.len(), ..Batch::default() });
             let mut rows = ResultRows::complete(columns, tag, batch);
-            rows.memory = Some(self.memory);
+            let empty = PoolShare::new(self.memory.pool());
+            rows.memory = Some(std::mem::replace(&mut self.memory, empty));
             return rows;
         }
         ResultRows::streamed(columns, tag, first, Box::new(self))
@@ -292,12 +297,21 @@ impl Stream {
         let (cursor, batch) = blocking_for(&self.statement, move || {
             let _permit = permit;
             let batch = cursor.next()?;
-            Ok((cursor, batch))
+            Ok((batch.is_some().then_some(cursor), batch))
         })
         .await?;
-        self.cursor = Some(cursor);
+        self.cursor = cursor;
         self.hold(batch.as_ref().map_or(0, Batch::bytes))?;
         Ok(batch)
+    }
+}
+
+impl Drop for Stream {
+    /// An unfinished query can hold large hash tables and temporary files.
+    fn drop(&mut self) {
+        if let Some(cursor) = self.cursor.take() {
+            offload::run(|| drop(cursor));
+        }
     }
 }
 

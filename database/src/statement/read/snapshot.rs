@@ -11,7 +11,6 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::Datum;
 
 use super::{fixed_snapshot, past};
-use crate::state::blocking::blocking;
 use crate::state::session::running;
 use crate::transaction::Access;
 use crate::transaction::newest_snapshot;
@@ -104,11 +103,10 @@ pub(crate) async fn wait_until_readable(
     access.database.projections().note_reader();
     if access.transaction.open().is_some_and(|txn| txn.is_fixed() && txn.has_view()) {
         // The transaction's snapshot is already fixed.
-        return prepare_view(access).await;
+        return Ok(());
     }
     access.visibility.wait_until_visible(&access.settings, statement).await?;
-    fixed_snapshot::ensure_fixed_snapshot(access, statement).await?;
-    prepare_view(access).await
+    fixed_snapshot::ensure_fixed_snapshot(access, statement).await
 }
 
 /// Like [`wait_until_readable`], for a statement that selects rows to change. It also waits for every write that the
@@ -145,28 +143,10 @@ pub(crate) async fn airports_snapshot(
 
 /// Like [`newest_snapshot`], for looking up the legs `ids`. In a transaction, the snapshot may lack its changes to other
 /// rows.
-pub(crate) async fn legs_snapshot(access: &mut Access, ids: &[LegId]) -> Result<Snapshot> {
+pub(crate) fn legs_snapshot(access: &mut Access, ids: &[LegId]) -> Result<Snapshot> {
     let txn = access.transaction.open_mut();
     if let Some(base) = txn.and_then(|txn| txn.base_for_legs(ids.iter().copied())) {
         return Ok(base);
     }
-    prepare_view(access).await?;
     newest_snapshot(access)
-}
-
-/// Updates the transaction's view on a blocking thread if many of its events are not applied to the view yet.
-async fn prepare_view(access: &mut Access) -> Result<()> {
-    let is_far_behind = access.transaction.open().is_some_and(OpenTransaction::is_far_behind);
-    if access.parts.snapshot().is_some() || !is_far_behind {
-        return Ok(());
-    }
-    let Some(mut txn) = access.transaction.lend_open() else { return Ok(()) };
-    let (now, newest) = (access.now(), access.database.shared().projections.snapshot());
-    let (txn, made) = blocking(move || {
-        let made = txn.advance(&newest).and_then(|()| txn.snapshot(now));
-        Ok((txn, made.map(|_| ())))
-    })
-    .await?;
-    access.transaction.put_back(txn);
-    made
 }

@@ -18,7 +18,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
 use rotabase_queries::types::Datum;
-use rotabase_raft::RowSubscription;
+use rotabase_raft::{RowSubscription, offload};
 use tokio::time::Instant;
 
 use super::cut_off::{CutOffTimer, RECHECK_INTERVAL};
@@ -152,7 +152,7 @@ impl ReplicationStream {
         if self.catalog.as_ref().is_some_and(|sent| Arc::ptr_eq(sent, &current)) {
             return Ok(None);
         }
-        let catalog = encoded(&*current)?;
+        let catalog = offload::run(|| encoded(&*current))?;
         self.catalog = Some(current);
         self.message(Kind::Catalog, &catalog, CopyRows::default()).map(Some)
     }

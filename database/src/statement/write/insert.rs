@@ -70,7 +70,7 @@ pub(crate) async fn insert(
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(access, rows, skips)?
     } else {
-        new_rows(access, target, insert, &rows, &context).await?
+        new_rows(access, target, insert, &rows, &context)?
     };
     let mut decided =
         submit_inserts(access, target, &mut changes, skips, statement, &context.parameters).await?;
@@ -184,7 +184,7 @@ async fn wait_unless_ids_are_free(
 }
 
 /// Builds the commands for new rows, and handles keys that are already known to exist.
-async fn new_rows(
+fn new_rows(
     access: &mut Access,
     target: Target,
     insert: &Insert,
@@ -196,7 +196,7 @@ async fn new_rows(
     let skips = insert.on_conflict.is_some();
     if names_legs(target, insert) {
         changes.leg_ids = if skips { LegIdSource::FoundFree } else { LegIdSource::Client };
-        drop_known_ids(access, &mut changes, skips).await?;
+        drop_known_ids(access, &mut changes, skips)?;
     }
     if skips && access.parts.are_open() {
         drop_known_keys(access, target, &mut changes, context)?;
@@ -321,11 +321,7 @@ pub(super) fn insert_changes(
 
 /// Rejects the legs whose ids exist or occur earlier in the statement, or with `skips` leaves them out. Concurrent writes are
 /// checked later ([`crate::state::node::leg_ids`]).
-async fn drop_known_ids(
-    access: &mut Access,
-    changes: &mut StatementCommands,
-    skips: bool,
-) -> Result<()> {
+fn drop_known_ids(access: &mut Access, changes: &mut StatementCommands, skips: bool) -> Result<()> {
     let mut ids = Vec::with_capacity(changes.rows.len());
     for row in &changes.rows {
         let Datum::Uuid(id) = row.change.row[legs::ID] else {
@@ -333,7 +329,7 @@ async fn drop_known_ids(
         };
         ids.push(LegId(id));
     }
-    let snapshot = legs_snapshot(access, &ids).await?;
+    let snapshot = legs_snapshot(access, &ids)?;
     let mut kept = Vec::with_capacity(changes.rows.len());
     let reads = access.transaction.open().and_then(OpenTransaction::reads);
     let mut is_present = access.parts.decided_legs();
@@ -399,7 +395,7 @@ pub(super) async fn submit_inserts(
                 changes.rows.remove(row);
                 if changes.leg_ids.needs_check() {
                     // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
-                    drop_known_ids(access, changes, skips).await?;
+                    drop_known_ids(access, changes, skips)?;
                 } else if has_own_keys && changes.rows.len() > 1 {
                     Box::pin(drop_existing_keys(access, changes, statement)).await?;
                 }

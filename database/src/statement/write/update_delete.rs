@@ -13,6 +13,7 @@ use rotabase_queries::sql::{Bound, Delete, Returning, Update};
 use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{follow_clocks, rotations};
 use rotabase_queries::types::Datum;
+use rotabase_raft::offload;
 
 use super::airplane_rotations::keep_existing_assignment;
 use super::rows::{
@@ -111,6 +112,12 @@ pub(crate) async fn update_or_delete(
         _ => return Err(SqlError::internal("statement is neither UPDATE nor DELETE")),
     };
     let target = target_of(work.table())?;
+    let deletes_rotations =
+        matches!((work, target), (UpdateOrDelete::Delete(_), Target::Rotations));
+    if deletes_rotations {
+        // Each row needs commands for all its legs, so the number of rows does not bound the work.
+        offload::rest().await;
+    }
     let planned = bound.rows()?;
     let (mut parameters, mut locked) = (parameters, LockedRows::new());
     let mut input = WriteInput::of_change(access);
@@ -128,7 +135,7 @@ pub(crate) async fn update_or_delete(
             parameters = given.to_vec();
             continue;
         }
-        let ((changes, is_behind), context) = selected?;
+        let ((changes, is_behind), context) = selected.map_err(|error| statement.explain(error))?;
         if is_behind {
             return Err(request_recomputation(access, &changes, &context.parameters));
         }
@@ -144,7 +151,7 @@ pub(crate) async fn update_or_delete(
     let decided = submit(access, target, &changes, statement, &context.parameters).await?;
     warn_of_suspicious_values(access, target, &changes);
     note_maintenance_airports(access, target, &changes, &context.snapshot);
-    if let (UpdateOrDelete::Delete(_), Target::Rotations) = (work, target) {
+    if deletes_rotations {
         report_open_legs(access, &changes);
     }
     changes.into_execution(target, work.tag(), &decided, work.returning(), &context)
@@ -177,6 +184,7 @@ fn changed_rows(
     let time_zones = context.snapshot.time_zones()?;
     let mut is_behind = false;
     for row in rows {
+        context.eval.cancel.check()?;
         let read = read_version(target, &row, &context.snapshot)?;
         let Some(expected) = expected_version(access, target, wanted, read) else { continue };
         if access.parts.is_changed_already(|| row_key(target, &row)) {

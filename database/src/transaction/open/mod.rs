@@ -42,7 +42,7 @@ use rotabase_queries::exec::{Footprint, Part, ReadSet, Reads};
 use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Isolation;
-use rotabase_raft::{Decided, Request, WriteError};
+use rotabase_raft::{Decided, Request, WriteError, offload};
 pub(crate) use scenario::{ReportedConflicts, Scope, merge_effects, merge_note};
 use uuid::Uuid;
 
@@ -56,8 +56,7 @@ use crate::state::session::submit_error::SubmitError;
 /// The maximum number of savepoints in a transaction.
 pub(crate) const SAVEPOINTS_MAX: usize = 10_000;
 
-/// The maximum number of events that are applied to the view on the connection's task. More are applied on a blocking
-/// thread.
+/// The maximum number of events that are applied to the view on a runtime worker.
 const EVENTS_FOLDED_INLINE_MAX: usize = 64;
 
 /// The modes of a transaction, from BEGIN or SET TRANSACTION.
@@ -293,6 +292,11 @@ impl OpenTransaction {
         self.draft.events().len()
     }
 
+    /// Returns the number of uncommitted events and deferred commands.
+    pub(crate) fn size(&self) -> usize {
+        self.events() + self.deferred.len()
+    }
+
     /// Records that the events from index `events` onward undo `changes`.
     pub(crate) fn note_undone(&mut self, events: usize, changes: &[Uuid]) {
         self.draft.note_undone(events, changes);
@@ -355,7 +359,11 @@ impl OpenTransaction {
         }
         let (written, charge) = (self.draft.bytes(), &mut self.charge);
         let kept = self.savepoints.first().map(|oldest| oldest.events);
-        self.view.snapshot(&self.draft, (now, kept), &mut |bytes| charge.set(written + bytes))
+        let is_far_behind = self.view.behind(&self.draft) > EVENTS_FOLDED_INLINE_MAX;
+        let mut apply = || {
+            self.view.snapshot(&self.draft, (now, kept), &mut |bytes| charge.set(written + bytes))
+        };
+        if is_far_behind { offload::run(apply) } else { apply() }
     }
 
     /// Returns the base if it has the same airports as the view. A statement that reads nothing else can use it, so
@@ -371,11 +379,6 @@ impl OpenTransaction {
     ) -> Option<Snapshot> {
         let are_changed = ids.any(|id| self.draft.changes_leg(id));
         self.view.base().filter(|_| !are_changed).cloned()
-    }
-
-    /// Returns whether too many events are missing from the view to apply them on the connection's task.
-    pub(crate) fn is_far_behind(&self) -> bool {
-        self.view.behind(&self.draft) > EVENTS_FOLDED_INLINE_MAX
     }
 
     /// Decides the commands of a statement atomically and buffers their events. `source` is the snapshot from which the
@@ -458,8 +461,11 @@ impl OpenTransaction {
         let at = self.savepoints.iter().rposition(|it| it.name == name)?;
         self.savepoints.truncate(at + 1);
         let (events, before) = (self.savepoints[at].events, self.savepoints[at].before.clone());
-        self.truncate(events);
-        self.truncate_deferred(self.savepoints[at].deferred);
+        let deferred = self.savepoints[at].deferred;
+        offload::run_if_large(self.size().saturating_sub(events + deferred), || {
+            self.truncate(events);
+            self.truncate_deferred(deferred);
+        });
         Some(before)
     }
 
