@@ -73,7 +73,7 @@ pub(super) async fn dispatch(
     }
     if commands.requests.len() > offload::INLINE_ITEMS_MAX {
         offload::rest().await;
-        // Building so many commands takes long enough for a cancel request or a timeout to arrive.
+        // A cancel request or a timeout may have arrived while the commands were built.
         statement.check()?;
     }
     if admit(access, &commands.requests)? {

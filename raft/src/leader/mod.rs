@@ -246,7 +246,8 @@ impl<D: Domain> LeaderTask<D> {
         self.last_batch = batch.len();
         let parts = &self.parts;
         let ids = batch.iter().flat_map(|job| parts::undrafted(parts, job));
-        let missing = self.speculation.missing(ids);
+        let commands = batch.iter().map(Job::commands).sum();
+        let missing = crate::offload::run_if_large(commands, || self.speculation.missing(ids));
         let mut loaded = Ok(());
         if !missing.is_empty() {
             // A statement that needs an unreadable aggregate gets the error when it is decided.

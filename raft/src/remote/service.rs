@@ -27,6 +27,9 @@ use crate::transactions::orders::{DecisionResponse, IfUndecided, Order, PartDeci
 use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{Service, Session};
 
+/// The maximum size of a request that is decoded on a runtime worker.
+const INLINE_REQUEST_BYTES_MAX: usize = 32 << 10;
+
 /// The transport service that dispatches requests to a node.
 #[derive(Debug)]
 pub(crate) struct NodeService<D: Domain> {
@@ -107,7 +110,7 @@ impl<D: Domain> Session for NodeSession<D> {
         if let Some(response) = node.handle_peer(&request) {
             return response;
         }
-        match unpack::<LeaderRequest<D>>(&request) {
+        let handle = || match unpack::<LeaderRequest<D>>(&request) {
             Ok(ask) if ask.shards().iter().all(|shard| shard.0 < node.log.shards()) => {
                 self.respond(&Node { inner: node }, ask)
             }
@@ -116,6 +119,11 @@ impl<D: Domain> Session for NodeSession<D> {
                 tracing::warn!(%error, "could not decode a request from another node");
                 nothing()
             }
+        };
+        if request.len() > INLINE_REQUEST_BYTES_MAX {
+            crate::offload::run(handle)
+        } else {
+            handle()
         }
     }
 }
