@@ -118,6 +118,60 @@ const HOMES: &[(&[&str], &[&str])] = &[
     (&["wire"], &["pgwire::", "postgres_protocol::", "clap::"]),
 ];
 
+/// The calls that block their thread, and the only paths in the asynchronous crates that may contain them. The code at
+/// these paths runs on a thread of its own, is offloaded, or runs before a node serves (decision 60).
+const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
+    (
+        &[
+            "thread::sleep",
+            ".blocking_lock",
+            ".blocking_read",
+            ".blocking_write",
+            "std::sync::mpsc",
+        ],
+        &[],
+    ),
+    (&["block_in_place"], &["raft/src/offload.rs", "database/src/state/env.rs"]),
+    (
+        &["block_on("],
+        &[
+            "raft/src/cluster/log_repair.rs",
+            "raft/src/replica/storage_suite.rs",
+            "raft/src/runtime.rs",
+            "database/src/api/blocking.rs",
+            "database/src/state/env.rs",
+            "database/src/state/node/owner.rs",
+            "wire/src/cli",
+        ],
+    ),
+    (
+        &[".blocking_send(", ".blocking_recv("],
+        &[
+            "database/src/statement/copy/sink.rs",
+            "database/src/statement/copy/ssim.rs",
+            "console/src/exchange/workbook_writer.rs",
+        ],
+    ),
+    (
+        &["Condvar"],
+        &[
+            "raft/src/feed/mod.rs",
+            "database/src/state/node/advisory_locks.rs",
+            "database/src/state/node/watch.rs",
+        ],
+    ),
+    (
+        &[".sync_all(", ".sync_data("],
+        &[
+            "database/src/api/backup/restore.rs",
+            "database/src/state/cluster/log_repair.rs",
+            "database/src/state/replica/seeding.rs",
+            "database/src/state/roles/mod.rs",
+            "wire/src/cli",
+        ],
+    ),
+];
+
 /// The maximum length of a Rust file in lines. `MODULE_LINES_MAX` applies to JavaScript modules.
 const FILE_LINES_MAX: usize = 750;
 const MODULE_LINES_MAX: usize = 400;
@@ -386,6 +440,22 @@ fn time_and_randomness_are_passed_in() {
             {
                 assert!(!text.contains(word), "{} names {word}", path.display());
             }
+        }
+    }
+}
+
+/// Clippy forbids an `await` under a blocking lock. Without `block_on`, a lock's holder therefore cannot wait for the
+/// runtime.
+#[test]
+fn blocking_calls_stay_off_runtime_workers() {
+    for (path, text) in ["raft", "database", "console", "wire"].into_iter().flat_map(sources_of) {
+        let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        let code: String =
+            text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        for (calls, homes) in BLOCKING_CALLS {
+            let is_home = homes.iter().any(|home| path.starts_with(root().join(home)));
+            let call = calls.iter().find(|call| !is_home && code.contains(**call));
+            assert!(call.is_none(), "{} may block a worker with {call:?}", path.display());
         }
     }
 }
