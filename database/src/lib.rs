@@ -102,5 +102,7 @@ pub use session::{SERVER_VERSION, SERVER_VERSION_NUM};
 pub use state::node::storage::Contents;
 #[doc(hidden)]
 pub use state::{cluster, definitions, env, replica, roles, scram};
+#[cfg(any(fuzzing, clippy))]
+pub use statement::copy::fuzzing::check_copy_input;
 #[doc(no_inline)]
 pub use uuid::Uuid;

@@ -19,6 +19,8 @@
 mod claim;
 pub mod feature;
 pub mod frame;
+#[cfg(any(fuzzing, clippy))]
+pub mod fuzzing;
 pub mod handshake;
 pub mod host;
 mod link;

@@ -100,6 +100,18 @@ const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
             "rotabase-tests",
         ],
     ),
+    (
+        "tests/fuzz",
+        &[
+            "rotabase",
+            "rotabase-database",
+            "rotabase-engine",
+            "rotabase-queries",
+            "rotabase-raft",
+            "rotabase-sheets",
+            "rotabase-ssim",
+        ],
+    ),
     ("tests/model", &["rotabase-engine"]),
     ("tests/unify", &[]),
     ("benches", &["rotabase-tests"]),

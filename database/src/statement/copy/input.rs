@@ -374,13 +374,13 @@ impl CopyConverter {
 }
 
 /// The record parser for the input's format.
-enum RecordParser {
+pub(super) enum RecordParser {
     Text(Box<record::Records>),
     Binary(BinaryRecords),
 }
 
 impl RecordParser {
-    fn new(options: &CopyOptions) -> Self {
+    pub(super) fn new(options: &CopyOptions) -> Self {
         if options.format == CopyFormat::Binary {
             return Self::Binary(BinaryRecords::default());
         }
@@ -388,14 +388,18 @@ impl RecordParser {
         Self::Text(Box::new(record::Records::new(format)))
     }
 
-    fn feed(&mut self, bytes: &[u8], take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
+    pub(super) fn feed(
+        &mut self,
+        bytes: &[u8],
+        take: &mut dyn FnMut(&Record) -> Result<()>,
+    ) -> Result<()> {
         match self {
             Self::Text(records) => records.feed(bytes, take),
             Self::Binary(records) => records.feed(bytes, take),
         }
     }
 
-    fn finish(&mut self, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
+    pub(super) fn finish(&mut self, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
         match self {
             Self::Text(records) => records.finish(take),
             Self::Binary(records) => records.finish(),

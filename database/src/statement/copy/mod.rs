@@ -18,6 +18,8 @@ mod airplane_rotations;
 mod binary;
 mod copy_in;
 mod encoding;
+#[cfg(any(fuzzing, clippy))]
+pub(crate) mod fuzzing;
 mod header;
 mod identity;
 pub(crate) mod input;

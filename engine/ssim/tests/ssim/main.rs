@@ -6,6 +6,7 @@ mod attributes;
 mod deviations;
 mod faults;
 mod meaning;
+mod message_samples;
 mod messages;
 mod round_trip;
 mod samples;

@@ -1,0 +1,106 @@
+//! The entry points of the fuzz target for peer frames (`tests/fuzz/`).
+//!
+//! A message's type depends on the request that it belongs to. Here, its kind is a position in [`CHECKS`] instead.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::EntryPayload;
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteResponse};
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::ShardId;
+use rotabase_engine::schedule::Schedule;
+use uuid::Uuid;
+
+use super::frame;
+use super::handshake::{Hello, Rejection};
+use super::message::{Address, AppendResponse, Streamed, Transferred};
+use crate::cluster::control::Control;
+use crate::cluster::{AdminRequest, AdminResponse};
+use crate::remote::codec::{Codec, pack, unpack};
+use crate::remote::message::LeaderRequest;
+use crate::remote::peer::PeerRequest;
+use crate::replica::type_config::{
+    LeaderId, LogId, Membership, NodeAddress, RaftEntry, ReplicaId, TypeConfig, Vote,
+};
+use crate::transactions::orders::{DecisionResponse, PartDecided, PartFailure, PartOutcome};
+use crate::transport::vote::PeerVoteRequest;
+use crate::{LockError, Outcome, Request, WriteError};
+
+/// The check of each type of message. [`seeds`] relies on the positions of the first two.
+const CHECKS: &[fn(&[u8])] = &[
+    round_trip::<AppendEntriesRequest<TypeConfig>>,
+    round_trip::<LeaderRequest<Schedule>>,
+    round_trip::<LeaderRequest<Control>>,
+    round_trip::<Hello>,
+    round_trip::<Option<Rejection>>,
+    round_trip::<AppendResponse>,
+    round_trip::<Streamed>,
+    round_trip::<(Address, PeerVoteRequest)>,
+    round_trip::<VoteResponse<TypeConfig>>,
+    round_trip::<TransferLeaderRequest<TypeConfig>>,
+    round_trip::<Transferred>,
+    round_trip::<PeerRequest>,
+    round_trip::<AdminRequest>,
+    round_trip::<Result<AdminResponse, String>>,
+    round_trip::<Result<Option<Outcome>, WriteError<Schedule>>>,
+    round_trip::<WriteError<Control>>,
+    round_trip::<Result<PartDecided, PartFailure<Schedule>>>,
+    round_trip::<LockError<Schedule>>,
+    round_trip::<PartOutcome>,
+    round_trip::<DecisionResponse>,
+];
+
+fn round_trip<T: Codec>(payload: &[u8]) {
+    // Trailing bytes are ignored, so that more inputs reach the encoder.
+    let mut reader = rotabase_engine::varint::Reader::new("a message", payload);
+    let Ok(message) = T::get(&mut reader) else { return };
+    let encoded = pack(&message);
+    let again: T = unpack(&encoded).expect("an encoded message can be decoded");
+    assert_eq!(pack(&again), encoded);
+}
+
+fn read(mut bytes: &[u8]) -> std::io::Result<Bytes> {
+    futures::executor::block_on(frame::read(&mut bytes, frame::FRAME_BYTES_MAX))
+}
+
+/// Decodes `input` as a frame and as a frame's body. Then sends it as a kind and a payload in a valid frame.
+pub fn check(input: &[u8]) {
+    let _ = read(input);
+    let _ = frame::messages(input);
+    let Some((&kind, payload)) = input.split_first() else { return };
+    let body = read(&frame::single(kind, payload)).expect("the frame is valid");
+    let messages = frame::messages(&body).expect("the body is valid");
+    assert_eq!(messages, [frame::ReceivedMessage { kind, id: 0, payload }]);
+    CHECKS[usize::from(kind) % CHECKS.len()](payload);
+}
+
+/// Returns inputs for [`check`]: an append, a statement for each request, and small numbers for each type.
+pub fn seeds(requests: Vec<Request<Schedule>>) -> Vec<Vec<u8>> {
+    let replica = ReplicaId(1);
+    let leader_id = LeaderId { term: 1, node_id: replica };
+    let nodes = BTreeMap::from([(replica, NodeAddress::default())]);
+    let membership = Membership::new(vec![BTreeSet::from([replica])], nodes);
+    let payload = EntryPayload::Membership(membership.expect("the voter has an address"));
+    let append = AppendEntriesRequest::<TypeConfig> {
+        vote: Vote { leader_id, committed: true },
+        prev_log_id: None,
+        entries: vec![RaftEntry { log_id: LogId { leader_id, index: 0 }, payload }],
+        leader_commit: None,
+    };
+    let mut seeds = vec![[&[0][..], &pack(&append)[..]].concat()];
+    for request in requests {
+        let statement = LeaderRequest::Execute {
+            shard: ShardId(0),
+            deadline: Duration::from_secs(1),
+            transaction: Uuid::nil(),
+            metadata: Metadata::default(),
+            requests: vec![request],
+            nowait: false,
+        };
+        seeds.push([&[1][..], &pack(&statement)[..]].concat());
+    }
+    seeds.extend((0..u8::MAX).take(CHECKS.len()).map(|kind| [vec![kind], vec![1; 100]].concat()));
+    seeds
+}
