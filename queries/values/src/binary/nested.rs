@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::reader::Reader;
 use super::{invalid, read_value, write};
-use crate::error::{Result, bail};
+use crate::error::{Result, bail, error};
 use crate::text::{DIMENSIONS_MAX, ELEMENTS_MAX, check_bounds, too_large, too_many_dimensions};
 use crate::{ArrayValue, Datum, PgType};
 
 /// The maximum nesting depth of records.
-const DEPTH_MAX: usize = 64;
+pub(super) const DEPTH_MAX: usize = 64;
 
 /// Reads an array or a vector.
 pub(super) fn read_array(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
@@ -75,6 +75,7 @@ fn read_sized(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
     let length =
         usize::try_from(length).map_err(|_| invalid("insufficient data left in message"))?;
     let mut inner = Reader::new(reader.take(length)?);
+    inner.depth = reader.depth;
     let value = read_value(ty, &mut inner)?;
     if inner.is_empty() {
         Ok(value)
@@ -114,34 +115,21 @@ fn write_sized(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
 
 /// Reads a record, in which each field is preceded by its type OID.
 pub(super) fn read_record(reader: &mut Reader<'_>) -> Result<Datum> {
-    read_record_at(reader, 0)
-}
-
-fn read_record_at(reader: &mut Reader<'_>, depth: usize) -> Result<Datum> {
     let count = reader.i32()?;
     let count =
         usize::try_from(count).map_err(|_| invalid(format!("wrong number of columns: {count}")))?;
-    if depth > DEPTH_MAX {
-        bail!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded");
+    if reader.depth > DEPTH_MAX {
+        return Err(error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+            .with_detail(format!("Records may be nested {DEPTH_MAX} levels deep."))
+            .with_hint("Send the inner records as separate values."));
     }
+    reader.depth += 1;
     let mut fields = Vec::with_capacity(count.min(reader.len() / 8));
     for _ in 0..count {
         let oid = reader.u32()?;
         let ty = PgType::from_oid(oid)
             .ok_or_else(|| invalid(format!("unknown type {oid} in a record")))?;
-        let value = if ty == PgType::Record {
-            match reader.i32()? {
-                -1 => Datum::Null,
-                length => {
-                    let length = usize::try_from(length)
-                        .map_err(|_| invalid("invalid length in a record"))?;
-                    read_record_at(&mut Reader::new(reader.take(length)?), depth + 1)?
-                }
-            }
-        } else {
-            read_sized(ty, reader)?
-        };
-        fields.push((ty, value));
+        fields.push((ty, read_sized(ty, reader)?));
     }
     Ok(Datum::Record(fields.into()))
 }

@@ -6,11 +6,13 @@ use crate::error::{Result, SqlError, SqlState, error};
 #[derive(Debug)]
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
+    /// The number of records that contain the unread bytes, directly or through arrays.
+    pub(super) depth: usize,
 }
 
 impl<'a> Reader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes }
+        Self { bytes, depth: 0 }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

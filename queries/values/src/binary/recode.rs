@@ -1,5 +1,6 @@
 //! Transcodes the text inside binary values for clients whose encoding is not UTF-8.
 
+use super::nested::DEPTH_MAX;
 use crate::error::Result;
 use crate::{Datum, Encoding, PgType};
 
@@ -9,7 +10,7 @@ type Convert<'a> = &'a dyn Fn(&[u8], &mut Vec<u8>) -> Result<()>;
 /// Transcodes the text in a binary value from the client encoding to UTF-8.
 pub fn decode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(bytes.len());
-    recode(ty, bytes, &mut out, &|text, out| {
+    recode(ty, bytes, &mut out, DEPTH_MAX + 1, &|text, out| {
         out.extend_from_slice(encoding.decode(text)?.as_bytes());
         Ok(())
     })?;
@@ -27,12 +28,21 @@ pub fn read(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Datum> {
 /// Transcodes the text in a binary value from UTF-8 to the client encoding.
 pub fn encode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(bytes.len());
-    recode(ty, bytes, &mut out, &|text, out| encoding.encode(&String::from_utf8_lossy(text), out))?;
+    recode(ty, bytes, &mut out, usize::MAX, &|text, out| {
+        encoding.encode(&String::from_utf8_lossy(text), out)
+    })?;
     Ok(out)
 }
 
 /// Copies a value and transcodes its text. Malformed framing is copied unchanged, for the value's decoder to report.
-fn recode(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
+/// So are the records below the first `levels` levels.
+fn recode(
+    ty: PgType,
+    bytes: &[u8],
+    out: &mut Vec<u8>,
+    levels: usize,
+    convert: Convert<'_>,
+) -> Result<()> {
     match ty {
         PgType::Text
         | PgType::Varchar
@@ -45,8 +55,8 @@ fn recode(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> 
             out.push(bytes[0]);
             convert(&bytes[1..], out)
         }
-        PgType::Record => record(bytes, out, convert),
-        _ if ty.is_array() => array(ty, bytes, out, convert),
+        PgType::Record if levels > 0 => record(bytes, out, levels - 1, convert),
+        _ if ty.is_array() => array(ty, bytes, out, levels, convert),
         _ => {
             out.extend_from_slice(bytes);
             Ok(())
@@ -55,7 +65,13 @@ fn recode(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> 
 }
 
 /// Transcodes an array. The layout is dimension count, flags, element type, two integers per dimension, then elements.
-fn array(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
+fn array(
+    ty: PgType,
+    bytes: &[u8],
+    out: &mut Vec<u8>,
+    levels: usize,
+    convert: Convert<'_>,
+) -> Result<()> {
     let dimensions = bytes.first_chunk::<4>().map_or(0, |it| i32::from_be_bytes(*it));
     let head = usize::try_from(dimensions).ok().and_then(|it| it.checked_mul(8)?.checked_add(12));
     let (Some((head, mut rest)), Some(element)) =
@@ -66,13 +82,13 @@ fn array(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> R
     };
     out.extend_from_slice(head);
     while !rest.is_empty() {
-        rest = sized(element, rest, out, convert)?;
+        rest = sized(element, rest, out, levels, convert)?;
     }
     Ok(())
 }
 
 /// Transcodes a record. The layout is the field count, then each field's type and value.
-fn record(bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
+fn record(bytes: &[u8], out: &mut Vec<u8>, levels: usize, convert: Convert<'_>) -> Result<()> {
     let Some((count, mut rest)) = bytes.split_at_checked(4) else {
         out.extend_from_slice(bytes);
         return Ok(());
@@ -81,7 +97,7 @@ fn record(bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
     while let Some((oid, field)) = rest.split_first_chunk::<4>() {
         out.extend_from_slice(oid);
         let ty = PgType::from_oid(u32::from_be_bytes(*oid)).unwrap_or(PgType::Bytea);
-        rest = sized(ty, field, out, convert)?;
+        rest = sized(ty, field, out, levels, convert)?;
     }
     out.extend_from_slice(rest);
     Ok(())
@@ -92,6 +108,7 @@ fn sized<'a>(
     ty: PgType,
     bytes: &'a [u8],
     out: &mut Vec<u8>,
+    levels: usize,
     convert: Convert<'_>,
 ) -> Result<&'a [u8]> {
     let value = bytes.split_first_chunk::<4>().and_then(|(length, rest)| {
@@ -106,7 +123,7 @@ fn sized<'a>(
     };
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
-    recode(ty, value, out, convert)?;
+    recode(ty, value, out, levels, convert)?;
     let length = i32::try_from(out.len() - start - 4).unwrap_or(i32::MAX);
     out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     Ok(rest)

@@ -4,4 +4,5 @@
 
 mod forms;
 mod jsonb;
+mod nesting;
 mod shortcuts;
