@@ -87,7 +87,8 @@ fn tests<'s, T: 's>(
 
 fn test_block_time(stated: &i64, leg: &ReadLeg<'_>) -> Option<String> {
     let own = leg.timing.times[1] - leg.timing.times[0];
-    ((own - stated).abs() > ROUNDING_MAX).then(|| format!("the block time {}", clock_text(own)))
+    (own.abs_diff(*stated) > ROUNDING_MAX.unsigned_abs())
+        .then(|| format!("the block time {}", clock_text(own)))
 }
 
 fn test_date(stated: &i64, leg: &ReadLeg<'_>) -> Option<String> {

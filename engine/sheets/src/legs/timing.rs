@@ -295,9 +295,9 @@ impl<'s> TimeColumns<'s> {
                     self.arrival(row, (arrival, first_day), departs, |lands| to.utc(base, lands))?;
                 (to.utc(base, lands), Some((lands, *base)))
             }
-            None => (departs + self.block_times.required(row)?, None),
+            None => (departs.saturating_add(*self.block_times.required(row)?), None),
         };
-        if arrives <= departs || lands.is_none() && arrives - departs > DAY {
+        if arrives <= departs || lands.is_none() && arrives > departs + DAY {
             let column = if lands.is_some() {
                 self.times[1].place(row)
             } else {

@@ -73,8 +73,8 @@ pub(crate) fn clock_text(time: i64) -> String {
     format!(
         "{}{:02}:{:02}",
         if time < 0 { "-" } else { "" },
-        time.abs() / HOUR,
-        time.abs() % HOUR / MINUTE
+        (time / HOUR).abs(),
+        (time % HOUR).abs() / MINUTE
     )
 }
 

@@ -5,6 +5,7 @@
 
 mod ods;
 mod xls;
+mod xls_strings;
 mod xlsx;
 mod xml;
 
@@ -31,6 +32,9 @@ const ROWS_MAX: u32 = 1 << 20;
 
 /// The maximum number of cells in the `.xls` and `.ods` formats, whose sheets are decoded at once.
 const DECODED_CELLS_MAX: usize = 16 << 20;
+
+/// The number of copies of such a cell: `calamine` keeps one and returns another.
+const DECODED_COPIES: usize = 2;
 
 /// The maximum number of merged ranges in all sheets.
 const MERGED_RANGES_MAX: usize = 1 << 20;
@@ -99,9 +103,7 @@ fn worksheets(
     selection: Selection<'_>,
     mut grid: impl FnMut(usize, &str) -> Result<Grid>,
 ) -> Result<Vec<Worksheet>> {
-    if sheets.len() > SHEETS_MAX {
-        return Err(too_large(&format!("has more than {SHEETS_MAX} sheets")));
-    }
+    check_sheet_count(sheets.len())?;
     let worksheets = sheets.iter().enumerate().filter(|(_, it)| it.typ == SheetType::WorkSheet);
     let read = |(position, (at, Sheet { name, visible, .. })): (usize, (usize, &Sheet))| {
         let is_hidden =
@@ -111,6 +113,13 @@ fn worksheets(
         Ok(Worksheet { name: Some(name.clone()), is_hidden, grid })
     };
     worksheets.enumerate().map(read).collect()
+}
+
+fn check_sheet_count(count: usize) -> Result<()> {
+    if count > SHEETS_MAX {
+        return Err(too_large(&format!("has more than {SHEETS_MAX} sheets")));
+    }
+    Ok(())
 }
 
 type OwnedCell = (String, CellKind);

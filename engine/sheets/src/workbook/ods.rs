@@ -1,4 +1,5 @@
-//! Reads an `.ods` workbook. Its XML can repeat a row or a cell a million times, so the cells are counted first.
+//! Reads an `.ods` workbook. Its XML can repeat a row or a cell a million times, so the cells and their text are
+//! counted first.
 
 use std::io::BufReader;
 use std::ops::RangeInclusive;
@@ -7,19 +8,23 @@ use calamine::{Data, Dimensions, ExcelDateTime, ExcelDateTimeType, Ods, Reader a
 use quick_xml::events::BytesStart;
 use rotabase_values::error::Result;
 
-use super::xml::{attribute, scan};
+use super::xml::{Item, attribute, scan};
 use super::{
-    DECODED_CELLS_MAX, SHEETS_MAX, Selection, SheetBuilder, Workbook, too_large, unreadable,
-    worksheets,
+    DECODED_CELLS_MAX, DECODED_COPIES, SHEETS_MAX, Selection, SheetBuilder, Workbook, too_large,
+    unreadable, worksheets,
 };
 use crate::grid::index;
 use crate::{Budget, Seekable};
 
-/// The memory that a cell needs while its sheet is decoded: its value and its formula, each in two copies.
-const DECODED_CELL_BYTES: usize = 2 * (size_of::<Data>() + size_of::<String>());
+/// The memory that a cell needs while its sheet is decoded: its value and its formula.
+const DECODED_CELL_BYTES: usize = DECODED_COPIES * (size_of::<Data>() + size_of::<String>());
 
 /// The maximum number of merged and hidden ranges in one sheet.
 const RANGES_MAX: usize = 100_000;
+
+/// The attributes that give a cell a value.
+const VALUE_ATTRIBUTES: [&str; 7] =
+    ["value-type", "formula", "value", "string-value", "date-value", "time-value", "boolean-value"];
 
 /// The facts about a sheet that `calamine` does not report.
 #[derive(Default)]
@@ -32,6 +37,10 @@ struct Outline {
     next_column: u32,
     /// The numbers of rows and columns up to the last cell with a value.
     size: (u32, u32),
+    /// The number of cells that get the value of the current one.
+    copies: usize,
+    /// The size of the text and the formulas of all cells, with their repetitions.
+    text_bytes: usize,
 }
 
 impl Outline {
@@ -49,20 +58,39 @@ impl Outline {
             "table-cell" | "covered-table-cell" => {
                 let start = (self.row, self.next_column);
                 self.next_column = start.1.saturating_add(count("number-columns-repeated"));
-                if attribute(tag, "value-type").or_else(|| attribute(tag, "formula")).is_some() {
+                self.copies = 0;
+                if let Some(bytes) = value_bytes(tag) {
                     self.size = (self.next_row, self.size.1.max(self.next_column));
+                    self.copies = index(self.next_row - start.0)
+                        .saturating_mul(index(self.next_column - start.1));
+                    self.add_text(bytes);
                 }
                 let rows = start.0.saturating_add(count("number-rows-spanned") - 1);
                 let end = (rows, start.1.saturating_add(count("number-columns-spanned") - 1));
                 self.merged.extend((start != end).then_some(Dimensions { start, end }));
             }
+            // Runs of spaces, tabs and line ends are elements.
+            "s" => self.add_text(index(count("c"))),
+            "p" | "tab" | "line-break" => self.add_text(1),
             _ => {}
         }
+    }
+
+    fn add_text(&mut self, bytes: usize) {
+        self.text_bytes = self.text_bytes.saturating_add(bytes.saturating_mul(self.copies));
     }
 
     fn cells(&self) -> usize {
         index(self.size.0).saturating_mul(index(self.size.1))
     }
+}
+
+/// Returns the size of a cell's [`VALUE_ATTRIBUTES`], if it has any.
+fn value_bytes(cell: &BytesStart<'_>) -> Option<usize> {
+    let mut attributes = cell.attributes();
+    let values = attributes.with_checks(false).flatten();
+    let values = values.filter(|it| VALUE_ATTRIBUTES.contains(&it.key.local_name().as_ref()));
+    values.map(|it| it.value.len()).reduce(usize::saturating_add)
 }
 
 /// Converts the value of a cell with a time, such as `PT08H05M00S`, to the form that it has in Excel.
@@ -86,7 +114,16 @@ pub(super) fn read(
     let mut outlines: Vec<Outline> = Vec::new();
     // Whether the workbook has a format such as `[HH]:MM`. `calamine` does not report the format of a cell.
     let mut shows_days = false;
-    let mut visit = |_: &str, tag: &BytesStart<'_>| {
+    let mut visit = |_: &str, item: Item<'_>| {
+        let tag = match item {
+            Item::Tag(tag) => tag,
+            Item::Text(bytes) => {
+                if let Some(outline) = outlines.last_mut() {
+                    outline.add_text(bytes);
+                }
+                return Ok(());
+            }
+        };
         shows_days |= tag.local_name().as_ref() == "time-style"
             && attribute(tag, "truncate-on-overflow").as_deref() == Some("false");
         if tag.local_name().as_ref() == "table" {
@@ -106,6 +143,9 @@ pub(super) fn read(
         return Err(too_large(&format!("has more than {DECODED_CELLS_MAX} cells")));
     }
     budget.charge(cells * DECODED_CELL_BYTES)?;
+    for outline in &outlines {
+        budget.charge(outline.text_bytes.saturating_mul(DECODED_COPIES))?;
+    }
     input.rewind().map_err(unreadable)?;
     let mut file = Ods::new(BufReader::new(input)).map_err(unreadable)?;
     let sheets = file.sheets_metadata().to_vec();

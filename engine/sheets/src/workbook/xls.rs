@@ -7,16 +7,22 @@ use calamine::{Data, Reader as _, Xls, XlsOptions};
 use rotabase_values::error::Result;
 
 use super::{
-    DECODED_CELLS_MAX, Selection, SheetBuilder, WORKBOOK_BYTES_MAX, Workbook, unreadable,
-    worksheets,
+    DECODED_CELLS_MAX, DECODED_COPIES, Selection, SheetBuilder, WORKBOOK_BYTES_MAX, Workbook,
+    check_sheet_count, unreadable, worksheets, xls_strings,
 };
 use crate::grid::index;
 use crate::{Budget, Seekable};
 
 // The types of records, as in Microsoft's specification [MS-XLS].
 const EOF: u16 = 0x000a;
+const CONTINUE: u16 = 0x003c;
 const BOUND_SHEET: u16 = 0x0085;
+const SHARED_STRINGS: u16 = 0x00fc;
+const SHARED_STRING_CELL: u16 = 0x00fd;
 const ROW: u16 = 0x0208;
+
+/// The offset of the string's number in a record of type [`SHARED_STRING_CELL`].
+const STRING_NUMBER: usize = 6;
 
 /// The offset of the flags in a record of type [`ROW`], and the flag of a hidden row.
 const ROW_FLAGS: usize = 12;
@@ -36,10 +42,34 @@ fn records(mut stream: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     })
 }
 
+/// Returns the rest of `stream` from the start of each sheet.
+fn sheet_streams(stream: &[u8]) -> impl Iterator<Item = &[u8]> {
+    records(stream).filter(|(kind, _)| *kind == BOUND_SHEET).map(|(_, bound)| {
+        number_at(bound, 0).and_then(|start| stream.get(start..)).unwrap_or_default()
+    })
+}
+
+fn number_at(record: &[u8], offset: usize) -> Option<usize> {
+    Some(index(u32::from_le_bytes(*record.get(offset..)?.first_chunk()?)))
+}
+
+/// Charges the text that the cells will copy from the shared strings. The size of the file does not bound it.
+fn charge_shared_strings(stream: &[u8], budget: &mut Budget<'_>) -> Result<()> {
+    let table = records(stream).skip_while(|(kind, _)| *kind != SHARED_STRINGS);
+    let table = table.take_while(|(kind, _)| matches!(*kind, SHARED_STRINGS | CONTINUE));
+    let sizes = xls_strings::sizes(table.map(|(_, content)| content));
+    for (kind, cell) in sheet_streams(stream).flat_map(records) {
+        if kind == SHARED_STRING_CELL {
+            let size = number_at(cell, STRING_NUMBER).and_then(|number| sizes.get(number));
+            budget.charge(size.map_or(0, |bytes| bytes * DECODED_COPIES))?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns the hidden lines of the sheet at a position.
 fn hidden_lines(stream: &[u8], sheet: usize) -> Option<Vec<RangeInclusive<u32>>> {
-    let (_, bound) = records(stream).filter(|(kind, _)| *kind == BOUND_SHEET).nth(sheet)?;
-    let rows = records(stream.get(index(u32::from_le_bytes(*bound.first_chunk()?))..)?);
+    let rows = records(sheet_streams(stream).nth(sheet)?);
     let hidden = rows.filter(|(kind, row)| {
         *kind == ROW && row.get(ROW_FLAGS).is_some_and(|it| it & IS_HIDDEN != 0)
     });
@@ -62,6 +92,8 @@ pub(super) fn read(
     part.and_then(|it| it.take(WORKBOOK_BYTES_MAX).read_to_end(&mut stream)).map_err(unreadable)?;
     drop(compound);
     budget.charge(stream.len() * DECODED_SIZE_FACTOR)?;
+    check_sheet_count(sheet_streams(&stream).count())?;
+    charge_shared_strings(&stream, budget)?;
     input.rewind().map_err(unreadable)?;
     let mut options = XlsOptions::default();
     options.max_cells = DECODED_CELLS_MAX;

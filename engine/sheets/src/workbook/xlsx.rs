@@ -5,10 +5,9 @@ use std::io::BufReader;
 use std::ops::RangeInclusive;
 
 use calamine::{DataRef, Reader as _, Xlsx};
-use quick_xml::events::BytesStart;
 use rotabase_values::error::Result;
 
-use super::xml::{attribute, scan};
+use super::xml::{Item, attribute, scan};
 use super::{
     MERGED_RANGES_MAX, ROWS_MAX, SHEETS_MAX, Selection, SheetBuilder, Workbook, cell, too_large,
     unreadable, worksheets,
@@ -37,7 +36,8 @@ struct Outline {
 }
 
 impl Outline {
-    fn visit(&mut self, part: &str, tag: &BytesStart<'_>) -> Result<()> {
+    fn visit(&mut self, part: &str, item: Item<'_>) -> Result<()> {
+        let Item::Tag(tag) = item else { return Ok(()) };
         let is_set = |name| matches!(attribute(tag, name).as_deref(), Some("1" | "true"));
         match tag.local_name().as_ref() {
             "row" => {
@@ -92,7 +92,7 @@ pub(super) fn read(
     budget: &mut Budget<'_>,
 ) -> Result<Workbook> {
     let mut outline = Outline::default();
-    scan(input, is_scanned, &mut |part, tag| outline.visit(part, tag), budget)?;
+    scan(input, is_scanned, &mut |part, item| outline.visit(part, item), budget)?;
     input.rewind().map_err(unreadable)?;
     let mut file = Xlsx::new(BufReader::new(input)).map_err(unreadable)?;
     let (sheets, counts_from_1904) = (file.sheets_metadata().to_vec(), file.has_1904_epoch());

@@ -18,10 +18,19 @@ const RESIDENT_BYTES_MAX: u64 = 128 << 20;
 /// The maximum size of the XML of a cell. Excel allows 32,767 characters.
 const CELL_BYTES_MAX: u64 = 1 << 20;
 
-/// Receives the name of a part in lower case, and each of its start tags.
-pub(super) type Visit<'v> = &'v mut dyn FnMut(&str, &BytesStart<'_>) -> Result<()>;
+/// A piece of XML.
+#[derive(Clone, Copy)]
+pub(super) enum Item<'i> {
+    /// A start tag.
+    Tag(&'i BytesStart<'i>),
+    /// Text of this many bytes.
+    Text(usize),
+}
 
-/// Decompresses every part without keeping it, because the sizes that an archive declares can be false. Passes the tags of
+/// Receives the name of a part in lower case, and each of its items.
+pub(super) type Visit<'v> = &'v mut dyn FnMut(&str, Item<'_>) -> Result<()>;
+
+/// Decompresses every part without keeping it, because the sizes that an archive declares can be false. Passes the items of
 /// the parts that are `wanted` to `visit`, and charges the parts that will stay in memory.
 pub(super) fn scan(
     input: &mut dyn Seekable,
@@ -39,7 +48,7 @@ pub(super) fn scan(
         let is_declared_large = part.size() > limit;
         let mut content = part.take(if is_declared_large { 0 } else { limit + 1 });
         let scanned = if wanted(&name) {
-            scan_part(&mut content, &mut |tag| visit(&name, tag), budget)
+            scan_part(&mut content, &mut |item| visit(&name, item), budget)
         } else {
             Ok(())
         };
@@ -63,7 +72,7 @@ pub(super) fn scan(
 /// Fails for a cell or any other XML element that exceeds [`CELL_BYTES_MAX`].
 fn scan_part(
     xml: &mut dyn Read,
-    visit: &mut dyn FnMut(&BytesStart<'_>) -> Result<()>,
+    visit: &mut dyn FnMut(Item<'_>) -> Result<()>,
     budget: &mut Budget<'_>,
 ) -> Result<()> {
     let mut reader = quick_xml::Reader::from_reader(BufReader::new(xml).take(CELL_BYTES_MAX));
@@ -83,11 +92,13 @@ fn scan_part(
         }
         match event.map_err(unreadable)? {
             Event::Eof => return Ok(()),
-            Event::Empty(tag) => visit(&tag)?,
+            Event::Empty(tag) => visit(Item::Tag(&tag))?,
             Event::Start(tag) => {
                 open_cells += usize::from(is_cell(tag.local_name().as_ref()));
-                visit(&tag)?;
+                visit(Item::Tag(&tag))?;
             }
+            Event::Text(text) => visit(Item::Text(text.len()))?,
+            Event::GeneralRef(name) => visit(Item::Text(name.len()))?,
             Event::End(tag) if is_cell(tag.local_name().as_ref()) => {
                 open_cells = open_cells.saturating_sub(1);
             }
