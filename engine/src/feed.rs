@@ -7,10 +7,11 @@ use std::time::Duration;
 use crate::db::StoreError;
 use crate::entry::CommittedEntry;
 use crate::position::{LogIndex, Position, Positions, ShardId};
+use crate::threshold::Threshold;
 use crate::timeline::Timeline;
 
 /// The byte limit of one read from the feed. An entry that is larger than the limit is still returned.
-pub const FEED_READ_BYTES_MAX: usize = 512 << 10;
+pub const FEED_READ_BYTES_MAX: Threshold = Threshold::new(512 << 10, 256);
 
 /// A stream of committed entries per shard. A reader can start at any index, and receives stored entries followed by
 /// new ones. Local projections, replicas and subscribers all use it. Readers never block writers.

@@ -9,6 +9,8 @@ use std::thread::{Builder, Scope, ScopedJoinHandle};
 
 use parking_lot::Mutex;
 
+use crate::threshold;
+
 /// The maximum number of threads for one task.
 const THREADS_MAX: usize = 4;
 
@@ -27,7 +29,8 @@ pub type Work<'w, R> = Box<dyn FnOnce() -> R + Send + 'w>;
 impl Parallelism {
     /// Uses one thread per core, up to four.
     pub fn all_cores() -> Self {
-        Self { threads: *THREADS }
+        // A simulation splits its work in the same way on every host.
+        Self { threads: if threshold::are_shrunk() { THREADS_MAX } else { *THREADS } }
     }
 
     /// Uses only the calling thread, for small tasks and for deterministic execution.
@@ -43,7 +46,8 @@ impl Parallelism {
     /// Calls `work` on each piece, starting them roughly in order, and returns the results in input order.
     pub fn each<T: Send, R: Send>(self, pieces: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
         let threads = self.threads.min(pieces.len());
-        if threads <= 1 {
+        // Other threads would have the full thresholds, and would make a simulation nondeterministic.
+        if threads <= 1 || threshold::are_shrunk() {
             return pieces.into_iter().map(work).collect();
         }
         let done: Vec<Mutex<Option<R>>> = pieces.iter().map(|_| Mutex::new(None)).collect();

@@ -8,9 +8,10 @@ use crate::db::{Db, Durability, StoreError};
 use crate::index::{Effect, IndexUpdate};
 use crate::log::{LogStore, RowKind, families};
 use crate::position::{LogIndex, ShardId};
+use crate::threshold::Threshold;
 
 /// The number of bytes of log entries to read and index in one batch.
-const REBUILD_BYTES: usize = 4 << 20;
+const REBUILD_BYTES: Threshold = Threshold::new(4 << 20, 128);
 
 /// The column families of the log's database that are derived from the log.
 pub const DERIVED_FAMILIES: [&str; 2] = ["index", "snapshots"];
@@ -102,7 +103,7 @@ fn index_shard(
     let mut indexer = store.index().indexer(shard);
     let mut next = indexer.applied().map_or(LogIndex(0), |applied| LogIndex(applied.index.0 + 1));
     while next <= end {
-        let rows = store.read(shard, next..LogIndex(end.0 + 1), REBUILD_BYTES)?;
+        let rows = store.read(shard, next..LogIndex(end.0 + 1), REBUILD_BYTES.get())?;
         for row in rows {
             let resolved = match row.kind {
                 RowKind::Events => Some(resolve(store, shard, &row)?),

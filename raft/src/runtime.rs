@@ -28,6 +28,9 @@ type Seeded = DeterministicRng<TokioRuntime>;
 pub trait TaskControl: Debug {
     /// Registers a task that the current task has spawned.
     fn start(&self) -> Box<dyn TaskPermit>;
+
+    /// Returns how long the current task waits for a piece of blocking work, if it waits at all.
+    fn blocking_delay(&self) -> Option<Duration>;
 }
 
 /// Controls when one task may be polled.
@@ -75,7 +78,11 @@ pub(crate) async fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {
     if task_control().is_some() {
-        return Ok(work());
+        let (result, delay) = (work(), task_control().and_then(|it| it.blocking_delay()));
+        if let Some(delay) = delay {
+            tokio::time::sleep(delay).await;
+        }
+        return Ok(result);
     }
     tokio::task::spawn_blocking(work).await
 }

@@ -164,7 +164,7 @@ impl ComputedChange {
         };
         let mut rest = requests.into_iter();
         std::iter::from_fn(move || {
-            let requests: Vec<_> = rest.by_ref().take(PIECE_REQUESTS_MAX).collect();
+            let requests: Vec<_> = rest.by_ref().take(PIECE_REQUESTS_MAX.get()).collect();
             (!requests.is_empty()).then_some(Commands {
                 requests,
                 computed: true,
@@ -218,7 +218,7 @@ impl Attempt for ComputedChange {
             let SubmitError::Write(WriteError::Refused { request, .. }) = &error else {
                 return Err(classify(error, || subjects));
             };
-            let refusing = &subjects[number * PIECE_REQUESTS_MAX + request];
+            let refusing = &subjects[number * PIECE_REQUESTS_MAX.get() + request];
             let is_stale = self.origin == Origin::Restored
                 || has_changed(access, refusing, &basis, statement).await.map_err(failed)?;
             return Err(if is_stale {

@@ -14,6 +14,7 @@ use object_store::path::Path;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_engine::threshold::Threshold;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -28,7 +29,7 @@ const MANIFEST_FILE: &str = "newest.json";
 pub(crate) const READ_ATTEMPTS_MAX: u32 = 10;
 
 /// The size of the first read from the end of a file. Most tables of contents fit in it.
-const TAIL_BYTES: u64 = 64 << 10;
+const TAIL_BYTES: Threshold<u64> = Threshold::new(64 << 10, 32);
 
 /// The manifest of a backup: its newest file and its progress in each shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -223,12 +224,12 @@ impl Location {
         database: &str,
         file: &FileName,
     ) -> Result<TableOfContents, BackupError> {
-        let mut tail = self.read_tail(database, file, TAIL_BYTES).await?;
+        let mut tail = self.read_tail(database, file, TAIL_BYTES.get()).await?;
         let end = tail.len().saturating_sub(END_BYTES);
         let wanted =
             TableOfContents::length(&tail[end..]).map_err(|error| error.in_file(&file.name))?;
         let wanted = u64::try_from(wanted + END_BYTES).expect("the value fits 64 bits");
-        if wanted > TAIL_BYTES {
+        if wanted > TAIL_BYTES.get() {
             tail = self.read_tail(database, file, wanted).await?;
         }
         TableOfContents::read(&tail).map_err(|error| error.in_file(&file.name))

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use rotabase_engine::varint::{Reader, write_bytes, write_unsigned};
 use serde::{Deserialize, Serialize};
 
@@ -29,13 +30,13 @@ const MAGIC: [u8; 8] = *b"rotabase";
 pub(crate) const END_BYTES: usize = 4 + 4 + MAGIC.len();
 
 /// The target uncompressed size of a frame. Reading one entry decodes its whole frame.
-const FRAME_BYTES: usize = 1 << 20;
+const FRAME_BYTES: Threshold = Threshold::new(1 << 20, 256);
 
 /// The maximum size of buffered, uncompressed entries across all shards.
-const WAITING_BYTES_MAX: usize = 16 << 20;
+const WAITING_BYTES_MAX: Threshold = Threshold::new(16 << 20, 512);
 
 /// Frames below this compressed size are combined with others when files are merged.
-const SMALL_FRAME_BYTES: u32 = 64 << 10;
+const SMALL_FRAME_BYTES: Threshold<u32> = Threshold::new(64 << 10, 128);
 
 const COMPRESSION_LEVEL: i32 = 3;
 
@@ -189,10 +190,10 @@ impl FileBuilder {
         write_row(row, &mut waiting.raw);
         waiting.rows += 1;
         self.waiting_bytes += waiting.raw.len() - before;
-        if waiting.raw.len() >= FRAME_BYTES {
+        if waiting.raw.len() >= FRAME_BYTES.get() {
             self.close_frame(shard.0)?;
         }
-        if self.waiting_bytes >= WAITING_BYTES_MAX {
+        if self.waiting_bytes >= WAITING_BYTES_MAX.get() {
             self.close_frames()?;
         }
         Ok(())
@@ -210,7 +211,7 @@ impl FileBuilder {
     ) -> Result<(), BackupError> {
         for frame in &contents.frames {
             let bytes = slice(file, frame.place())?;
-            if frame.bytes < SMALL_FRAME_BYTES {
+            if frame.bytes < SMALL_FRAME_BYTES.get() {
                 for row in frame.read(bytes)? {
                     self.push(ShardId(frame.shard), &row)?;
                 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::threshold::Threshold;
 
 use crate::chain::{Manifest, READ_ATTEMPTS_MAX};
 use crate::error::BackupError;
@@ -15,7 +16,7 @@ use crate::progress::ShardProgress;
 use crate::writer::FILE_BYTES;
 
 /// The number of files that are downloaded concurrently.
-const READ_AHEAD: usize = 2;
+const READ_AHEAD: Threshold = Threshold::new(2, 1);
 
 /// A backup of a database's logs, opened for reading.
 #[derive(Debug)]
@@ -88,7 +89,7 @@ impl Backup {
         let (mut held, mut bytes) = (BTreeMap::new(), 0);
         for (file, _) in files.iter().rev() {
             bytes += file.bytes;
-            if bytes > u64::try_from(FILE_BYTES).expect("the value fits 64 bits") {
+            if bytes > u64::try_from(FILE_BYTES.get()).expect("the value fits 64 bits") {
                 break;
             }
             let (_, read) = location.read_file(&newest.database, file).await?;
@@ -142,7 +143,7 @@ impl Backup {
             }
         };
         let reading: Vec<_> = self.files.iter().map(read).collect();
-        let mut files = futures::stream::iter(reading).buffered(READ_AHEAD);
+        let mut files = futures::stream::iter(reading).buffered(READ_AHEAD.get());
         let mut contents = self.files.iter().map(|(_, contents)| contents);
         while let Some((file, bytes)) = files.next().await {
             let bytes = bytes?;

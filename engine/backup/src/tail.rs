@@ -7,13 +7,14 @@ use std::collections::VecDeque;
 
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::LogIndex;
+use rotabase_engine::threshold::Threshold;
 
 use crate::chain::Manifest;
 use crate::error::BackupError;
 use crate::location::Location;
 
 /// The most entries in a tail. It is reached only after many elections without a write in between.
-const ENTRIES_MAX: usize = 64;
+const ENTRIES_MAX: Threshold = Threshold::new(64, 2);
 
 /// The entries of one shard from its last event entry to its end.
 #[derive(Debug, Default)]
@@ -50,7 +51,7 @@ impl Tail {
 
     fn is_whole(&self) -> bool {
         let is_start = |entry: &LogRow| entry.kind == RowKind::Events || entry.index == LogIndex(0);
-        self.entries.len() == ENTRIES_MAX || self.entries.front().is_some_and(is_start)
+        self.entries.len() == ENTRIES_MAX.get() || self.entries.front().is_some_and(is_start)
     }
 
     /// Returns the index of the first entry, or 0 if the backup has no entry of the shard.
@@ -76,7 +77,7 @@ impl Tail {
     pub(crate) fn push(&mut self, entry: &LogRow) {
         if entry.kind == RowKind::Events {
             self.entries.clear();
-        } else if self.entries.len() == ENTRIES_MAX {
+        } else if self.entries.len() == ENTRIES_MAX.get() {
             self.entries.pop_front();
         }
         self.entries.push_back(entry.clone());

@@ -8,6 +8,7 @@ use std::fs::File;
 
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::threshold::Threshold;
 
 use crate::chain::{Manifest, ManifestVersion, hash_of, path};
 use crate::error::BackupError;
@@ -16,7 +17,7 @@ use crate::location::Location;
 use crate::tail::Tail;
 
 /// The size at which a new file is started.
-pub(crate) const FILE_BYTES: usize = 64 << 20;
+pub(crate) const FILE_BYTES: Threshold = Threshold::new(64 << 20, 2048);
 
 /// Appends log entries to a backup.
 #[derive(Debug)]
@@ -161,7 +162,7 @@ impl BackupWriter {
             tail.push(row);
             self.pending.push(shard, row)?;
         }
-        if self.pending.bytes() >= FILE_BYTES {
+        if self.pending.bytes() >= FILE_BYTES.get() {
             // The backup's end time stays unchanged, because other shards may lag behind.
             self.write_pending().await?;
         }
@@ -228,7 +229,7 @@ impl BackupWriter {
         let (mut previous, mut merged) = (self.newest.file.clone(), Vec::new());
         while let Some(file) = &previous {
             let length = usize::try_from(file.bytes).unwrap_or(usize::MAX);
-            if length > bytes.saturating_mul(2) || length.saturating_add(bytes) > FILE_BYTES {
+            if length > bytes.saturating_mul(2) || length.saturating_add(bytes) > FILE_BYTES.get() {
                 break;
             }
             let (contents, read) = self.location.read_file(&self.newest.database, file).await?;

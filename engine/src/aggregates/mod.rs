@@ -20,13 +20,14 @@ use crate::domain::Domain;
 use crate::entry::{CommittedEntry, Entry, EntryReader, ResolvedEntry, StoredEvent};
 use crate::log::{LogRow, LogStore, RowKind};
 use crate::position::{LogIndex, ShardId, Version};
+use crate::threshold::Threshold;
 use crate::writer::{LogWriter, SubmitError, WriteTask};
 
 /// The default size in bytes of the aggregate caches of all shards on a node.
 pub const AGGREGATE_CACHE_BYTES_DEFAULT: usize = 256 << 20;
 
 /// The minimum number of events between two snapshots of an aggregate.
-pub const SNAPSHOT_EVENTS: u64 = 256;
+pub const SNAPSHOT_EVENTS: Threshold<u64> = Threshold::new(256, 2);
 
 /// A snapshot also requires one new event per this many bytes of state, which keeps the cost of snapshots proportional
 /// to the number of events.
@@ -405,7 +406,7 @@ fn evolve<D: Domain>(
 fn is_snapshot_due<S>(cached: &Cached<S>, bytes: usize) -> bool {
     let events = cached.version.0 - cached.snapshot.0;
     !cached.lent
-        && events >= SNAPSHOT_EVENTS
+        && events >= SNAPSHOT_EVENTS.get()
         && events >= u64::try_from(bytes).unwrap_or(u64::MAX) / SNAPSHOT_STATE_BYTES_PER_EVENT
 }
 

@@ -13,8 +13,12 @@ use super::{
 use crate::domain::{AGGREGATE_ID_BYTES_MAX, Domain, EventKind};
 use crate::env::Timestamp;
 use crate::position::Version;
+use crate::threshold::Threshold;
 use crate::timeline::NEW_ENTRY_EVENTS_MAX;
 use crate::varint::{write_bytes, write_unsigned};
+
+/// The number of events at which an entry is full.
+const EVENTS_MAX: Threshold = Threshold::new(NEW_ENTRY_EVENTS_MAX, 4);
 
 /// The maximum size of an event record without its payload: checksum, aggregate id, version, event type, schema
 /// version, metadata index and payload length.
@@ -159,7 +163,7 @@ impl EntryBuilder {
             return Err(EntryError::EventTooLong(payload.len()));
         }
         let bytes = self.bytes_with(0, payload.len() + RECORD_OVERHEAD_MAX, 1);
-        if bytes > ENTRY_BYTES_MAX || self.offsets.len() == NEW_ENTRY_EVENTS_MAX {
+        if bytes > ENTRY_BYTES_MAX || self.offsets.len() == EVENTS_MAX.get() {
             return Err(EntryError::Full);
         }
         let start = self.records.len();

@@ -36,6 +36,7 @@ use crate::index::Index;
 use crate::planted::{self, Bug};
 use crate::position::{LogIndex, ShardId};
 use crate::record;
+use crate::threshold::Threshold;
 
 pub use self::archive::{LogArchive, ORIGIN};
 pub use self::meta::{ARCHIVED_FORMAT, Committed, Identity, STORE_FORMAT};
@@ -170,7 +171,7 @@ pub(crate) struct AppendWatermark {
 }
 
 /// A truncation of more entries than this uses one range deletion instead of a tombstone per entry.
-const TRUNCATE_ROWS_SINGLY_MAX: u64 = 256;
+const TRUNCATE_ROWS_SINGLY_MAX: Threshold<u64> = Threshold::new(256, 1);
 
 impl LogStore {
     /// Returns the event index.
@@ -366,7 +367,7 @@ impl LogStore {
             }
             LogChange::Truncate { .. } if planted::has(Bug::TruncationForgotten) => None,
             LogChange::Truncate { shard, rows, leaders } => {
-                if rows.end.0 - rows.start.0 > TRUNCATE_ROWS_SINGLY_MAX {
+                if rows.end.0 - rows.start.0 > TRUNCATE_ROWS_SINGLY_MAX.get() {
                     let key = |index| row::key(*shard, index);
                     batch.delete_range(log, &key(rows.start), &key(rows.end));
                 } else {

@@ -9,10 +9,11 @@ use super::{Leader, LogChange, LogRow, LogStore, RowKind, meta};
 use crate::db::{Durability, StoreError};
 use crate::position::{LogIndex, ShardId};
 use crate::rebuild::rebuild_derived;
+use crate::threshold::Threshold;
 use crate::timeline::Timeline;
 
 /// The number of entries that move to the new timeline in one write.
-const MOVED_TOGETHER: u64 = 64;
+const MOVED_TOGETHER: Threshold<u64> = Threshold::new(64, 1);
 
 impl LogStore {
     /// Replaces the payloads of event entries, and deletes the index, the snapshots and the commit indexes. Each shard
@@ -61,7 +62,7 @@ impl LogStore {
         let (mut end, mut encoded) =
             (self.marks(shard).last.map_or(0, |last| last.0 + 1), Vec::new());
         while end > from.0 {
-            let start = end.saturating_sub(MOVED_TOGETHER).max(from.0);
+            let start = end.saturating_sub(MOVED_TOGETHER.get()).max(from.0);
             let mut rows = self.read(shard, LogIndex(start)..LogIndex(end), usize::MAX)?;
             let mut batch = self.db.batch();
             batch.delete(self.families.meta, &meta::key(shard, meta::committed_name().as_bytes()));

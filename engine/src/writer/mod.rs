@@ -45,16 +45,17 @@ use crate::index::IndexUpdate;
 use crate::log::{AppendWatermark, Committed, LogChange, LogRow, LogStore, meta};
 use crate::planted::{self, Bug};
 use crate::position::{LogIndex, ShardId};
+use crate::threshold::Threshold;
 
 /// The queue limit: the size in bytes of unwritten and unsynced tasks at which submitters must wait.
-pub const QUEUE_BYTES_MAX: usize = 64 << 20;
+pub const QUEUE_BYTES_MAX: Threshold = Threshold::new(64 << 20, 1024);
 
 /// The size in bytes at which a batch is closed, even if more tasks are queued.
-pub const BATCH_BYTES_MAX: usize = 8 << 20;
+pub const BATCH_BYTES_MAX: Threshold = Threshold::new(8 << 20, 512);
 
 /// The amount of derived data that triggers writing it. It can be deferred because readers already see it in memory and
 /// recovery recomputes it. Writing it delays log writes by about a millisecond.
-pub const DERIVED_BYTES_MAX: usize = 128 << 10;
+pub const DERIVED_BYTES_MAX: Threshold = Threshold::new(128 << 10, 128);
 
 /// The callback for a task that became durable or failed. It runs on the syncing thread, so it must be short.
 pub type OnDurable = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
@@ -284,7 +285,7 @@ impl LogWriter {
     /// gone. The tasks of one shard must come from one caller at a time.
     pub fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError> {
         let queue = self.shared.queue.lock();
-        if queue.bytes >= QUEUE_BYTES_MAX && queue.failed.is_none() && !queue.closing {
+        if queue.bytes >= QUEUE_BYTES_MAX.get() && queue.failed.is_none() && !queue.closing {
             drop(queue);
             return Err(SubmitError::Full(Box::new(task)));
         }
@@ -296,7 +297,7 @@ impl LogWriter {
     pub fn submit(&self, task: WriteTask) -> Result<(), StoreError> {
         let mut queue = self.shared.queue.lock();
         while !self.stepped
-            && queue.bytes >= QUEUE_BYTES_MAX
+            && queue.bytes >= QUEUE_BYTES_MAX.get()
             && queue.failed.is_none()
             && !queue.closing
         {
@@ -309,7 +310,7 @@ impl LogWriter {
     /// shuts down. For callers that must not block.
     pub fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>) {
         let mut queue = self.shared.queue.lock();
-        if queue.bytes >= QUEUE_BYTES_MAX && queue.failed.is_none() && !queue.closing {
+        if queue.bytes >= QUEUE_BYTES_MAX.get() && queue.failed.is_none() && !queue.closing {
             queue.waiting.push(notify);
         } else {
             drop(queue);
@@ -401,7 +402,7 @@ impl WriterState {
         let pending = self.pending(task);
         queue.bytes += pending.bytes;
         let is_due =
-            pending.done.is_some() || queue.bytes - queue.derived.bytes >= DERIVED_BYTES_MAX;
+            pending.done.is_some() || queue.bytes - queue.derived.bytes >= derived_bytes_max();
         queue.tasks.push_back(pending);
         queue.accepted += 1;
         queue.due |= is_due;
@@ -445,7 +446,7 @@ impl WriterState {
             WriteTask::DeleteShard { shard, records, done } => {
                 // The deletion must follow the shard's derived data. This size makes that data due at once.
                 let action = Action::Delete(ShardDeletion { shard, records, done });
-                QueuedTask { action, bytes: DERIVED_BYTES_MAX, done: None }
+                QueuedTask { action, bytes: derived_bytes_max(), done: None }
             }
             WriteTask::Sync(done) => {
                 QueuedTask { action: Action::Sync, bytes: 0, done: Some(done) }
@@ -550,7 +551,7 @@ impl WriterState {
         let mut queue = self.queue.lock();
         let mut bytes = 0;
         let mut tasks = Vec::new();
-        while bytes < BATCH_BYTES_MAX {
+        while bytes < BATCH_BYTES_MAX.get() {
             let Some(task) = queue.tasks.pop_front() else { break };
             bytes += task.bytes;
             tasks.push(task);
@@ -585,12 +586,18 @@ impl WriterState {
 
 impl Queue {
     fn take_waiting(&mut self) -> Vec<Box<dyn FnOnce() + Send>> {
-        if self.bytes < QUEUE_BYTES_MAX || self.failed.is_some() {
+        if self.bytes < QUEUE_BYTES_MAX.get() || self.failed.is_some() {
             std::mem::take(&mut self.waiting)
         } else {
             Vec::new()
         }
     }
+}
+
+/// Returns [`DERIVED_BYTES_MAX`], within a share of the queue. Deferred tasks that filled the queue would block it for
+/// good.
+fn derived_bytes_max() -> usize {
+    DERIVED_BYTES_MAX.get().min(QUEUE_BYTES_MAX.get() / 4)
 }
 
 /// Builds the task that stores a metadata record of the replication layer.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{DERIVED_BYTES_MAX, Queue, WriterState};
+use super::{Queue, WriterState, derived_bytes_max};
 use crate::position::ShardId;
 
 /// The idle time after which memtables are flushed.
@@ -125,7 +125,7 @@ impl Queue {
     /// Returns whether a thread should write derived data.
     fn wants_derive(&self) -> bool {
         let is_ending = self.closing || self.failed.is_some();
-        let is_due = is_ending || self.derived.bytes >= DERIVED_BYTES_MAX;
+        let is_due = is_ending || self.derived.bytes >= derived_bytes_max();
         is_due && !self.deriving && !self.derived.is_empty()
     }
 

@@ -108,7 +108,7 @@ fn evicted_aggregate_is_snapshotted_and_reloaded() {
     }
     let stats = shard.aggregates.counters().read();
     assert!(stats.passivations > 0 && stats.snapshots > 0 && stats.aggregates <= 1, "{stats:?}");
-    assert!(stats.snapshots <= 1000 / SNAPSHOT_EVENTS + 1, "{stats:?}");
+    assert!(stats.snapshots <= 1000 / SNAPSHOT_EVENTS.get() + 1, "{stats:?}");
     let numbers = shard.aggregates.load(&"busy".to_owned()).unwrap().state.clone();
     assert_eq!(numbers.len(), 1000);
     shard.writer.shutdown();

@@ -88,8 +88,8 @@ fn full_queue_rejects_tasks_until_a_sync_frees_capacity() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let writer = stepped(&store);
-    let payload = bytes::Bytes::from(vec![7; BATCH_BYTES_MAX]);
-    let tasks = u64::try_from(QUEUE_BYTES_MAX / BATCH_BYTES_MAX).unwrap();
+    let payload = bytes::Bytes::from(vec![7; BATCH_BYTES_MAX.get()]);
+    let tasks = u64::try_from(QUEUE_BYTES_MAX.get() / BATCH_BYTES_MAX.get()).unwrap();
     (0..tasks).for_each(|index| append(&writer, SHARD, vec![row(index, 1, payload.clone())]));
     let calls = Calls::default();
     let refused = writer.try_submit(WriteTask::Sync(noting(&calls, 1)));

@@ -4,6 +4,7 @@
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::schedule::{AggregateId, Event, Schedule};
+use rotabase_engine::threshold::Threshold;
 
 use super::fold::Fold;
 use super::history::HistoryWriter;
@@ -13,10 +14,10 @@ use super::rows::{Result, WriteRows};
 
 /// The maximum number of events decoded and prefetched at a time: large enough to read neighbouring rows together, and
 /// small enough to bound memory.
-const PREFETCH_EVENTS_MAX: usize = 4096;
+const PREFETCH_EVENTS_MAX: Threshold = Threshold::new(4096, 1);
 
 /// The minimum number of events for which rows are prefetched.
-const PREFETCH_EVENTS_MIN: usize = 8;
+const PREFETCH_EVENTS_MIN: Threshold = Threshold::new(8, 1);
 
 impl<R: WriteRows> Fold<R> {
     /// Applies the events of an entry and records them in the history tables.
@@ -26,10 +27,10 @@ impl<R: WriteRows> Fold<R> {
         history_writer: &mut HistoryWriter,
     ) -> Result<()> {
         let entry = &committed.entry;
-        let mut decoded = Vec::with_capacity(entry.events.len().min(PREFETCH_EVENTS_MAX));
-        for first in (0..entry.events.len()).step_by(PREFETCH_EVENTS_MAX) {
+        let mut decoded = Vec::with_capacity(entry.events.len().min(PREFETCH_EVENTS_MAX.get()));
+        for first in (0..entry.events.len()).step_by(PREFETCH_EVENTS_MAX.get()) {
             decode(committed, first, &mut decoded)?;
-            if decoded.len() >= PREFETCH_EVENTS_MIN {
+            if decoded.len() >= PREFETCH_EVENTS_MIN.get() {
                 self.read_ahead(&decoded)?;
             }
             for (at, (id, event)) in (first..).zip(decoded.drain(..)) {
@@ -83,7 +84,7 @@ fn decode(
     decoded: &mut Vec<(AggregateId, Event)>,
 ) -> Result<()> {
     let mut aggregate = None;
-    for event in committed.entry.events.iter().skip(first).take(PREFETCH_EVENTS_MAX) {
+    for event in committed.entry.events.iter().skip(first).take(PREFETCH_EVENTS_MAX.get()) {
         let id = match aggregate {
             Some((id, encoded)) if encoded == event.aggregate => id,
             Some(_) | None => Schedule::decode_id(event.aggregate)

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{Leg, LegId, MinimumGroundTime, Registration, RotationId, UtcTime};
+use rotabase_engine::threshold::Threshold;
 
 use super::finding::{Finding, Subject};
 use super::key::{Key, REGISTRATION_BYTES};
@@ -17,7 +18,7 @@ use super::violation::{AirplaneViolation, AirportMinimum, check_continuity, chec
 
 /// The maximum number of rotation overlaps reported per airplane. An airplane assigned to a whole schedule by mistake
 /// would otherwise have millions.
-pub(crate) const OVERLAPS_REPORTED_MAX: usize = 10_000;
+pub(crate) const OVERLAPS_REPORTED_MAX: Threshold = Threshold::new(10_000, 1);
 
 /// The first and the last leg of a rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,7 +128,7 @@ pub(crate) fn check_rotations(
     mut assigned: Vec<AssignedRotation>,
     airport: &mut dyn FnMut(&RotationLeg) -> Result<AirportMinimum>,
 ) -> Result<ViolationRows> {
-    let (mut rows, mut overlaps_max) = (ViolationRows::new(), OVERLAPS_REPORTED_MAX);
+    let (mut rows, mut overlaps_max) = (ViolationRows::new(), OVERLAPS_REPORTED_MAX.get());
     assigned.sort_by_key(AssignedRotation::order);
     let mut check = StepCheck { registration, minimum, airport };
     for (at, rotation) in assigned.iter().enumerate() {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use super::key::{Key, table};
@@ -16,7 +17,7 @@ use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
 use super::sorted_changes::SortedChanges;
 
 /// The maximum capacity, in changes, that a cleared batch retains.
-const RETAINED_CAPACITY: usize = 4096;
+const RETAINED_CAPACITY: Threshold = Threshold::new(4096, 4);
 
 /// The maximum key length in the hash map. Longer keys go to the sorted map.
 const SHORT_BYTES_MAX: usize = 31;
@@ -164,7 +165,7 @@ impl<'a> RowChange<'a> {
 impl Batch {
     /// Discards all changes, and frees the memory if the batch was large.
     fn clear(&mut self) {
-        if self.by_key.capacity().max(self.append_only.capacity()) > RETAINED_CAPACITY {
+        if self.by_key.capacity().max(self.append_only.capacity()) > RETAINED_CAPACITY.get() {
             *self = Self::default();
             return;
         }

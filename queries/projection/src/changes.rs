@@ -9,6 +9,7 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, ChildKey, Event, LegId, Schedule, leg_of_event};
+use rotabase_engine::threshold::Threshold;
 use rotabase_values::context::Cancel;
 use uuid::Uuid;
 
@@ -20,10 +21,10 @@ use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
 /// The maximum number of changed aggregates and legs that are tracked individually.
-pub const CHANGES_MAX: usize = 100_000;
+pub const CHANGES_MAX: Threshold = Threshold::new(100_000, 2);
 
 /// The number of history rows in the first read. It is small because usually little has changed.
-const NEWEST_ROWS: usize = 4;
+const NEWEST_ROWS: Threshold = Threshold::new(4, 1);
 
 /// The aggregates, legs and transactions in a range of the feed.
 #[derive(Clone, Debug, Default)]
@@ -144,7 +145,7 @@ impl Snapshot {
                 for entry in entries.drain(..) {
                     changes.add(&entry)?;
                 }
-                if changes.aggregates.len() + changes.legs.len() > CHANGES_MAX {
+                if changes.aggregates.len() + changes.legs.len() > CHANGES_MAX.get() {
                     return Ok(None);
                 }
             }
@@ -169,7 +170,7 @@ impl Snapshot {
                 return false;
             }
             since.note(record);
-            since.all = since.legs.len() >= CHANGES_MAX;
+            since.all = since.legs.len() >= CHANGES_MAX.get();
             !since.all
         })?;
         if !matches!(aggregate, AggregateId::Flight(_)) {
@@ -199,7 +200,7 @@ impl Snapshot {
         visit: &mut dyn FnMut(&Record) -> bool,
     ) -> Result<()> {
         let mut range = Range::prefix(subject.key());
-        let mut wanted = NEWEST_ROWS;
+        let mut wanted = NEWEST_ROWS.get();
         loop {
             let (mut rows, mut last) = (Vec::new(), Key::default());
             self.visit(&range, Direction::Backward, &mut |key, value| {
@@ -219,7 +220,7 @@ impl Snapshot {
             if all {
                 return Ok(());
             }
-            wanted = (wanted * 4).min(TOGETHER_MAX);
+            wanted = (wanted * 4).min(TOGETHER_MAX.get());
         }
     }
 }

@@ -19,6 +19,7 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::threshold::Threshold;
 use smallvec::SmallVec;
 
 use super::archive_wait::ArchiveWait;
@@ -38,13 +39,13 @@ use super::waiting_entries::WaitingEntries;
 /// the feed, and held entries that are released, may take a batch above it. The legs of a bulk load are scattered over
 /// the key space, so every batch reads about as much of the tables regardless of its size. Fewer batches are therefore
 /// faster.
-const BATCH_BYTES_MAX: usize = 480 << 20;
+const BATCH_BYTES_MAX: Threshold = Threshold::new(480 << 20, 1024);
 
 /// The estimated memory of a decoded event and its row changes, in bytes, excluding the payload.
 const EVENT_BYTES: usize = 384;
 
 /// The minimum number of events for which a batch uses the bulk fold.
-const BULK_EVENTS_MIN: usize = 128;
+const BULK_EVENTS_MIN: Threshold = Threshold::new(128, 1);
 
 /// The maximum number of new violations buffered until their transaction is complete and listeners can be notified.
 /// Further ones are dropped without being counted.
@@ -52,10 +53,10 @@ const BUFFERED_VIOLATIONS_MAX: usize = 10 * NEW_VIOLATIONS_MAX;
 
 /// A step that has gathered this many bytes is far behind, and starts to read ahead in all shards with one thread per
 /// core.
-const AHEAD_FROM_BYTES: usize = if cfg!(test) { 1 } else { 8 << 20 };
+const AHEAD_FROM_BYTES: Threshold = Threshold::new(if cfg!(test) { 1 } else { 8 << 20 }, 256);
 
 /// The maximum number of buffered reads per shard.
-const AHEAD_MAX: usize = 4;
+const AHEAD_MAX: Threshold = Threshold::new(4, 1);
 
 /// The result of one read from a shard's feed.
 #[derive(Debug)]
@@ -161,8 +162,8 @@ impl Follower {
             gathered: Vec::new(),
             gathered_events: 0,
             gathered_bytes: 0,
-            bulk_events_min: BULK_EVENTS_MIN,
-            batch_bytes_max: scale.of(BATCH_BYTES_MAX),
+            bulk_events_min: BULK_EVENTS_MIN.get(),
+            batch_bytes_max: scale.of(BATCH_BYTES_MAX.get()),
             decided,
             behind: false,
             unwritten: false,
@@ -245,7 +246,7 @@ impl Follower {
             let Some(shard) = behind.iter().map(oldest).min().map(|(_, shard)| shard) else {
                 return Ok(false);
             };
-            if self.gathered_bytes >= AHEAD_FROM_BYTES && !self.ahead.contains_key(&shard) {
+            if self.gathered_bytes >= AHEAD_FROM_BYTES.get() && !self.ahead.contains_key(&shard) {
                 self.read_ahead(behind)?;
             }
             if self.read(shard)? {
@@ -262,7 +263,7 @@ impl Follower {
             let ahead = self.ahead.get(shard);
             let read_to = self.read_to.get(*shard).index();
             let after = ahead.and_then(VecDeque::back).map_or(read_to, |last| last.read_to);
-            if after < *committed && ahead.map_or(0, VecDeque::len) < AHEAD_MAX {
+            if after < *committed && ahead.map_or(0, VecDeque::len) < AHEAD_MAX.get() {
                 unread.push((*shard, after));
             }
         }

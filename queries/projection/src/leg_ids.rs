@@ -9,6 +9,7 @@
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AggregateId, Command, Event, LegId, RotationId};
+use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
 use super::key::{Key, table};
@@ -21,11 +22,11 @@ use super::snapshot::Snapshot;
 const KEY_LOCK_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
 
 /// The number of ids that are looked up in one pass over the store.
-const LOOKUP_BATCH: usize = 1 << 14;
+const LOOKUP_BATCH: Threshold = Threshold::new(1 << 14, 1);
 
 /// Up to this many ids are looked up one by one. Unlike a pass over the store, that needs no iterator and uses the Bloom
 /// filters.
-const SINGLE_LOOKUPS_MAX: usize = 64;
+const SINGLE_LOOKUPS_MAX: Threshold = Threshold::new(64, 0);
 
 /// The length of a leg's key in bytes: the table prefix and the id.
 const LEG_KEY_BYTES: usize = 17;
@@ -102,7 +103,7 @@ impl NewLegIds {
         if snapshot.count(super::Count::Legs)? == 0 {
             return Ok(None);
         }
-        if self.0.len() <= SINGLE_LOOKUPS_MAX {
+        if self.0.len() <= SINGLE_LOOKUPS_MAX.get() {
             for id in self.keys().map(leg_id) {
                 if snapshot.leg(id)?.is_some() {
                     return Ok(Some(id));
@@ -110,7 +111,7 @@ impl NewLegIds {
             }
             return Ok(None);
         }
-        for ids in self.0.chunks(LOOKUP_BATCH) {
+        for ids in self.0.chunks(LOOKUP_BATCH.get()) {
             let keys: Vec<Key> = ids.iter().map(|id| Key::leg(leg_id(*id))).collect();
             let mut taken = None;
             snapshot.walk(&keys, &mut |at, _| {

@@ -8,6 +8,7 @@ use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, FlightDesignator, LegId, Registration, RotationId, Schedule,
 };
+use rotabase_engine::threshold::Threshold;
 
 use super::assignment::{AssignedRotation, assignments_of};
 use super::count::Count;
@@ -22,7 +23,7 @@ use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
 /// The number of keys per work item in a parallel lookup.
-const LOOKUP_BATCH: usize = if cfg!(test) { 8 } else { 1 << 14 };
+const LOOKUP_BATCH: Threshold = Threshold::new(if cfg!(test) { 8 } else { 1 << 14 }, 1);
 
 impl Snapshot {
     /// Returns the latest applied version of an aggregate, or 0 if it has no events.
@@ -201,14 +202,14 @@ impl Snapshot {
             designators.iter().map(designator_key).zip(0..).collect();
         sort_parallel(&mut keys, |it| (in_order(&it.0), it.1));
         let found = Mutex::new(vec![DesignatorLegs::None; designators.len()]);
-        let keys_of = pieces(&keys, LOOKUP_BATCH, |a, b| a.0 == b.0);
+        let keys_of = pieces(&keys, LOOKUP_BATCH.get(), |a, b| a.0 == b.0);
         let mut legs = Vec::with_capacity(keys.len());
         for of_piece in crew.each(keys_of, |keys| self.legs_of_keys(keys, &found)) {
             legs.append(&mut of_piece?);
         }
         drop(keys);
         sort_parallel(&mut legs, |it| (in_order(&it.0), it.1));
-        let legs_of = pieces(&legs, LOOKUP_BATCH, |a, b| a.0 == b.0);
+        let legs_of = pieces(&legs, LOOKUP_BATCH.get(), |a, b| a.0 == b.0);
         let read = crew.each(legs_of, |legs| self.rows_of_legs(legs, &found));
         read.into_iter().collect::<Result<()>>()?;
         Ok(found.into_inner())

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{BlockTime, Leg, Registration, RotationId};
+use rotabase_engine::threshold::Threshold;
 
 use super::assignment::AssignedRotation;
 use super::key::Key;
@@ -12,7 +13,7 @@ use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
 /// The number of legs that a scan steps over before it seeks to the next position. A seek costs about as much.
-const STEPS_MAX: usize = 32;
+const STEPS_MAX: Threshold = Threshold::new(32, 1);
 
 /// The time before a leg's departure in which its predecessor usually departs: 24 hours, in microseconds.
 const NEARBY_MICROSECONDS: i64 = 24 * 3600 * 1_000_000;
@@ -79,10 +80,10 @@ pub(super) fn neighbours_of(rows: &impl ReadRows, leg: &RotationLeg) -> Result<N
             Ordering::Greater => next = Some(RotationLeg::decode(key, value)?),
         }
         steps += 1;
-        let is_done = next.is_some() || steps == STEPS_MAX;
+        let is_done = next.is_some() || steps == STEPS_MAX.get();
         Ok(if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     })?;
-    if next.is_none() && steps == STEPS_MAX {
+    if next.is_none() && steps == STEPS_MAX.get() {
         let later = Range { from: position.clone().just_after(), to: all.to };
         (previous, next) = (None, rows.first(&later, Direction::Forward, RotationLeg::decode)?);
     }
@@ -122,7 +123,7 @@ pub(super) fn legs_around(
             let passed = remainder.iter().take_while(|position| ***position < *key).count();
             remainder = &remainder[passed..];
             steps = if passed == 0 { steps + 1 } else { 0 };
-            if remainder.first().is_some_and(|next| steps < STEPS_MAX || **next == *key) {
+            if remainder.first().is_some_and(|next| steps < STEPS_MAX.get() || **next == *key) {
                 return Ok(ControlFlow::Continue(()));
             }
             is_at_end = false;
@@ -237,13 +238,13 @@ mod tests {
         assert_eq!(around(2880, &[100]), [99, 100, 101]);
         assert_eq!(around(2880, &[0]), [0, 1, 255]);
         assert_eq!(around(2880, &[255]), [0, 254, 255]);
-        assert_eq!(around(2880, &[10, 200]).len(), 6 + STEPS_MAX);
+        assert_eq!(around(2880, &[10, 200]).len(), 6 + STEPS_MAX.get());
         // Every five hours.
         assert_eq!(around(60, &[100]), [96, 97, 98, 99, 100, 101]);
         assert_eq!(around(60, &[0]), [0, 1, 255]);
         assert_eq!(around(60, &[255]), [0, 251, 252, 253, 254, 255]);
         // Every five minutes.
-        assert_eq!(around(1, &[100]), (0..STEPS_MAX).chain(99..=101).collect::<Vec<_>>());
+        assert_eq!(around(1, &[100]), (0..STEPS_MAX.get()).chain(99..=101).collect::<Vec<_>>());
     }
 
     proptest! {

@@ -1,13 +1,14 @@
 //! Helpers that spread large folds and lookups over threads. Small inputs stay on the calling thread.
 
 use rotabase_engine::parallel::Parallelism;
+use rotabase_engine::threshold::Threshold;
 
 /// The minimum number of events or keys for parallel work. Below it, starting threads takes as long as the work.
-const PARALLEL_MIN: usize = if cfg!(test) { 4 } else { 1 << 12 };
+const PARALLEL_MIN: Threshold = Threshold::new(if cfg!(test) { 4 } else { 1 << 12 }, 2);
 
 /// Returns the parallelism to use for `size` events or keys.
 pub(crate) fn threads_for(size: usize) -> Parallelism {
-    if size < PARALLEL_MIN { Parallelism::single() } else { Parallelism::all_cores() }
+    if size < PARALLEL_MIN.get() { Parallelism::single() } else { Parallelism::all_cores() }
 }
 
 /// Splits a sorted slice into pieces of about `size` items, without separating neighbours for which `belong_together`

@@ -192,7 +192,7 @@ fn check_airplane(
         .enumerate()
         .flat_map(|(at, one)| own[at + 1..].iter().map(move |other| (one, other)));
     let overlapping = pairs.filter(|((_, last, _), (next, ..))| next.departure < last.arrival);
-    let overlapping = overlapping.take(OVERLAPS_REPORTED_MAX);
+    let overlapping = overlapping.take(OVERLAPS_REPORTED_MAX.get());
     violations.extend(overlapping.map(|((first, ..), (next, ..))| violation(first, Some(next.id))));
     for ((_, last, _), (next, ..)) in own.iter().zip(own.iter().skip(1)) {
         if next.departure >= last.arrival {

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use rotabase_engine::memory_scale::MemoryScale;
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxBuildHasher;
 
 use super::key::table;
@@ -23,17 +24,17 @@ use super::write_numbers::{Invalidation, WriteCounter, Writing};
 const BUCKETS: usize = 64;
 
 /// The number of slots per bucket at the full [`MemoryScale`].
-const BUCKET_SLOTS: usize = 2048;
+const BUCKET_SLOTS: Threshold = Threshold::new(2048, 4);
 
 /// The associativity: the number of slots that a row may occupy. A full set evicts its oldest row.
 const SET: usize = 4;
 
 /// The maximum size of a cached key and value. With [`BUCKETS`] and [`BUCKET_SLOTS`], it bounds the cache to 33 MiB. Typical
 /// use is half of that.
-const ROW_BYTES_MAX: usize = 208;
+const ROW_BYTES_MAX: Threshold = Threshold::new(208, 32);
 
 /// A write that changes more rows than this invalidates the whole cache instead of individual rows.
-const INVALIDATED_ROWS_MAX: usize = 1 << 14;
+const INVALIDATED_ROWS_MAX: Threshold = Threshold::new(1 << 14, 4);
 
 /// The tables whose rows are cached.
 pub(super) const TABLES: [u8; 6] = [
@@ -98,7 +99,7 @@ impl RowCache {
             buckets: (0..BUCKETS).map(|_| Mutex::default()).collect(),
             any: AtomicBool::new(false),
             cleared: Invalidation::default(),
-            slots: scale.of(BUCKET_SLOTS / SET) * SET,
+            slots: scale.of(BUCKET_SLOTS.get() / SET) * SET,
         }
     }
 
@@ -126,7 +127,7 @@ impl RowCache {
         let tables: &[u8] = if value.is_some() { &TABLES } else { &[table::COUNTS] };
         let (exists, value) = (value.is_some(), value.unwrap_or_default());
         let is_asked_for = key.first().is_some_and(|table| tables.contains(table));
-        if !is_asked_for || key.len() + value.len() > ROW_BYTES_MAX {
+        if !is_asked_for || key.len() + value.len() > ROW_BYTES_MAX.get() {
             return;
         }
         self.any.store(true, Ordering::SeqCst);
@@ -149,7 +150,7 @@ impl RowCache {
         if !self.any.load(Ordering::SeqCst) {
             return;
         }
-        if rows > INVALIDATED_ROWS_MAX {
+        if rows > INVALIDATED_ROWS_MAX.get() {
             self.cleared.record(writing);
             return;
         }
@@ -240,7 +241,7 @@ mod tests {
         rows.put(&key(1), Some(b"uno"), 1, &writes);
         assert_eq!(rows.get(&key(1), 1).unwrap().value().unwrap(), b"uno");
         assert!(rows.get(&key(1), 0).is_none(), "an older snapshot shows another row");
-        rows.begin(&writes.begin(), INVALIDATED_ROWS_MAX + 1, std::iter::empty());
+        rows.begin(&writes.begin(), INVALIDATED_ROWS_MAX.get() + 1, std::iter::empty());
         assert!(rows.get(&key(1), 1).is_none() && rows.get(&key(2), 2).is_none());
     }
 
@@ -257,7 +258,7 @@ mod tests {
     #[test]
     fn oversized_rows_and_other_tables_are_not_cached() {
         let (rows, writes) = (RowCache::new(MemoryScale::default()), WriteCounter::default());
-        rows.put(&key(1), Some(&[0; ROW_BYTES_MAX]), 0, &writes);
+        rows.put(&key(1), Some(&[0; ROW_BYTES_MAX.get()]), 0, &writes);
         rows.put(&[table::DESIGNATORS, 1], Some(b"1"), 0, &writes);
         assert!(rows.get(&key(1), 0).is_none() && rows.get(&[table::DESIGNATORS, 1], 0).is_none());
         for number in 0..=u8::MAX {

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use rotabase_engine::threshold::Threshold;
 use rotabase_values::Datum;
 
 use super::key::{Key, table};
@@ -23,17 +24,17 @@ const SMALL_TABLES: [u8; 7] = [
 ];
 
 /// The maximum size of the keys and values of a copied table, in bytes.
-const SMALL_TABLE_BYTES_MAX: usize = 1 << 20;
+const SMALL_TABLE_BYTES_MAX: Threshold = Threshold::new(1 << 20, 64);
 
 /// The maximum numbers of rows and columns of a copied table whose decoded values are kept too.
-const DECODED_ROWS_MAX: usize = 1 << 13;
+const DECODED_ROWS_MAX: Threshold = Threshold::new(1 << 13, 1);
 const DECODED_COLUMNS_MAX: usize = 8;
 
 /// The cost of opening a range in the store, in row reads.
 const PROBE_ROWS: usize = 8;
 
 /// The number of row reads from a table after which the first attempt to copy it is made.
-const FIRST_ATTEMPT_ROWS: usize = if cfg!(test) { 16 } else { 256 };
+const FIRST_ATTEMPT_ROWS: Threshold = Threshold::new(if cfg!(test) { 16 } else { 256 }, 2);
 
 /// An attempt may copy this many rows for each row read so far. The next attempt waits for this many times the reads.
 const ATTEMPT_FACTOR: usize = 4;
@@ -108,7 +109,7 @@ impl SnapshotCaches {
         let (Some(Some(rows)), Some(cached)) = (table.rows.get(), table.columns.get(column)) else {
             return Ok(None);
         };
-        if cached.get().is_none() && rows.offsets.len() <= DECODED_ROWS_MAX {
+        if cached.get().is_none() && rows.offsets.len() <= DECODED_ROWS_MAX.get() {
             let each = rows.offsets.iter().map(|[key, value, end]| {
                 decode(&rows.bytes[*key..*value], &rows.bytes[*value..*end])
             });
@@ -126,7 +127,9 @@ impl SmallTable {
             return Ok(rows.as_ref());
         }
         let spent = self.spent.load(Ordering::Relaxed);
-        if spent < FIRST_ATTEMPT_ROWS.max(self.attempted.load(Ordering::Relaxed) * ATTEMPT_FACTOR) {
+        if spent
+            < FIRST_ATTEMPT_ROWS.get().max(self.attempted.load(Ordering::Relaxed) * ATTEMPT_FACTOR)
+        {
             return Ok(None);
         }
         self.attempted.store(spent, Ordering::Relaxed);
@@ -139,12 +142,12 @@ impl SmallTable {
                 rows.bytes.extend_from_slice(key);
                 rows.bytes.extend_from_slice(value);
                 rows.offsets.push([start, start + key.len(), rows.bytes.len()]);
-                is_complete = rows.bytes.len() <= SMALL_TABLE_BYTES_MAX
+                is_complete = rows.bytes.len() <= SMALL_TABLE_BYTES_MAX.get()
                     && rows.offsets.len() <= spent * ATTEMPT_FACTOR;
                 Ok(if is_complete { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
             },
         )?;
-        if !is_complete && rows.bytes.len() <= SMALL_TABLE_BYTES_MAX {
+        if !is_complete && rows.bytes.len() <= SMALL_TABLE_BYTES_MAX.get() {
             return Ok(None);
         }
         Ok(self.rows.get_or_init(|| is_complete.then_some(rows)).as_ref())

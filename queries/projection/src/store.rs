@@ -15,6 +15,7 @@ use rotabase_engine::db::{Db, DbOptions, Family, FamilyOptions, KeyRange, StoreE
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::memory_scale::MemoryScale;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::threshold::Threshold;
 
 use super::background::{Background, StopOnDrop};
 use super::batch::Batch;
@@ -37,10 +38,10 @@ const FAMILY: &str = "rows";
 
 /// The number of rows that the fold may read and write before the write buffer is flushed. Recovery from a crash repeats
 /// that work, at about a million rows per second.
-const UNFLUSHED_ROWS_MAX: u64 = 1 << 19;
+const UNFLUSHED_ROWS_MAX: Threshold<u64> = Threshold::new(1 << 19, 64);
 
 /// The lower flush threshold that applies while the projections are idle.
-const IDLE_FLUSH_ROWS_MIN: u64 = 1 << 14;
+const IDLE_FLUSH_ROWS_MIN: Threshold<u64> = Threshold::new(1 << 14, 16);
 
 /// The keys of the `META` table.
 mod meta {
@@ -184,7 +185,7 @@ impl Store {
     /// Starts a background flush if a crash would repeat too much work. The threshold is lower when `is_resting` is
     /// true.
     pub(crate) fn begin_flush(&self, is_resting: bool) {
-        let much = if is_resting { IDLE_FLUSH_ROWS_MIN } else { UNFLUSHED_ROWS_MAX };
+        let much = if is_resting { IDLE_FLUSH_ROWS_MIN.get() } else { UNFLUSHED_ROWS_MAX.get() };
         if self.inner.unflushed.load(Ordering::Relaxed) >= much && self.buffer().begin_flush() {
             self.inner.unflushed.store(0, Ordering::Relaxed);
         }

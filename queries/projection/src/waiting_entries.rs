@@ -18,6 +18,7 @@ use std::ops::ControlFlow;
 use rotabase_engine::entry::{Attempt, CommittedEntry};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 
 use super::key::{Key, table};
 use super::partial_transactions::PartialTransactions;
@@ -26,7 +27,7 @@ use super::rows::{Direction, Range, ReadRows, Result, WriteRows};
 
 /// The memory limit for all held entries, in bytes. Beyond it, their transactions are applied entry by entry. Readers
 /// still see each transaction atomically, because no snapshot is published until it is complete.
-const WAITING_BYTES_MAX: usize = 16 << 20;
+const WAITING_BYTES_MAX: Threshold = Threshold::new(16 << 20, 128);
 
 /// The estimated memory of a held event in bytes, excluding its payload.
 const EVENT_BYTES: usize = 96;
@@ -80,7 +81,7 @@ impl WaitingEntries {
             stored: before.keys().copied().collect(),
             before,
             bytes: 0,
-            bytes_max: WAITING_BYTES_MAX,
+            bytes_max: WAITING_BYTES_MAX.get(),
             came: false,
         })
     }

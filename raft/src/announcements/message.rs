@@ -60,7 +60,7 @@ impl ShardAnnouncement {
             let is_behind = |learner: &ReplicaId| {
                 let matched =
                     metrics.replication.as_ref().and_then(|all| all.get(learner)?.as_ref());
-                matched.map_or(0, |it| it.index) + CAUGHT_UP_ENTRIES
+                matched.map_or(0, |it| it.index) + CAUGHT_UP_ENTRIES.get()
                     < metrics.last_log_index.unwrap_or(0)
             };
             let behind = membership.non_write_voter_ids().filter(is_behind);

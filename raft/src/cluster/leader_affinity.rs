@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
+use rotabase_engine::threshold::Threshold;
 use tokio::time::Instant;
 
 use super::voter_placement::Voters;
@@ -21,7 +22,7 @@ use crate::shard::Shard;
 const DOMINANT_SHARE: (u64, u64) = (3, 4);
 
 /// The most events of a write that counts as load. Larger writes fill their entries, and gain from spread leaders.
-const SMALL_WRITE_EVENTS_MAX: u64 = 64;
+const SMALL_WRITE_EVENTS_MAX: Threshold<u64> = Threshold::new(64, 1);
 
 /// How long the load must last before the node requests leaderships.
 const SUSTAINED: Duration = Duration::from_millis(750);
@@ -79,7 +80,7 @@ enum Action {
 impl LeaderAffinity {
     /// Records a write that this node coordinated from `started` until now.
     pub(crate) fn note_write(&self, started: Instant, events: u64) {
-        if events > SMALL_WRITE_EVENTS_MAX {
+        if events > SMALL_WRITE_EVENTS_MAX.get() {
             return;
         }
         let microseconds = u64::try_from(started.elapsed().as_micros()).unwrap_or(0);
@@ -248,8 +249,8 @@ mod tests {
         let affinity = Load::new().affinity;
         let started = tokio::time::Instant::now();
         tokio::time::advance(KEEP).await;
-        (0..8).for_each(|_| affinity.note_write(started, SMALL_WRITE_EVENTS_MAX + 1));
-        let applied = 8 * (SMALL_WRITE_EVENTS_MAX + 1);
+        (0..8).for_each(|_| affinity.note_write(started, SMALL_WRITE_EVENTS_MAX.get() + 1));
+        let applied = 8 * (SMALL_WRITE_EVENTS_MAX.get() + 1);
         assert_eq!(affinity.action(applied, false, CONCURRENCY_MIN), Action::Balance);
     }
 

@@ -107,7 +107,7 @@ impl Replicas {
         let matched = metrics.replication.iter().flatten();
         let caught_up = matched
             .filter(|(_, matched)| {
-                matched.as_ref().is_some_and(|it| it.index + CAUGHT_UP_ENTRIES >= last)
+                matched.as_ref().is_some_and(|it| it.index + CAUGHT_UP_ENTRIES.get() >= last)
             })
             .map(|(replica, _)| *replica)
             .chain([shard.replica_id]);

@@ -165,7 +165,7 @@ impl NodeFeed {
         if from >= end {
             return Ok(Vec::new());
         }
-        self.log.read(shard, from..end, FEED_READ_BYTES_MAX)
+        self.log.read(shard, from..end, FEED_READ_BYTES_MAX.get())
     }
 
     /// Returns whether the raw entries starting at `from` can be read without disk I/O.
@@ -246,13 +246,13 @@ impl Feed for NodeFeed {
         let rows = self.log.read(
             shard,
             LogIndex(after.0 + 1)..LogIndex(until.0 + 1),
-            FEED_READ_BYTES_MAX,
+            FEED_READ_BYTES_MAX.get(),
         )?;
         let mut looked_at = after;
         let mut bytes = 0;
-        for together in rows.chunks(RESOLVED_TOGETHER) {
+        for together in rows.chunks(RESOLVED_TOGETHER.get()) {
             // Limit the resolved size too: a small outcome entry expands to all of its prepare's events.
-            if bytes >= FEED_READ_BYTES_MAX {
+            if bytes >= FEED_READ_BYTES_MAX.get() {
                 break;
             }
             let rows = together.iter().filter(|row| !voids.contains(&row.index));
@@ -353,7 +353,7 @@ impl ShardFeed {
         for published in self.entries.range(from..) {
             bytes += published.bytes;
             out.push(published.entry.clone());
-            if bytes >= FEED_READ_BYTES_MAX {
+            if bytes >= FEED_READ_BYTES_MAX.get() {
                 return published.entry.index;
             }
         }

@@ -1,6 +1,7 @@
 //! A leader task's queue of statements that are blocked by reservations or row locks.
 
 use rotabase_engine::domain::Domain;
+use rotabase_engine::threshold::Threshold;
 
 use super::LeaderTask;
 use super::reply::{Job, Statement};
@@ -10,7 +11,7 @@ use crate::shard::Shard;
 use crate::transactions::reservation::PendingReservation;
 
 /// The maximum number of blocked jobs.
-const WAITING_MAX: usize = 4096;
+const WAITING_MAX: Threshold = Threshold::new(4096, 1);
 
 impl<D: Domain> LeaderTask<D> {
     /// After any release of a reservation or row lock, moves the blocked jobs to the front of the backlog to be checked
@@ -75,11 +76,11 @@ impl<D: Domain> LeaderTask<D> {
         if matches!(&job, Job::Statement(statement) if statement.nowait) {
             return self.refuse_job(job, WriteError::Conflict);
         }
-        if self.waiting.len() >= WAITING_MAX {
+        if self.waiting.len() >= WAITING_MAX.get() {
             let shard = &self.shard;
             self.waiting.retain(|job| !is_forgotten(shard, job));
         }
-        if self.waiting.len() >= WAITING_MAX {
+        if self.waiting.len() >= WAITING_MAX.get() {
             add(&self.shard.metrics.overloads, 1);
             return self.refuse_job(job, WriteError::Overloaded);
         }

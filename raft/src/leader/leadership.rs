@@ -152,7 +152,7 @@ impl<D: Domain> LeaderTask<D> {
                 let shard = self.shard.id;
                 self.refuse_all(|| WriteError::Unavailable { shard });
             }
-            let room = self.backlog.len() < BATCH_COMMANDS_MAX;
+            let room = self.backlog.len() < BATCH_COMMANDS_MAX.get();
             tokio::select! { biased;
                 more = self.metrics.changed() => if !more { return Next::Stop },
                 () = self.shard.wake.notified() => {}

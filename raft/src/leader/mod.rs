@@ -31,6 +31,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{CommitStep, EntryBuilder};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::LogIndex;
+use rotabase_engine::threshold::Threshold;
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
 
@@ -58,21 +59,21 @@ use crate::transactions::reservation::WriteId;
 /// the node's [`waves`] under load. Otherwise it proposes once as many statements have accumulated as are in flight.
 /// Waiting for the previous entry would miss the sync that other shards have started, and proposing immediately would
 /// give each statement its own entry.
-const WINDOW_ENTRIES: usize = 2;
+const WINDOW_ENTRIES: Threshold = Threshold::new(2, 1);
 
 /// The maximum number of in-flight entries for pipelined statements. Each of these waits only until its predecessor
 /// reaches the log writer.
-const PIPELINED_ENTRIES_MAX: usize = 32;
+const PIPELINED_ENTRIES_MAX: Threshold = Threshold::new(32, 1);
 
 /// The maximum number of in-flight entries for a large statement, whose entries are already full.
-const WINDOW_LONG_STATEMENT_ENTRIES: usize = 8;
+const WINDOW_LONG_STATEMENT_ENTRIES: Threshold = Threshold::new(8, 1);
 
 /// The number of commands at which a batch takes no more jobs. Jobs are not split, so the last one may take the batch
 /// above this number.
-const BATCH_COMMANDS_MAX: usize = 2048;
+const BATCH_COMMANDS_MAX: Threshold = Threshold::new(2048, 1);
 
 /// The number of queued commands from which a shard does not wait for a wave, because its entry is large already.
-const WAVE_COMMANDS_MAX: usize = 256;
+const WAVE_COMMANDS_MAX: Threshold = Threshold::new(256, 2);
 
 /// The state of a shard's leader task. Most of it is discarded when leadership is lost.
 pub(crate) struct LeaderTask<D: Domain> {
@@ -148,7 +149,7 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Waits for a job, an order or a finished proposal. Returns `false` if this replica no longer leads.
     async fn wait_for_work(&mut self, leader: LeaderId) -> bool {
-        let room = self.backlog.len() < BATCH_COMMANDS_MAX;
+        let room = self.backlog.len() < BATCH_COMMANDS_MAX.get();
         self.shard.parts.store(self.parts.len() + self.attempts.count(), Ordering::Release);
         tokio::select! { biased;
             () = self.shard.wake.notified() => true,
@@ -173,7 +174,7 @@ impl<D: Domain> LeaderTask<D> {
 
     fn take_queued(&mut self) {
         let mut commands = 0;
-        while self.backlog.len() < BATCH_COMMANDS_MAX && commands < BATCH_COMMANDS_MAX {
+        while self.backlog.len() < BATCH_COMMANDS_MAX.get() && commands < BATCH_COMMANDS_MAX.get() {
             let Ok(job) = self.jobs.try_recv() else { return };
             commands += job.commands();
             self.backlog.push_back(job);
@@ -183,7 +184,7 @@ impl<D: Domain> LeaderTask<D> {
     /// Lets other tasks run once, so that clients that are about to submit a statement join this batch. The first
     /// submission wakes this task, and without the yield it would often pay for a whole entry per statement.
     async fn let_others_join(&mut self) {
-        let has_capacity = self.pipeline.unfinished() < WINDOW_ENTRIES;
+        let has_capacity = self.pipeline.unfinished() < WINDOW_ENTRIES.get();
         if self.is_single_node && has_capacity && self.last_batch > 1 && !self.backlog.is_empty() {
             tokio::task::yield_now().await;
             self.take_queued();
@@ -195,9 +196,9 @@ impl<D: Domain> LeaderTask<D> {
         let unfinished = self.pipeline.unfinished();
         if self.sole.is_some() && self.backlog.iter().any(Job::has_successors) {
             self.shard.batching.leave(self.shard.id);
-            return unfinished < PIPELINED_ENTRIES_MAX;
+            return unfinished < PIPELINED_ENTRIES_MAX.get();
         }
-        if unfinished >= WINDOW_ENTRIES {
+        if unfinished >= WINDOW_ENTRIES.get() {
             return false;
         }
         // Deciding a part proposes nothing until all shards have decided, so it needs no batching.
@@ -217,7 +218,7 @@ impl<D: Domain> LeaderTask<D> {
     /// Asks whether the backlog's wave has been released, and sets the timer if it has not.
     fn wave_turn(&mut self, is_part: bool) -> Turn {
         let waves = &self.shard.batching.waves;
-        let turn = if is_part || self.shard.queue.commands() >= WAVE_COMMANDS_MAX {
+        let turn = if is_part || self.shard.queue.commands() >= WAVE_COMMANDS_MAX.get() {
             waves.leave(self.shard.id);
             Turn::Independent
         } else {
@@ -297,9 +298,9 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Takes the next batch from the backlog. Blocked jobs move to the wait queue or are rejected.
     fn take_batch(&mut self) -> Vec<Job<D>> {
-        let mut batch = Vec::with_capacity(self.backlog.len().min(BATCH_COMMANDS_MAX));
+        let mut batch = Vec::with_capacity(self.backlog.len().min(BATCH_COMMANDS_MAX.get()));
         let mut commands = 0;
-        while commands < BATCH_COMMANDS_MAX {
+        while commands < BATCH_COMMANDS_MAX.get() {
             let Some(mut job) = self.backlog.pop_front() else { break };
             if self.forgets_given_up(&job) {
                 continue;

@@ -15,6 +15,7 @@ use std::task::{Context, Poll, Waker};
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
+use rotabase_engine::threshold::Threshold;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
@@ -24,10 +25,10 @@ use crate::transactions::orders::{PartFailure, PartJob};
 use crate::transactions::reservation::{PendingReservation, WriteId};
 
 /// The maximum number of jobs in a leader task's queue.
-pub(crate) const QUEUE_JOBS_MAX: usize = 8192;
+pub(crate) const QUEUE_JOBS_MAX: Threshold = Threshold::new(8192, 2);
 
 /// The maximum total number of commands in the queued jobs. An empty queue also accepts a single larger job.
-pub(crate) const QUEUE_COMMANDS_MAX: usize = 65_536;
+pub(crate) const QUEUE_COMMANDS_MAX: Threshold = Threshold::new(65_536, 32);
 
 /// A unit of work for a leader task.
 #[derive(Debug)]
@@ -130,7 +131,7 @@ pub(crate) enum NotQueued {
 impl<D: Domain> JobQueue<D> {
     /// Creates a queue and the receiver for the leader task.
     pub(crate) fn new() -> (Self, mpsc::Receiver<Job<D>>) {
-        let (jobs, receiver) = mpsc::channel(QUEUE_JOBS_MAX);
+        let (jobs, receiver) = mpsc::channel(QUEUE_JOBS_MAX.get());
         (Self { jobs, commands: AtomicUsize::new(0) }, receiver)
     }
 
@@ -139,7 +140,7 @@ impl<D: Domain> JobQueue<D> {
         let commands = job.commands();
         let before = self.commands.fetch_add(commands, Ordering::AcqRel);
         // An empty queue accepts a job of any size.
-        let full = before > 0 && before + commands > QUEUE_COMMANDS_MAX;
+        let full = before > 0 && before + commands > QUEUE_COMMANDS_MAX.get();
         let refused = if full { Some((job, NotQueued::Full)) } else { self.send(job) };
         if refused.is_some() {
             self.count_down(commands);

@@ -15,6 +15,7 @@ use rotabase_engine::entry::{CommitStep, EntryReader};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use super::LeaderTask;
@@ -22,13 +23,13 @@ use crate::request::Request;
 use crate::storage::shard_log::{ShardLog, read_row};
 
 /// The read size when scanning the log for a prepare's outcome.
-const READ_BYTES: usize = 1 << 20;
+const READ_BYTES: Threshold = Threshold::new(1 << 20, 128);
 
 /// The polling interval while waiting for proposed entries to be applied.
 const APPLIED_RETRY: Duration = Duration::from_millis(1);
 
 /// The size of `Times::ahead` at which the aggregates whose events are already applied are evicted from it.
-const REMEMBERED_MAX: usize = 1024;
+const REMEMBERED_MAX: Threshold = Threshold::new(1024, 1);
 
 /// A leader's view of the timestamps in its log.
 #[derive(Debug)]
@@ -127,7 +128,7 @@ impl<D: Domain> LeaderTask<D> {
         if !self.shard.clock.is_ahead(timestamp) {
             return;
         }
-        if self.times.ahead.len() >= REMEMBERED_MAX {
+        if self.times.ahead.len() >= REMEMBERED_MAX.get() {
             let applied = self.shard.applied.lock().entries;
             self.times.ahead.retain(|_, (sequence, _)| *sequence >= applied);
         }
@@ -163,7 +164,7 @@ fn time_of_newest(
     // Prepared events take the timestamp of their outcome entry, which comes later in the log.
     let mut next = LogIndex(held_at.0 + 1);
     loop {
-        let rows = log.read(shard, next..LogIndex(u64::MAX), READ_BYTES)?;
+        let rows = log.read(shard, next..LogIndex(u64::MAX), READ_BYTES.get())?;
         let Some(last) = rows.last() else { return Ok(Some(entry.timestamp())) };
         next = LogIndex(last.index.0 + 1);
         for row in rows.into_iter().filter(|row| row.kind == RowKind::Events) {

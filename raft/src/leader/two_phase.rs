@@ -14,6 +14,7 @@ use rotabase_engine::entry::{Attempt, CommitStep, Entry, EntryBuilder};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use tokio::sync::oneshot;
 
 use super::part_progress::PartProgress;
@@ -30,7 +31,7 @@ use crate::transactions::orders::{CommitDecision, DecisionResponse, IfUndecided,
 use crate::transactions::reservation::{RECOVERED_IDS, WriteId};
 
 /// The number of cached decisions at which the applied ones are evicted.
-const DECISIONS_MAX: usize = 4096;
+const DECISIONS_MAX: Threshold = Threshold::new(4096, 1);
 
 /// The two-phase commit state of one leader task.
 #[derive(Debug)]
@@ -382,7 +383,7 @@ impl<D: Domain> LeaderTask<D> {
 
     fn remember_decision(&mut self, attempt: Attempt, verdict: &CommitDecision) {
         let decisions = &mut self.attempts.decisions;
-        if decisions.len() >= DECISIONS_MAX {
+        if decisions.len() >= DECISIONS_MAX.get() {
             // Applied decisions can be found in the index.
             let applied = self.shard.applied.lock().entries;
             decisions.retain(|_, (sequence, _)| *sequence >= applied);
@@ -452,7 +453,7 @@ impl<D: Domain> LeaderTask<D> {
     pub(super) async fn wait_for_window(&mut self) {
         loop {
             self.finish_durable().await;
-            if self.pipeline.unfinished() < WINDOW_LONG_STATEMENT_ENTRIES
+            if self.pipeline.unfinished() < WINDOW_LONG_STATEMENT_ENTRIES.get()
                 || self.pipeline.is_broken()
             {
                 return;

@@ -18,6 +18,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
+use rotabase_engine::threshold::Threshold;
 
 use crate::error::WriteError;
 use crate::node::Node;
@@ -27,7 +28,7 @@ use crate::transactions::write::Write;
 
 /// The maximum number of conflicts while a statement already holds all its aggregates. These occur after leader
 /// changes, or if its own commands contradict each other.
-const LOST_WHILE_HELD_MAX: usize = 8;
+const LOST_WHILE_HELD_MAX: Threshold = Threshold::new(8, 1);
 
 /// The reason why an attempt of a computed statement stored nothing.
 #[derive(Debug)]
@@ -92,7 +93,7 @@ impl<D: Domain> Node<D> {
                     let held = wanted.len();
                     wanted.extend(ids);
                     lost_while_held += usize::from(wanted.len() == held);
-                    if lost_while_held > LOST_WHILE_HELD_MAX {
+                    if lost_while_held > LOST_WHILE_HELD_MAX.get() {
                         return Err(statement.failed(WriteError::Conflict));
                     }
                 }

@@ -7,6 +7,7 @@
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::ShardId;
+use rotabase_engine::threshold::Threshold;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -19,7 +20,7 @@ use crate::transactions::reservation::WriteId;
 use crate::transactions::write::Write;
 
 /// The maximum number of requests in a statement that takes the single-shard fast path.
-const STATEMENT_REQUESTS_MAX: usize = 1024;
+const STATEMENT_REQUESTS_MAX: Threshold = Threshold::new(1024, 1);
 
 /// A statement's requests, metadata and transaction id.
 pub(crate) type StatementInput<D> = (Vec<Request<D>>, Metadata, Uuid);
@@ -115,7 +116,7 @@ impl<D: Domain> Node<D> {
     /// Returns the shard that can decide a statement in one step, if there is one.
     pub(crate) fn only_shard(&self, requests: &[Request<D>]) -> Option<ShardId> {
         let (first, others) = requests.split_first()?;
-        if requests.len() > STATEMENT_REQUESTS_MAX {
+        if requests.len() > STATEMENT_REQUESTS_MAX.get() {
             return None;
         }
         let shard = self.shard_of(&first.id);

@@ -38,21 +38,32 @@ impl<D: Domain> Node<D> {
     /// Returns the usage of the node's bounded queues and caches.
     pub fn memory_report(&self) -> Vec<MemoryUse> {
         let open = self.inner.open_writes.load(Ordering::Acquire);
-        let mut all =
-            vec![MemoryUse { what: "open multi-part statements", held: open, limit: WRITES_MAX }];
+        let mut all = vec![MemoryUse {
+            what: "open multi-part statements",
+            held: open,
+            limit: WRITES_MAX.get(),
+        }];
         let (feed, limit) = self.inner.feed.recent_bytes();
         all.push(MemoryUse { what: "cached log bytes per shard", held: feed, limit });
         for shard in self.inner.shards.iter() {
             let (jobs, commands) = (shard.queue.jobs(), shard.queue.commands());
             let (_, waiting) = shard.reservations.counts();
             all.extend([
-                MemoryUse { what: "queued jobs per shard", held: jobs, limit: QUEUE_JOBS_MAX },
+                MemoryUse {
+                    what: "queued jobs per shard",
+                    held: jobs,
+                    limit: QUEUE_JOBS_MAX.get(),
+                },
                 MemoryUse {
                     what: "queued commands per shard",
                     held: commands,
-                    limit: QUEUE_COMMANDS_MAX,
+                    limit: QUEUE_COMMANDS_MAX.get(),
                 },
-                MemoryUse { what: "waiters for aggregates", held: waiting, limit: WAITERS_MAX },
+                MemoryUse {
+                    what: "waiters for aggregates",
+                    held: waiting,
+                    limit: WAITERS_MAX.get(),
+                },
             ]);
         }
         all

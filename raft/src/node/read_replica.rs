@@ -150,7 +150,7 @@ impl ReadReplica {
             }
             let skipped = u64::from(planted::has(Bug::CatchUpSkips) && next > 0);
             let next = next + skipped;
-            let rows = self.log.read(shard, LogIndex(next)..end, FEED_READ_BYTES_MAX)?;
+            let rows = self.log.read(shard, LogIndex(next)..end, FEED_READ_BYTES_MAX.get())?;
             if rows.is_empty() {
                 return Ok(());
             }

@@ -13,6 +13,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::env::Clock;
 use rotabase_engine::log::{Committed, LogRow, LogStore, ORIGIN, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use rotabase_engine::timeline::Timeline;
 use rotabase_engine::writer::WriteTask;
 use uuid::Uuid;
@@ -34,7 +35,7 @@ use crate::storage::directory::DirectoryStore;
 use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
 
 /// The size of the feed's cache, which is small because it has no readers.
-const FEED_BYTES: usize = 1 << 20;
+const FEED_BYTES: Threshold = Threshold::new(1 << 20, 1024);
 
 /// Converts a node's logs into a single-node database with the cluster ID `cluster`. It can be repeated after a crash.
 pub async fn rebootstrap(
@@ -50,7 +51,7 @@ pub async fn rebootstrap(
     }
     let log = store.shard_log();
     let clock = Arc::new(HybridClock::of(&NodeConfig::default(), clock));
-    let feed = NodeFeed::open(Arc::clone(&log), FEED_BYTES)?;
+    let feed = NodeFeed::open(Arc::clone(&log), FEED_BYTES.get())?;
     for shard in (0..log.shards()).map(ShardId) {
         let state_machine =
             StateMachine::open(shard, Arc::clone(&log), Arc::clone(&feed), Arc::clone(&clock))?;
@@ -88,7 +89,8 @@ async fn take_over(
     cluster: Uuid,
 ) -> Result<(), NodeError> {
     while let Some((last, _)) = log.last(shard).filter(|(last, _)| *last >= state_machine.next()) {
-        let rows = log.read(shard, state_machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX)?;
+        let rows =
+            log.read(shard, state_machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX.get())?;
         state_machine.apply_rows(rows).await?;
     }
     let replica = first_replica_id(BOOTSTRAP_NODE, shard);

@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use rotabase_engine::position::ShardId;
+use rotabase_engine::threshold::Threshold;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -34,7 +35,7 @@ const ROUND: Duration = Duration::from_millis(100);
 const LEASE: Duration = Duration::from_secs(1);
 
 /// The maximum number of leases, which exceeds the number of members.
-const LEASES_MAX: usize = 64;
+const LEASES_MAX: Threshold = Threshold::new(64, 1);
 
 /// The load at which a cluster starts to batch its replication. The simulation lowers it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,7 +78,7 @@ impl Pacing {
                 return leases.remove(&node).is_some();
             }
             leases.retain(|_, expiry| *expiry > now);
-            if leases.len() < LEASES_MAX {
+            if leases.len() < LEASES_MAX.get() {
                 leases.insert(node, now + LEASE);
             }
             false

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rotabase_engine::domain::Domain;
+use rotabase_engine::threshold::Threshold;
 use tokio::time::Instant;
 
 use super::{LEADER_RETRY, LEADER_WAIT_TIMEOUT};
@@ -14,7 +15,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The maximum number of restarts of a statement that made progress. A statement that outlasts this many leaders would
 /// outlast the next one too.
-const RESTARTS_MAX: u32 = 32;
+const RESTARTS_MAX: Threshold<u32> = Threshold::new(32, 1);
 
 /// Restarts within this interval count as one. While a leader transfers its leadership, it still decides commands but
 /// refuses to commit them, so one transfer causes a restart every [`LEADER_RETRY`].
@@ -88,7 +89,7 @@ impl RetryBudget {
             self.leaders_seen = now;
         }
         let until = (self.leaders_seen + LEADER_WAIT_TIMEOUT).min(self.restarted + STALL_TIMEOUT);
-        self.is_retry = self.restarts <= RESTARTS_MAX && now < until.min(deadline);
+        self.is_retry = self.restarts <= RESTARTS_MAX.get() && now < until.min(deadline);
         self.is_retry
     }
 }
@@ -118,7 +119,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_long_statement_restarts_a_limited_number_of_times() {
         let mut moves = RetryBudget::default();
-        for _ in 0..RESTARTS_MAX {
+        for _ in 0..RESTARTS_MAX.get() {
             moves.record_progress();
             tokio::time::sleep(2 * STALL_TIMEOUT).await;
             assert!(moves.allow(false, far()));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
+use rotabase_engine::threshold::Threshold;
 
 /// A profile of Raft heartbeat and election timeouts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,6 +23,16 @@ pub const ROUND_TRIP_DEFAULT_MS: u16 = 10;
 
 /// The longest supported round-trip time in milliseconds. Beyond it, TCP and TLS handshakes exceed the connect timeout.
 pub const ROUND_TRIP_MAX_MS: u16 = 200;
+
+/// The maximum number of entries in a replication request: a busy shard's entries of a pacing round. The log reader
+/// limits the bytes per request.
+const REQUEST_ENTRIES_MAX: Threshold<u64> = Threshold::new(512, 2);
+
+/// The maximum number of entries that openraft merges into one append to the local log.
+const APPEND_ENTRIES_MAX: Threshold<u64> = Threshold::new(64, 1);
+
+/// The maximum number of calls that wait for openraft's core task.
+const QUEUED_CALLS_MAX: Threshold<u64> = Threshold::new(1024, 4);
 
 impl Timing {
     /// The time that a round trip may take beyond that of a local network.
@@ -86,11 +97,10 @@ pub fn raft_config(timing: Timing) -> Arc<Config> {
         // The log is the data: it is never compacted into a snapshot and never purged.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // One request holds a busy shard's entries of a pacing round. The log reader limits the bytes per request.
-        max_payload_entries: 512,
-        max_append_entries: Some(64),
+        max_payload_entries: REQUEST_ENTRIES_MAX.get(),
+        max_append_entries: Some(APPEND_ENTRIES_MAX.get()),
         replication_lag_threshold: 100,
-        api_channel_size: Some(1024),
+        api_channel_size: Some(QUEUED_CALLS_MAX.get()),
         backoff: Some("50ms,100ms,200ms..1s".to_owned()),
         ..Config::default()
     };

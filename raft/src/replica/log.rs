@@ -19,6 +19,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::log::{Committed, LogRow};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use rotabase_engine::writer::{OnDurable, WriteTask};
 use tokio::sync::oneshot;
 
@@ -27,7 +28,7 @@ use crate::replica::type_config::{EncodedEntry, LogId, Payload, RaftEntry, TypeC
 use crate::storage::shard_log::{ShardLog, submit};
 
 /// The size limit of one read for replication or applying. A read always returns at least one entry.
-pub const READ_BYTES_MAX: usize = 2 << 20;
+pub const READ_BYTES_MAX: Threshold = Threshold::new(2 << 20, 128);
 
 /// Pause before a read from an unavailable archive is retried.
 pub(crate) const ARCHIVE_RETRY: Duration = Duration::from_secs(1);
@@ -125,7 +126,7 @@ impl ReplicaLog {
     /// logs the first error of the outage and returns `None` after a pause.
     pub(crate) async fn read_archived(&self, placeholders: &[RaftEntry]) -> Option<Vec<RaftEntry>> {
         let (first, last) = (placeholders.first()?.log_id, placeholders.last()?.log_id);
-        let read = self.read(first.index, last.index + 1, READ_BYTES_MAX).await;
+        let read = self.read(first.index, last.index + 1, READ_BYTES_MAX.get()).await;
         let was_failing = std::mem::replace(&mut self.state.lock().archive_failing, read.is_err());
         if let Err(error) = &read {
             if !was_failing {
@@ -190,7 +191,7 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         // Only applying calls this method, and openraft collects the whole stream first. To bound memory, the entries
         // beyond one read are placeholders, which the state machine replaces.
         let (start, end) = bounds(&range);
-        let (entries, error) = match self.read(start, end, READ_BYTES_MAX).await {
+        let (entries, error) = match self.read(start, end, READ_BYTES_MAX.get()).await {
             Ok(entries) => (entries, None),
             Err(error) => (Vec::new(), Some(error)),
         };
@@ -222,7 +223,7 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         }
         // On an error, check for placeholders again. The entries may have been archived since the first check, and
         // openraft stops the replica after any storage error.
-        let read = self.read(start, end, READ_BYTES_MAX).await;
+        let read = self.read(start, end, READ_BYTES_MAX.get()).await;
         read.or_else(|error| self.placeholders(start, end).ok_or(error))
     }
 

@@ -219,7 +219,7 @@ async fn catch_up(
     }
     while let Some((last, _)) = log.last(shard).filter(|(last, _)| *last >= state_machine.next()) {
         let mut rows =
-            log.read(shard, state_machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX)?;
+            log.read(shard, state_machine.next()..LogIndex(last.0 + 1), APPLY_BYTES_MAX.get())?;
         let mut others = None;
         for (at, row) in rows.iter().enumerate() {
             if row.kind == RowKind::Membership

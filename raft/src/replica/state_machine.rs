@@ -18,6 +18,7 @@ use rotabase_engine::index::{Effect, IndexProgress as Index, Indexer, Prepared};
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use rotabase_engine::writer::WriteTask;
 
 use crate::feed::{NodeFeed, Published};
@@ -28,7 +29,7 @@ use crate::replica::type_config::{Applied, LogId, StoredMembership, TypeConfig};
 use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, resolve, resolve_all, submit};
 
 /// The total size of applied entries at which a batch is written to the event index and published.
-pub const APPLY_BYTES_MAX: usize = 4 << 20;
+pub const APPLY_BYTES_MAX: Threshold = Threshold::new(4 << 20, 128);
 
 /// The state machine of one replica.
 #[derive(Debug)]
@@ -163,14 +164,14 @@ impl StateMachine {
         let mut batch = Batch::default();
         let mut rows = rows.into_iter();
         loop {
-            let together: Vec<LogRow> = rows.by_ref().take(RESOLVED_TOGETHER).collect();
+            let together: Vec<LogRow> = rows.by_ref().take(RESOLVED_TOGETHER.get()).collect();
             if together.is_empty() {
                 return self.finish(batch).await;
             }
             let resolved = resolve_all(&*self.log, self.shard, together.iter())?;
             for (row, resolved) in together.iter().zip(resolved) {
                 self.apply_row(row, resolved, &mut batch)?;
-                if batch.bytes >= APPLY_BYTES_MAX {
+                if batch.bytes >= APPLY_BYTES_MAX.get() {
                     self.finish(std::mem::take(&mut batch)).await?;
                 }
             }
@@ -187,7 +188,7 @@ impl StateMachine {
         let resolved = resolve(&*self.log, self.shard, row)?;
         let applied = self.apply_row(row, resolved, batch)?;
         batch.responders.extend(responder.map(|responder| (responder, applied)));
-        if batch.bytes >= APPLY_BYTES_MAX {
+        if batch.bytes >= APPLY_BYTES_MAX.get() {
             self.finish(std::mem::take(batch)).await?;
         }
         Ok(())
@@ -338,7 +339,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             self.apply_entry(&row, responder, &mut batch).await.map_err(io::Error::other)?;
         }
         while let (Some(&(first, _)), Some(&(last, _))) = (unread.front(), unread.back()) {
-            let rows = read_rows(&self.log, self.shard, first..last + 1, READ_BYTES_MAX).await?;
+            let rows =
+                read_rows(&self.log, self.shard, first..last + 1, READ_BYTES_MAX.get()).await?;
             if rows.is_empty() {
                 let shard = self.shard;
                 return Err(io::Error::other(format!(
@@ -464,7 +466,7 @@ mod tests {
         let read: Vec<_> = replica_log.entries_stream(0..258).await.try_collect().await.unwrap();
         assert!(read.iter().map(|it| it.log_id).eq(entries.iter().map(|it| it.log_id)));
         let bytes: usize = read.iter().map(|it| records::row_of(it.clone()).payload.len()).sum();
-        assert!(bytes <= READ_BYTES_MAX + 2 * payload.len(), "{bytes} bytes were read");
+        assert!(bytes <= READ_BYTES_MAX.get() + 2 * payload.len(), "{bytes} bytes were read");
 
         let (feed, mut state_machine) = open(&log);
         let read = futures::stream::iter(read).map(|entry| Ok((entry, None)));

@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
+use rotabase_engine::threshold::Threshold;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
@@ -23,10 +24,10 @@ use crate::error::WriteError;
 use crate::request::Request;
 
 /// The maximum number of locked rows in one shard.
-pub(crate) const ROWS_MAX: usize = 1 << 20;
+pub(crate) const ROWS_MAX: Threshold = Threshold::new(1 << 20, 4);
 
 /// The maximum number of transactions that wait for row locks in one shard.
-pub(crate) const WAITERS_MAX: usize = 4096;
+pub(crate) const WAITERS_MAX: Threshold = Threshold::new(4096, 2);
 
 /// A row's identity: an aggregate id and a key for a part of that aggregate.
 pub type Row<D> = (<D as Domain>::Id, u128);
@@ -124,7 +125,7 @@ impl<D: Domain> RowLocks<D> {
         let overtakes = table.of.contains_key(&transaction);
         let busy = table.busy(transaction, &wanted, overtakes);
         if busy.is_empty() {
-            if table.rows.len() + wanted.len() > ROWS_MAX {
+            if table.rows.len() + wanted.len() > ROWS_MAX.get() {
                 return Locked::Full;
             }
             table.grant(transaction, wanted);
@@ -135,7 +136,7 @@ impl<D: Domain> RowLocks<D> {
             return Locked::Busy(busy);
         }
         table.waiting.retain(|waiter| !waiter.grant.is_closed());
-        if table.waiting.len() >= WAITERS_MAX {
+        if table.waiting.len() >= WAITERS_MAX.get() {
             return Locked::Full;
         }
         let (grant, granted) = oneshot::channel();

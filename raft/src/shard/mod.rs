@@ -12,6 +12,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{Attempt, CommitStep, Entry};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
@@ -33,7 +34,7 @@ use crate::transactions::reservation::{Reservations, Reserved, WriteId};
 use crate::transport::{PendingReads, Replica};
 
 /// The maximum lag, in log entries, of a replica that counts as caught up.
-pub(crate) const CAUGHT_UP_ENTRIES: u64 = 64;
+pub(crate) const CAUGHT_UP_ENTRIES: Threshold<u64> = Threshold::new(64, 4);
 
 /// The local replica of a shard, in one of its two implementations.
 #[derive(Clone, Debug)]

@@ -4,12 +4,13 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::log::{LogRow, LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::rebuild::recorded_commit_index;
+use rotabase_engine::threshold::Threshold;
 
 use crate::node::read_replica::is_read_replica;
 use crate::replica::records;
 
 /// The read size when scanning the log.
-const READ_BYTES: usize = 4 << 20;
+const READ_BYTES: Threshold = Threshold::new(4 << 20, 128);
 
 /// Returns the last index of a shard that is certainly committed. On a single node or a read replica, that is the end
 /// of the log. On a cluster member, it is the saved commit index, which may lag.
@@ -34,7 +35,7 @@ fn is_single_node(store: &LogStore, shard: ShardId) -> Result<bool, StoreError> 
     }
     let mut next = applied.map_or(LogIndex(0), |applied| LogIndex(applied.index.0 + 1));
     loop {
-        let rows = store.read(shard, next..LogIndex(u64::MAX), READ_BYTES)?;
+        let rows = store.read(shard, next..LogIndex(u64::MAX), READ_BYTES.get())?;
         let Some(last) = rows.last() else { return Ok(true) };
         next = LogIndex(last.index.0 + 1);
         for row in rows.iter().filter(|row| row.kind == RowKind::Membership) {

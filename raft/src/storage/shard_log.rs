@@ -11,6 +11,7 @@ use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
 use rotabase_engine::log::{Committed, Leader, LogRow, LogSizes, RowKind};
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 use rotabase_engine::writer::{OnDurable, SubmitError, WriteTask};
 use tokio::sync::oneshot;
 
@@ -134,7 +135,7 @@ pub(crate) fn read_row(
 
 /// The number of entries that are resolved together. A large statement's outcomes are consecutive, and each expands to
 /// the size of its prepare.
-pub(crate) const RESOLVED_TOGETHER: usize = 4;
+pub(crate) const RESOLVED_TOGETHER: Threshold = Threshold::new(4, 1);
 
 /// Resolves entries to the events that take effect with them. Prepares, blank entries and memberships have none. An
 /// outcome's events are read from its prepare, in parallel if there are several.

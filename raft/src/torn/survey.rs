@@ -9,11 +9,12 @@ use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts, EntryReader};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogRow, LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::threshold::Threshold;
 
 use crate::node::rebootstrap::takeover_membership;
 
 /// The number of bytes of log entries to read at a time.
-const READ_BYTES: usize = 4 << 20;
+const READ_BYTES: Threshold = Threshold::new(4 << 20, 128);
 
 /// The facts from one pass over all entries. Its size grows with the number of two-phase commits.
 #[derive(Debug, Default)]
@@ -135,7 +136,7 @@ fn each_row(
 ) -> Result<(), StoreError> {
     let end = end.min(log.last(shard).map_or(0, |(last, _)| last.0 + 1));
     while next < end {
-        for row in log.read(shard, LogIndex(next)..LogIndex(end), READ_BYTES)? {
+        for row in log.read(shard, LogIndex(next)..LogIndex(end), READ_BYTES.get())? {
             next = row.index.0 + 1;
             visit(row)?;
         }

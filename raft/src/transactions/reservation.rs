@@ -18,11 +18,12 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::sync::oneshot;
 
 /// The maximum number of statements that wait for reservations in one shard.
-pub(crate) const WAITERS_MAX: usize = 4096;
+pub(crate) const WAITERS_MAX: Threshold = Threshold::new(4096, 1);
 
 /// The first id for writes recovered from the log. The ids of client writes are lower.
 pub(crate) const RECOVERED_IDS: u128 = 1 << 127;
@@ -122,7 +123,7 @@ impl<D: Domain> Reservations<D> {
             return Reserved::Busy;
         }
         table.waiting.retain(|waiter| !waiter.grant.is_closed());
-        if table.waiting.len() >= WAITERS_MAX {
+        if table.waiting.len() >= WAITERS_MAX.get() {
             return Reserved::Full;
         }
         let (grant, granted) = oneshot::channel();

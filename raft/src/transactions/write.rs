@@ -14,6 +14,7 @@ use openraft::base::BoxFuture;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{Attempt, Metadata};
 use rotabase_engine::position::{Positions, ShardId, Version};
+use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
 use crate::error::{KeyError, WriteError};
@@ -28,13 +29,13 @@ use crate::transactions::orders::{PartDecided, PartFailure};
 use crate::transactions::reservation::WriteId;
 
 /// The maximum number of requests that a shard decides in one piece.
-pub const PIECE_REQUESTS_MAX: usize = 16384;
+pub const PIECE_REQUESTS_MAX: Threshold = Threshold::new(16384, 2);
 
 /// The maximum number of requests that are sent together with their reservation, and again if that has to wait.
-const EARLY_REQUESTS_MAX: usize = 64;
+const EARLY_REQUESTS_MAX: Threshold = Threshold::new(64, 1);
 
 /// The maximum number of open [`Write`]s on a node.
-pub const WRITES_MAX: usize = 4096;
+pub const WRITES_MAX: Threshold = Threshold::new(4096, 3);
 
 /// An atomic write whose requests are decided in pieces. Dropping it without a commit aborts it.
 #[derive(Debug)]
@@ -113,7 +114,7 @@ impl<D: Domain> Node<D> {
             by_shard.entry(self.shard_of(&id)).or_default().push(id);
         }
         for (shard, ids) in by_shard {
-            for piece in ids.chunks(PIECE_REQUESTS_MAX) {
+            for piece in ids.chunks(PIECE_REQUESTS_MAX.get()) {
                 let mut write = self.begin(Metadata::default());
                 write.open()?;
                 write.reserve(shard, piece.to_vec(), true).await?;
@@ -197,7 +198,7 @@ impl<D: Domain> Write<D> {
 
     fn open(&mut self) -> Result<(), WriteError<D>> {
         if self.stage == Stage::New {
-            if self.node.inner.open_writes.fetch_add(1, Ordering::AcqRel) >= WRITES_MAX {
+            if self.node.inner.open_writes.fetch_add(1, Ordering::AcqRel) >= WRITES_MAX.get() {
                 self.node.inner.open_writes.fetch_sub(1, Ordering::AcqRel);
                 return Err(WriteError::Overloaded);
             }
@@ -234,7 +235,7 @@ impl<D: Domain> Write<D> {
             by_shard.entry(self.node.shard_of(id)).or_default().push((*id).clone());
         }
         for (shard, ids) in by_shard {
-            for piece in ids.chunks(PIECE_REQUESTS_MAX) {
+            for piece in ids.chunks(PIECE_REQUESTS_MAX.get()) {
                 self.reserve(shard, piece.to_vec(), true).await?;
             }
         }
@@ -312,7 +313,7 @@ impl<D: Domain> Write<D> {
         };
         let mut requests = requests.into_iter();
         loop {
-            let piece: Vec<_> = requests.by_ref().take(PIECE_REQUESTS_MAX).collect();
+            let piece: Vec<_> = requests.by_ref().take(PIECE_REQUESTS_MAX.get()).collect();
             if piece.is_empty() {
                 return Ok(decided);
             }
@@ -335,7 +336,7 @@ impl<D: Domain> Write<D> {
         let attempt = *self.attempt.get_or_insert_with(|| (begin(), first_shard));
         let mut decided_early = None;
         match shares.as_slice() {
-            [share] if self.shards.is_empty() && count <= EARLY_REQUESTS_MAX => {
+            [share] if self.shards.is_empty() && count <= EARLY_REQUESTS_MAX.get() => {
                 decided_early = self.reserve_and_decide(share, attempt).await?;
             }
             shares => {

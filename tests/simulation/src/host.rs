@@ -14,6 +14,7 @@ use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::schedule::Schedule;
+use rotabase_engine::threshold::Threshold;
 use rotabase_engine::writer::LogWriter;
 use rotabase_queries::projection::{ProjectionOptions, Projections, Retention, Stepped};
 use rotabase_raft::cluster::{
@@ -49,16 +50,16 @@ const BEGINNING: i64 = 827_000_000_000_000;
 pub(crate) const LOG: &str = "log";
 
 /// The size of the in-memory log tail. It is small so that older entries are read from disk.
-const TAIL_BYTES: usize = 48 << 10;
+const TAIL_BYTES: Threshold = Threshold::new(48 << 10, 1024);
 
 /// The size of the feed's cache of recent entries.
-const FEED_BYTES: usize = 24 << 10;
+const FEED_BYTES: Threshold = Threshold::new(24 << 10, 2048);
 
 /// The size of the projections' write buffer. It is small so that reads meet active, frozen and stored rows.
 const WRITE_BUFFER_BYTES: usize = 32 << 10;
 
 /// The size of the aggregate cache.
-const AGGREGATE_BYTES: usize = 16 << 10;
+const AGGREGATE_BYTES: Threshold = Threshold::new(16 << 10, 1024);
 
 /// A host's clock: simulated time plus an error in microseconds.
 #[derive(Debug)]
@@ -397,7 +398,7 @@ impl Host {
             role => {
                 let config = NodeConfig {
                     node_address: address(self.id),
-                    feed_bytes: FEED_BYTES,
+                    feed_bytes: FEED_BYTES.get(),
                     clock_offset_max: CLOCK_OFFSET_MAX,
                     ..NodeConfig::default()
                 };
@@ -456,7 +457,8 @@ impl Host {
         let (clock, random) = (Arc::clone(&environment.clock), Arc::clone(&environment.random));
         let cluster = Cluster::open(options, cluster_network, control, clock, random).await;
         let cluster = cluster.map_err(|error| error.to_string())?;
-        let config = NodeConfig { feed_bytes: FEED_BYTES, pacing: PACING, ..cluster.node_config() };
+        let config =
+            NodeConfig { feed_bytes: FEED_BYTES.get(), pacing: PACING, ..cluster.node_config() };
         let environment = Environment { transport: cluster.transport(), ..environment };
         let node = Node::open(config, environment).await.map_err(|error| error.to_string())?;
         cluster.reconcile(&node);
@@ -535,7 +537,7 @@ impl Host {
     ) -> Result<Arc<DirectoryStore>, String> {
         let options = LogOptions {
             create: Some(Identity { cluster: CLUSTER, shards }),
-            tail_bytes_max: TAIL_BYTES,
+            tail_bytes_max: TAIL_BYTES.get(),
             db: self.db(),
             ..LogOptions::default()
         };
@@ -550,7 +552,7 @@ impl Host {
         let store = store.map_err(|error| error.to_string())?;
         let writing = write(Arc::clone(self), Arc::clone(store.writer()), due);
         self.site.tasks.start(Some(life), Box::pin(writing));
-        Ok(store.with_aggregate_bytes(AGGREGATE_BYTES))
+        Ok(store.with_aggregate_bytes(AGGREGATE_BYTES.get()))
     }
 }
 

@@ -48,7 +48,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rotabase_engine::db::DiskFaults;
-use rotabase_engine::planted;
+use rotabase_engine::{planted, threshold};
 use rotabase_raft::cluster::BOOTSTRAP_NODE;
 use rotabase_raft::net::Members;
 use rotabase_raft::simulated::SimulatedNetwork;
@@ -121,8 +121,19 @@ pub struct Options {
     pub contention: bool,
     /// Whether the cluster has write nodes.
     pub write_nodes: bool,
+    /// The sizes of batches, queues and caches.
+    pub thresholds: Thresholds,
     /// Whether to record a timeline in [`Report::notes`].
     pub notes: bool,
+}
+
+/// The values that a run gives to each [`threshold::Threshold`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Thresholds {
+    /// The values of production.
+    Full,
+    /// The seed shrinks most thresholds. Blocking work also takes time, as it does with much data.
+    Shrunk,
 }
 
 impl Options {
@@ -140,6 +151,7 @@ impl Default for Options {
             planted: None,
             contention: false,
             write_nodes: false,
+            thresholds: Thresholds::Full,
             notes: false,
         }
     }
@@ -166,6 +178,8 @@ pub struct Report {
     pub deleted_replicas: usize,
     /// The number of transactions that the recovery of a lagging node dropped.
     pub dropped: usize,
+    /// The thresholds that the run used with a shrunk value.
+    pub shrunk: Vec<String>,
     /// The errors that caused processes to restart.
     pub restarts: Vec<String>,
     /// The timeline, if [`Options::notes`] is set.
@@ -186,6 +200,14 @@ impl fmt::Display for Report {
         )?;
         if self.deleted_replicas > 0 {
             write!(f, ", {} replicas deleted", self.deleted_replicas)?;
+        }
+        if !self.shrunk.is_empty() {
+            write!(f, ", {} thresholds shrunk", self.shrunk.len())?;
+        }
+        if !self.notes.is_empty() {
+            for threshold in &self.shrunk {
+                write!(f, "\n  {threshold}")?;
+            }
         }
         for note in &self.notes {
             write!(f, "\n  {note}")?;
@@ -245,6 +267,7 @@ fn run_here(options: Options) -> Report {
         faults: BTreeMap::new(),
         deleted_replicas: 0,
         dropped: 0,
+        shrunk: Vec::new(),
         restarts: Vec::new(),
         notes: Vec::new(),
     });
@@ -270,6 +293,10 @@ struct Simulation {
 impl Simulation {
     fn new(options: Options, tasks: Arc<Tasks>, home: std::path::PathBuf) -> Self {
         let random = SeededRandom::new(options.seed);
+        if options.thresholds == Thresholds::Shrunk {
+            threshold::shrink(Box::new(random.split()));
+            tasks.delay_blocking_work(random.split());
+        }
         let conditions = Conditions::new(Arc::clone(&tasks), random.split());
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&conditions));
         let is_single_node = options.is_single_node();
@@ -331,6 +358,7 @@ impl Simulation {
             faults,
             deleted_replicas: self.world.deleted_replicas.load(Ordering::Relaxed),
             dropped,
+            shrunk: threshold::shrunk(),
             restarts: restarts.collect(),
             notes: self.tasks.take_notes(),
         }

@@ -19,6 +19,8 @@ use rotabase_raft::runtime::{self, TaskControl, TaskPermit};
 use rotabase_raft::type_config::NodeId;
 use tokio::time::Instant;
 
+use crate::random::SeededRandom;
+
 /// One run of a host's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Incarnation {
@@ -48,6 +50,8 @@ struct TasksState {
     steps: u64,
     /// The timeline of the run, if it is being recorded.
     notes: Option<Vec<String>>,
+    /// The source of the delays of blocking work, if it takes time.
+    blocking_delays: Option<SeededRandom>,
 }
 
 struct Task {
@@ -120,6 +124,11 @@ impl Tasks {
     /// The time since [`Tasks::open`].
     pub(crate) fn elapsed(&self) -> Duration {
         self.state().opened.map_or(Duration::ZERO, |opened| opened.elapsed())
+    }
+
+    /// Makes blocking work, such as a read from disk, take time in which other tasks run.
+    pub(crate) fn delay_blocking_work(&self, random: SeededRandom) {
+        self.state().blocking_delays = Some(random);
     }
 
     /// Starts recording notes in the timeline.
@@ -213,6 +222,10 @@ impl TaskControl for TaskOrder {
         state.tasks.insert(id, Task { life, waker: None, may_continue: false });
         drop(state);
         Box::new(OrderedTask { tasks: Arc::clone(&self.0), id, before: None })
+    }
+
+    fn blocking_delay(&self) -> Option<Duration> {
+        self.0.state().blocking_delays.as_ref().map(|random| random.milliseconds(0, 4))
     }
 }
 

@@ -34,7 +34,7 @@ use crate::transaction::newest_snapshot;
 
 /// The number of commands per chunk. It is large so that the shards get similar shares, although the records of one
 /// aggregate are usually adjacent.
-pub(super) const CHUNK_COMMANDS: usize = PIECE_REQUESTS_MAX;
+pub(super) const CHUNK_COMMANDS: usize = PIECE_REQUESTS_MAX.full();
 
 /// The maximum number of chunks queued between the reading thread and the session.
 const CHUNKS_WAITING_MAX: usize = 2;

@@ -7,6 +7,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use rotabase_engine::memory_scale::MemoryScale;
 use rotabase_engine::schedule::{Registration, RotationId, UtcTime};
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use super::super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX, StepCheck, ViolationRows};
@@ -14,13 +15,13 @@ use super::super::key::{Key, table};
 use super::super::rows::{Range, Result};
 
 /// The minimum number of rotations of a cached airplane. Fewer are cheap to read.
-const ROTATIONS_MIN: usize = if cfg!(test) { 2 } else { 32 };
+const ROTATIONS_MIN: Threshold = Threshold::new(if cfg!(test) { 2 } else { 32 }, 1);
 
 /// The approximate memory use of one assignment or violation, in bytes.
 const ROW_BYTES: usize = 320;
 
 /// The maximum total number of cached assignments and violations: 40 MB.
-const CACHED_ROWS_MAX: usize = 1 << 17;
+const CACHED_ROWS_MAX: Threshold = Threshold::new(1 << 17, 2);
 
 /// The tables with violations between rotations. Each key starts with the earlier rotation.
 const VIOLATION_TABLES: [u8; 3] = [table::CONTINUITY, table::GROUND_TIME, table::AIRPLANE];
@@ -59,8 +60,8 @@ impl AssignmentCache {
 
     /// Caches an airplane that is not cached, if its size is within the limits. A full cache is cleared first.
     pub(super) fn remember(&mut self, registration: Registration, airplane: AirplaneSteps) {
-        let rows_max = self.scale.of(CACHED_ROWS_MAX);
-        if airplane.rotations.len() < ROTATIONS_MIN || airplane.rows() > rows_max {
+        let rows_max = self.scale.of(CACHED_ROWS_MAX.get());
+        if airplane.rotations.len() < ROTATIONS_MIN.get() || airplane.rows() > rows_max {
             return;
         }
         if self.rows + airplane.rows() > rows_max {
@@ -130,7 +131,9 @@ impl AirplaneSteps {
             let found = self.violations_of(positions, check)?;
             // At the limit, the reported overlaps of a rotation depend on all earlier rotations.
             let new = found.iter().filter(|(key, _)| key[0] == table::AIRPLANE).count();
-            if self.keys_under(Key::table(table::AIRPLANE)).count() + new < OVERLAPS_REPORTED_MAX {
+            if self.keys_under(Key::table(table::AIRPLANE)).count() + new
+                < OVERLAPS_REPORTED_MAX.get()
+            {
                 let prefixes =
                     |id: &RotationId| VIOLATION_TABLES.map(|it| Key::table(it).uuid(id.0));
                 let before = affected.iter().flat_map(prefixes).flat_map(|it| self.keys_under(it));
@@ -195,7 +198,7 @@ impl AirplaneSteps {
         positions: impl Iterator<Item = Position>,
         check: &mut StepCheck<'_>,
     ) -> Result<ViolationRows> {
-        let (mut rows, mut overlaps_max) = (ViolationRows::new(), OVERLAPS_REPORTED_MAX);
+        let (mut rows, mut overlaps_max) = (ViolationRows::new(), OVERLAPS_REPORTED_MAX.get());
         for position in positions {
             let mut onward = self.rotations.range(position..).map(|(_, it)| it);
             if let Some(rotation) = onward.next() {
@@ -298,9 +301,9 @@ mod tests {
             assert_complete(&all, &stored);
             stored.len()
         };
-        assert!(change(1..142, true) < OVERLAPS_REPORTED_MAX);
-        assert_eq!(change(0..1, true), OVERLAPS_REPORTED_MAX);
-        assert!(change(0..1, false) < OVERLAPS_REPORTED_MAX);
+        assert!(change(1..142, true) < OVERLAPS_REPORTED_MAX.get());
+        assert_eq!(change(0..1, true), OVERLAPS_REPORTED_MAX.get());
+        assert!(change(0..1, false) < OVERLAPS_REPORTED_MAX.get());
     }
 
     proptest! {

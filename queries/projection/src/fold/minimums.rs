@@ -10,6 +10,7 @@
 //! Costs are estimated as numbers of stored rows that a scan reads in the same time.
 
 use rotabase_engine::schedule::{AirportCode, LegId};
+use rotabase_engine::threshold::Threshold;
 
 use super::super::children::AirportMinimums;
 use super::super::count::Count;
@@ -21,10 +22,10 @@ use super::order::ROTATION_LEGS_MAX;
 use super::{CHUNK_ROWS_MAX, Fold};
 
 /// The number of stored rows that a scan reads in the time of looking up one departure and its predecessor.
-const ROWS_PER_DEPARTURE: usize = if cfg!(test) { 1 } else { 128 };
+const ROWS_PER_DEPARTURE: Threshold = Threshold::new(if cfg!(test) { 1 } else { 128 }, 1);
 
 /// The number of cached legs that a scan reads in the time of one stored row.
-const CACHED_LEGS_PER_ROW: usize = if cfg!(test) { 2 } else { 64 };
+const CACHED_LEGS_PER_ROW: Threshold = Threshold::new(if cfg!(test) { 2 } else { 64 }, 1);
 
 /// A change to an airport's minimum ground times.
 #[derive(Clone, Debug)]
@@ -60,18 +61,19 @@ impl<R: WriteRows> Fold<R> {
         let (legs, is_cached) = (self.current_count(Count::Legs)?, self.orders.is_complete());
         // A long-lived fold caches the legs that it scans, so earlier lookups count towards the cost of that scan.
         let scan_cost = if is_cached {
-            legs / CACHED_LEGS_PER_ROW
+            legs / CACHED_LEGS_PER_ROW.get()
         } else {
-            legs.saturating_sub(self.departure_lookups.saturating_mul(ROWS_PER_DEPARTURE))
+            legs.saturating_sub(self.departure_lookups.saturating_mul(ROWS_PER_DEPARTURE.get()))
         };
         let violations = self.current_count(Count::GroundTimeViolations)?;
         let scans_violations = !change.after.exceed(&change.before) && violations <= scan_cost;
         let cost = if scans_violations { violations } else { scan_cost };
 
         let mut range = Range::prefix(Key::departures_from(airport));
-        let departures = self.rows.chunk(&mut range, cost / ROWS_PER_DEPARTURE + 1, |key, _| {
-            Ok(LegId(Fields(&key[12..]).uuid()?))
-        })?;
+        let departures =
+            self.rows.chunk(&mut range, cost / ROWS_PER_DEPARTURE.get() + 1, |key, _| {
+                Ok(LegId(Fields(&key[12..]).uuid()?))
+            })?;
         if range.is_empty() {
             if !is_cached && self.can_cache_all(legs) {
                 self.departure_lookups += departures.len();
@@ -118,7 +120,7 @@ impl<R: WriteRows> Fold<R> {
         while !range.is_empty() {
             // After the table prefix, a violation's key starts with rotation, departure and leg. These fields also form
             // the leg's key in `ROTATION_LEGS`.
-            let legs = self.rows.chunk(&mut range, CHUNK_ROWS_MAX, |key, value| {
+            let legs = self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), |key, value| {
                 let violation = ContinuityViolation::decode(key, value)?;
                 let leg = Key::table(table::ROTATION_LEGS).bytes(&key[1..41]);
                 let is_here = violation.arrival_airport == change.airport;
@@ -143,7 +145,7 @@ impl<R: WriteRows> Fold<R> {
     fn recheck_violations(&mut self, change: &MinimumChange) -> Result<()> {
         let mut range = Range::prefix(Key::table(table::GROUND_TIME));
         while !range.is_empty() {
-            let violations = self.rows.chunk(&mut range, CHUNK_ROWS_MAX, |key, value| {
+            let violations = self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), |key, value| {
                 let violation = GroundTimeViolation::decode(key, value)?;
                 Ok((violation.airport == change.airport).then(|| (Key::from(key), violation)))
             })?;
@@ -188,7 +190,7 @@ impl<R: WriteRows> Fold<R> {
         // The legs of the current rotation, up to the number at which the cache rejects it.
         let mut order = Vec::new();
         while !range.is_empty() {
-            for next in self.rows.chunk(&mut range, CHUNK_ROWS_MAX, RotationLeg::decode)? {
+            for next in self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), RotationLeg::decode)? {
                 match last.replace(next) {
                     Some(leg) if leg.rotation == next.rotation => {
                         self.recheck_pair(change, &leg, &next)?;
@@ -200,7 +202,7 @@ impl<R: WriteRows> Fold<R> {
                     }
                     None => {}
                 }
-                if order.len() < ROTATION_LEGS_MAX {
+                if order.len() < ROTATION_LEGS_MAX.get() {
                     order.push(next);
                 }
             }

@@ -39,6 +39,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, Event, Filing, FlightId, MinimumGroundTime, Registration, RotationId,
 };
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use steps::PendingRecomputation;
@@ -53,10 +54,10 @@ use super::violation::AirportMinimum;
 
 /// The maximum number of rotations in the fold's caches of rotation rows, airplanes and lookup counts.
 /// [`LegOrderCache`] has its own limits.
-const CACHED_ROTATIONS_MAX: usize = 1 << 16;
+const CACHED_ROTATIONS_MAX: Threshold = Threshold::new(1 << 16, 1);
 
 /// The number of index rows read at a time while the rows that they refer to are updated.
-const CHUNK_ROWS_MAX: usize = 1024;
+const CHUNK_ROWS_MAX: Threshold = Threshold::new(1024, 1);
 
 /// The airplanes assigned to a rotation, each with its minimum ground time.
 type Airplanes = SmallVec<[(Registration, MinimumGroundTime); 1]>;
@@ -347,7 +348,7 @@ impl<R: WriteRows> Fold<R> {
     /// Caches a rotation's row, because a change to one of its legs is usually followed by changes to others.
     fn remember_rotation(&mut self, row: RotationRow) {
         if self.remembers_orders {
-            if self.rotations.len() >= CACHED_ROTATIONS_MAX {
+            if self.rotations.len() >= CACHED_ROTATIONS_MAX.get() {
                 self.rotations.clear();
             }
             self.rotations.insert(row.id, row);

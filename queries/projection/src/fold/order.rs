@@ -3,22 +3,23 @@
 
 use rotabase_engine::memory_scale::MemoryScale;
 use rotabase_engine::schedule::RotationId;
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::super::row::RotationLeg;
 
 /// The total number of cached legs at which no further rotation is cached: 64 MB. Rotations that are already cached can
 /// still grow.
-const CACHED_LEGS_MAX: usize = 1 << 20;
+const CACHED_LEGS_MAX: Threshold = Threshold::new(1 << 20, 2);
 
 /// The maximum number of legs in a cached rotation. Longer ones are too expensive to keep sorted.
-pub(super) const ROTATION_LEGS_MAX: usize = 4096;
+pub(super) const ROTATION_LEGS_MAX: Threshold = Threshold::new(4096, 2);
 
 /// The maximum number of rotations that are tracked as missing from an otherwise complete cache.
-const UNCACHED_ROTATIONS_MAX: usize = 1 << 16;
+const UNCACHED_ROTATIONS_MAX: Threshold = Threshold::new(1 << 16, 1);
 
 /// A full cache is cleared after this many misses per cached rotation. That keeps reloading whole rotations rare.
-const MISSES_MAX: usize = 16;
+const MISSES_MAX: Threshold = Threshold::new(16, 1);
 
 /// The legs of cached rotations, sorted by departure and id.
 #[derive(Debug, Default)]
@@ -54,7 +55,7 @@ impl LegOrderCache {
 
     /// Records that a rotation may have legs but is not cached.
     fn mark_uncached(&mut self, rotation: RotationId) {
-        self.uncached.take_if(|uncached| uncached.len() >= UNCACHED_ROTATIONS_MAX);
+        self.uncached.take_if(|uncached| uncached.len() >= UNCACHED_ROTATIONS_MAX.get());
         if let Some(uncached) = &mut self.uncached {
             uncached.insert(rotation);
         }
@@ -62,7 +63,7 @@ impl LegOrderCache {
 
     /// Returns the number of legs at which the cache is full.
     pub(super) fn legs_max(&self) -> usize {
-        self.scale.of(CACHED_LEGS_MAX)
+        self.scale.of(CACHED_LEGS_MAX.get())
     }
 
     /// Empties the cache.
@@ -81,7 +82,7 @@ impl LegOrderCache {
             return true;
         }
         self.misses += 1;
-        if self.misses > self.by_rotation.len() * MISSES_MAX {
+        if self.misses > self.by_rotation.len() * MISSES_MAX.get() {
             self.clear();
         }
         false
@@ -107,7 +108,7 @@ impl LegOrderCache {
 
     /// Caches the sorted legs of a rotation, unless it is too long or the cache is full.
     pub(super) fn take(&mut self, rotation: RotationId, legs: Vec<RotationLeg>) {
-        if legs.len() < ROTATION_LEGS_MAX && self.has_capacity() {
+        if legs.len() < ROTATION_LEGS_MAX.get() && self.has_capacity() {
             self.remember(rotation, legs);
         }
     }
@@ -127,7 +128,7 @@ impl LegOrderCache {
             return;
         };
         let (Ok(at) | Err(at)) = find(legs, leg);
-        if legs.len() < ROTATION_LEGS_MAX {
+        if legs.len() < ROTATION_LEGS_MAX.get() {
             legs.insert(at, *leg);
             self.legs += 1;
         } else {

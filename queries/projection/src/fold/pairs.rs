@@ -2,6 +2,7 @@
 //! legs.
 
 use rotabase_engine::schedule::{Leg, MinimumGroundTime, Registration, RotationId};
+use rotabase_engine::threshold::Threshold;
 
 use super::super::assignment::Ends;
 use super::super::count::Count;
@@ -14,13 +15,13 @@ use super::order::{self, ROTATION_LEGS_MAX};
 use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
 
 /// The number of legs that a scan reads in the time of one lookup of a leg's neighbours.
-const LEGS_PER_LOOKUP: usize = if cfg!(test) { 2 } else { 64 };
+const LEGS_PER_LOOKUP: Threshold = Threshold::new(if cfg!(test) { 2 } else { 64 }, 1);
 
 /// The number of assignments that a scan reads in the time of one lookup of a rotation's airplanes.
-const ASSIGNMENTS_PER_LOOKUP: usize = 32;
+const ASSIGNMENTS_PER_LOOKUP: Threshold = Threshold::new(32, 1);
 
 /// The number of such lookups after which a short-lived fold considers reading all assignments.
-const AIRPLANE_LOOKUPS_MIN: usize = if cfg!(test) { 2 } else { 8 };
+const AIRPLANE_LOOKUPS_MIN: Threshold = Threshold::new(if cfg!(test) { 2 } else { 8 }, 1);
 
 /// Whether two legs become consecutive or stop being consecutive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,7 +135,7 @@ impl<R: WriteRows> Fold<R> {
         let mut legs = Range::prefix(Key::legs_of(rotation));
         let (mut first, mut last) = (None, None);
         while !legs.is_empty() {
-            for next in self.rows.chunk(&mut legs, CHUNK_ROWS_MAX, RotationLeg::decode)? {
+            for next in self.rows.chunk(&mut legs, CHUNK_ROWS_MAX.get(), RotationLeg::decode)? {
                 first.get_or_insert(next);
                 let Some(leg) = last.replace(next) else { continue };
                 let airport = self.minimum_after(&leg)?;
@@ -219,12 +220,14 @@ impl<R: WriteRows> Fold<R> {
     /// it looks up neighbours individually until that has cost about as much as loading them.
     fn is_worth_remembering(&mut self, rotation: RotationId) -> Result<bool> {
         let legs = self.rotation(rotation)?.and_then(|row| usize::try_from(row.legs).ok());
-        let Some(legs) = legs.filter(|legs| *legs < ROTATION_LEGS_MAX) else { return Ok(false) };
-        if self.lookups.len() >= CACHED_ROTATIONS_MAX {
+        let Some(legs) = legs.filter(|legs| *legs < ROTATION_LEGS_MAX.get()) else {
+            return Ok(false);
+        };
+        if self.lookups.len() >= CACHED_ROTATIONS_MAX.get() {
             self.lookups.clear();
         }
         let lookups = self.lookups.remove(&rotation).unwrap_or(0) + 1;
-        if lookups * LEGS_PER_LOOKUP >= legs {
+        if lookups * LEGS_PER_LOOKUP.get() >= legs {
             return Ok(self.orders.has_capacity());
         }
         self.lookups.insert(rotation, lookups);
@@ -233,7 +236,7 @@ impl<R: WriteRows> Fold<R> {
 
     fn remember_order(&mut self, rotation: RotationId) -> Result<()> {
         let mut range = Range::prefix(Key::legs_of(rotation));
-        let legs = self.rows.chunk(&mut range, ROTATION_LEGS_MAX, RotationLeg::decode)?;
+        let legs = self.rows.chunk(&mut range, ROTATION_LEGS_MAX.get(), RotationLeg::decode)?;
         if range.is_empty() {
             self.orders.remember(rotation, legs);
         }
@@ -266,11 +269,12 @@ impl<R: WriteRows> Fold<R> {
     /// Returns whether to read all assignments. A short-lived fold does so once its lookups have cost about as much.
     fn are_all_airplanes_worth_reading(&self) -> Result<bool> {
         let lookups = self.airplanes.by_rotation.len();
-        if self.remembers_orders || lookups < AIRPLANE_LOOKUPS_MIN {
+        if self.remembers_orders || lookups < AIRPLANE_LOOKUPS_MIN.get() {
             return Ok(self.remembers_orders);
         }
         let assignments = Count::AirplaneRotations.read(&self.rows)?;
-        Ok(usize::try_from(assignments).is_ok_and(|all| all <= lookups * ASSIGNMENTS_PER_LOOKUP))
+        Ok(usize::try_from(assignments)
+            .is_ok_and(|all| all <= lookups * ASSIGNMENTS_PER_LOOKUP.get()))
     }
 
     /// Caches the airplanes of all rotations, if they fit. Most rotations have one airplane or none, and looking that
@@ -278,7 +282,7 @@ impl<R: WriteRows> Fold<R> {
     fn read_all_airplanes(&mut self) -> Result<()> {
         self.airplanes.were_asked = true;
         let mut range = Range::prefix(Key::table(table::ROTATION_AIRPLANES));
-        let all = self.rows.chunk(&mut range, CACHED_ROTATIONS_MAX, |key, value| {
+        let all = self.rows.chunk(&mut range, CACHED_ROTATIONS_MAX.get(), |key, value| {
             let rotation = RotationId(Fields(&key[1..]).uuid()?);
             Ok((rotation, (Fields(&key[17..]).code(10)?, Fields(value).minimum()?)))
         })?;
@@ -309,7 +313,7 @@ impl<R: WriteRows> Fold<R> {
     /// Caches the airplanes of a rotation, which must be ordered by registration.
     pub(super) fn remember_airplanes(&mut self, rotation: RotationId, airplanes: Airplanes) {
         let known = &mut self.airplanes;
-        if known.by_rotation.len() >= CACHED_ROTATIONS_MAX {
+        if known.by_rotation.len() >= CACHED_ROTATIONS_MAX.get() {
             known.by_rotation.clear();
             known.are_all = false;
         }

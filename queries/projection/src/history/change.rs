@@ -10,6 +10,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::schedule::{AggregateId, Schedule};
+use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
 use super::super::key::{Key, table};
@@ -22,7 +23,7 @@ use super::transactions::{
 };
 
 /// The number of a change's entry locations read at a time.
-const LOCATION_BATCH: usize = 1024;
+const LOCATION_BATCH: Threshold = Threshold::new(1024, 1);
 
 /// A committed transaction: its id, timestamp and metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,7 +156,7 @@ impl Snapshot {
         let Some(feed) = self.feed() else { return Ok(()) };
         let mut left = between(change.timestamp, Some(Timestamp(change.timestamp.0 + 1)));
         while !left.is_empty() {
-            let places = self.chunk(&mut left, LOCATION_BATCH, EntryLocation::decode)?;
+            let places = self.chunk(&mut left, LOCATION_BATCH.get(), EntryLocation::decode)?;
             for place in places.iter().filter(|it| it.of.is_none_or(|of| of == change.id)) {
                 let committed = place.read(&**feed)?;
                 if committed.entry.metadata.iter().any(|it| it.transaction == Some(change.id)) {

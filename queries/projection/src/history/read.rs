@@ -10,6 +10,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, Schedule};
+use rotabase_engine::threshold::Threshold;
 
 use super::super::key::Key;
 use super::super::row::{corrupted, undecoded};
@@ -18,7 +19,7 @@ use super::state::{HistoricalState, until};
 use super::{EventPlace, Row, Subject};
 
 /// The maximum number of history rows per batch of reads. Larger batches read the same log entry less often.
-pub const TOGETHER_MAX: usize = 1 << 16;
+pub const TOGETHER_MAX: Threshold = Threshold::new(1 << 16, 1);
 
 /// A decoded event with its aggregate, version and transaction metadata.
 #[derive(Clone, Debug)]
@@ -124,9 +125,9 @@ fn replay(
             gathered.append(&mut own_rows(rows, &range)?);
         } else {
             while !range.is_empty() {
-                let room = TOGETHER_MAX.saturating_sub(gathered.len()).max(1);
+                let room = TOGETHER_MAX.get().saturating_sub(gathered.len()).max(1);
                 gathered.extend(rows.chunk(&mut range, room, Row::decode)?);
-                if gathered.len() >= TOGETHER_MAX {
+                if gathered.len() >= TOGETHER_MAX.get() {
                     apply(&mut states, &mut gathered)?;
                 }
             }
@@ -162,7 +163,7 @@ pub fn legs_before(
     let mut open: Vec<(usize, EventPlace)> = events.iter().map(|it| it.place).enumerate().collect();
     while !open.is_empty() {
         let mut previous = Vec::with_capacity(open.len());
-        for batch in open.chunks(TOGETHER_MAX) {
+        for batch in open.chunks(TOGETHER_MAX.get()) {
             if stopped() {
                 return Ok(None);
             }

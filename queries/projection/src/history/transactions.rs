@@ -14,6 +14,7 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::{CommitStep, CommittedEntry, EntryBuilder, EntryReader, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Schedule, leg_of_event};
+use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
 use super::super::key::{Key, table};
@@ -26,7 +27,7 @@ pub(super) const EARLY: i64 = 100_000;
 pub(super) const LATE: i64 = 500_000;
 
 /// The number of events at which a transaction is large, and its counts of affected rows are stored.
-const LARGE_EVENTS: usize = 2048;
+const LARGE_EVENTS: Threshold = Threshold::new(2048, 2);
 
 /// The maximum number of leg ids per transaction that are kept for deduplication. If more than half this number are
 /// distinct when it is exceeded, they are counted and forgotten. A leg that is changed again is then counted twice.
@@ -248,7 +249,7 @@ impl Transactions {
             }
             super::idempotency::note(rows, metadata, entry.timestamp);
         }
-        let is_large = entry.events.len() >= LARGE_EVENTS;
+        let is_large = entry.events.len() >= LARGE_EVENTS.get();
         if !is_large && entry.step == CommitStep::Events {
             return Ok(None);
         }
@@ -266,7 +267,7 @@ impl Transactions {
         is_publishable: bool,
     ) -> Result<()> {
         for (id, counting) in &mut self.countings {
-            if counting.events < LARGE_EVENTS || !counting.is_change {
+            if counting.events < LARGE_EVENTS.get() || !counting.is_change {
                 continue;
             }
             if counting.before.is_none() {

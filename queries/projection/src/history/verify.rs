@@ -6,6 +6,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::schedule::AggregateId;
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_engine::threshold::Threshold;
 
 use super::super::assignment::assignments_of;
 use super::super::children::children_of;
@@ -21,7 +22,7 @@ use super::state::{
 };
 
 /// The number of legs compared at a time.
-const TOGETHER_MAX: usize = 1 << 15;
+const TOGETHER_MAX: Threshold = Threshold::new(1 << 15, 1);
 
 /// Calls `differs` with a message for each row that does not match its history replayed up to `at`.
 pub(crate) fn verify(
@@ -30,7 +31,7 @@ pub(crate) fn verify(
     at: Timestamp,
     differs: &mut dyn FnMut(String),
 ) -> Result<()> {
-    for legs in all(rows, table::LEGS, LegRow::decode)?.chunks(TOGETHER_MAX) {
+    for legs in all(rows, table::LEGS, LegRow::decode)?.chunks(TOGETHER_MAX.get()) {
         let then = then(rows, feed, legs.iter().map(|row| Subject::Leg(row.leg.id)), at)?;
         for row in legs {
             let Some(HistoricalState::Leg(claims)) = then.get(&Subject::Leg(row.leg.id)) else {

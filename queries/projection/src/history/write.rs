@@ -8,6 +8,7 @@ use rotabase_engine::env::{LOGICAL_BITS, Timestamp};
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::schedule::{AggregateId, Event, RotationId};
+use rotabase_engine::threshold::Threshold;
 
 use super::super::key::{Key, REGISTRATION_BYTES, table};
 use super::super::row::{Fields, corrupted};
@@ -17,7 +18,7 @@ use super::subject::Subject;
 use super::transactions::Transactions;
 
 /// The maximum number of entries that time travel reverts. Beyond it, replaying the log is no slower.
-const CHANGES_MAX: usize = 1 << 18;
+const CHANGES_MAX: Threshold = Threshold::new(1 << 18, 8);
 
 /// The period for which time travel can revert recent changes instead of replaying the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -139,9 +140,13 @@ pub(crate) fn changes_after(
         let shard = ShardId(u16::from_be_bytes(fields.array()?));
         newer.entry(shard).or_default().insert(LogIndex(fields.uint8()?));
         count += 1;
-        Ok(if count > CHANGES_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        Ok(if count > CHANGES_MAX.get() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        })
     })?;
-    if count > CHANGES_MAX {
+    if count > CHANGES_MAX.get() {
         return Ok(false);
     }
     for (shard, mut indexes) in newer {

@@ -8,6 +8,7 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::schedule::{AggregateId, Schedule, leg_of_event};
+use rotabase_engine::threshold::Threshold;
 
 use super::super::fold::Fold;
 use super::super::history::read::states;
@@ -18,10 +19,10 @@ use super::super::rows::{ReadRows, Result};
 use super::PastError;
 
 /// The maximum number of changed subjects to revert. Beyond it, a replay is no slower.
-pub(super) const RESTORED_SUBJECTS_MAX: usize = 50_000;
+pub(super) const RESTORED_SUBJECTS_MAX: Threshold = Threshold::new(50_000, 4);
 
 /// The memory limit for the reverted rows, in bytes.
-pub(super) const RESTORED_BYTES_MAX: usize = 64 << 20;
+pub(super) const RESTORED_BYTES_MAX: Threshold = Threshold::new(64 << 20, 4096);
 
 /// The subjects, aggregates and number of events that changed after a point in time.
 #[derive(Debug, Default)]
@@ -50,7 +51,9 @@ pub(crate) fn restore<B: ReadRows>(
     let Some(then) = states(rows, feed, subjects, at, stopped)? else {
         return Err(PastError::Stopped);
     };
-    if !fold.restore_all(then, &|rows| !stopped() && rows.pending.bytes() <= RESTORED_BYTES_MAX)? {
+    if !fold
+        .restore_all(then, &|rows| !stopped() && rows.pending.bytes() <= RESTORED_BYTES_MAX.get())?
+    {
         return if stopped() { Err(PastError::Stopped) } else { Ok(false) };
     }
     let mut encoded = Vec::new();
@@ -73,13 +76,13 @@ fn changed_since(
     let mut changed = RecentChanges::default();
     let all = changes_after(rows, feed, at, &mut |committed| {
         changed.add(committed)?;
-        Ok(if changed.subjects.len() > RESTORED_SUBJECTS_MAX {
+        Ok(if changed.subjects.len() > RESTORED_SUBJECTS_MAX.get() {
             ControlFlow::Break(())
         } else {
             ControlFlow::Continue(())
         })
     })?;
-    Ok((all && changed.subjects.len() <= RESTORED_SUBJECTS_MAX).then_some(changed))
+    Ok((all && changed.subjects.len() <= RESTORED_SUBJECTS_MAX.get()).then_some(changed))
 }
 
 impl RecentChanges {

@@ -4,17 +4,18 @@ use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 use rotabase_engine::env::Timestamp;
+use rotabase_engine::threshold::Threshold;
 
 use super::super::snapshot::Snapshot;
 
 /// The maximum number of cached snapshots.
-const RESTORED_MAX: usize = 4;
+const RESTORED_MAX: Threshold = Threshold::new(4, 1);
 
 /// The number of batches after which a cached snapshot expires, because it pins the row versions that they overwrite.
-const BATCHES_MAX: u64 = 1000;
+const BATCHES_MAX: Threshold<u64> = Threshold::new(1000, 2);
 
 /// The number of recent batches tracked, to detect late events that arrived while a snapshot was being built.
-const BATCHES_REMEMBERED: usize = 64;
+const BATCHES_REMEMBERED: Threshold = Threshold::new(64, 1);
 
 /// A cache of past snapshots by timestamp.
 #[derive(Debug, Default)]
@@ -40,12 +41,14 @@ impl Restored {
     pub(super) fn folded(&self, oldest: Timestamp) {
         let mut state = self.0.lock();
         state.batches += 1;
-        if state.oldest.len() == BATCHES_REMEMBERED {
+        if state.oldest.len() == BATCHES_REMEMBERED.get() {
             state.oldest.pop_front();
         }
         state.oldest.push_back(oldest);
         let batches = state.batches;
-        state.snapshots.retain(|entry| oldest > entry.at && batches - entry.made_at < BATCHES_MAX);
+        state
+            .snapshots
+            .retain(|entry| oldest > entry.at && batches - entry.made_at < BATCHES_MAX.get());
     }
 
     /// Returns the number of batches applied so far. Call this before taking the snapshot that changes are reverted
@@ -70,7 +73,7 @@ impl Restored {
             return;
         }
         state.snapshots.retain(|entry| entry.at != at);
-        if state.snapshots.len() == RESTORED_MAX {
+        if state.snapshots.len() == RESTORED_MAX.get() {
             state.snapshots.pop_front();
         }
         state.snapshots.push_back(Entry { at, snapshot, made_at });
@@ -107,7 +110,7 @@ mod tests {
         restored.folded(Timestamp(9));
         restored.keep(AT, Snapshot::empty(), before);
         assert!(!kept(&restored));
-        for _ in 0..BATCHES_REMEMBERED {
+        for _ in 0..BATCHES_REMEMBERED.get() {
             restored.folded(Timestamp(11));
         }
         restored.keep(AT, Snapshot::empty(), before);
@@ -118,7 +121,7 @@ mod tests {
     fn cached_snapshot_expires() {
         let restored = Restored::default();
         restored.keep(AT, Snapshot::empty(), 0);
-        for _ in 0..BATCHES_MAX {
+        for _ in 0..BATCHES_MAX.get() {
             restored.folded(Timestamp(11));
         }
         assert!(!kept(&restored));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rotabase_engine::db::{CompleteFile, Db, Durability, Family, IngestionWriter};
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::record;
+use rotabase_engine::threshold::Threshold;
 
 use super::super::key::{Key, table};
 use super::super::rows::{Direction, Range, Result};
@@ -13,7 +14,8 @@ use super::runs::{Runs, Scan};
 
 /// The size of the runs from which the history tables get their own file, in bytes. Smaller flushes write one file,
 /// because every file brings the next compaction closer.
-const TWO_FILES_BYTES_MIN: usize = if cfg!(test) { 1 << 10 } else { 48 << 20 };
+const TWO_FILES_BYTES_MIN: Threshold =
+    Threshold::new(if cfg!(test) { 1 << 10 } else { 48 << 20 }, 1024);
 
 /// Makes the runs durable, atomically. They are ingested as SST files unless compaction is behind.
 pub(super) fn write_to_disk(db: &Arc<Db>, family: Family, runs: &Runs) -> Result<()> {
@@ -24,7 +26,7 @@ pub(super) fn write_to_disk(db: &Arc<Db>, family: Family, runs: &Runs) -> Result
         return db.flush(&[family]);
     };
     let mut files = Vec::new();
-    if runs.bytes() < TWO_FILES_BYTES_MIN {
+    if runs.bytes() < TWO_FILES_BYTES_MIN.get() {
         files.push((ingestion.file(0)?, all, true));
     } else {
         let histories = Key::table(table::LEG_HISTORY);

@@ -31,6 +31,7 @@ use std::thread::JoinHandle;
 use layers::Layers;
 use parking_lot::{Condvar, Mutex, RwLock};
 use rotabase_engine::db::{Db, DbOptions, Durability, Family, StoreError};
+use rotabase_engine::threshold::Threshold;
 use runs::Runs;
 use stored::Stored;
 
@@ -38,7 +39,7 @@ use super::rows::Result;
 use super::sorted_changes::SortedChanges;
 
 /// The maximum size at which the active runs are frozen, in bytes.
-const ACTIVE_BYTES_MAX: usize = 32 << 20;
+const ACTIVE_BYTES_MAX: Threshold = Threshold::new(32 << 20, 2048);
 
 /// The rows of a store after one batch. The rows never change, but a flush moves them between the layers.
 #[derive(Clone, Debug)]
@@ -121,7 +122,7 @@ impl WriteBuffer {
             shared: Arc::new(shared),
             is_simulated: options.memory.is_some(),
             deferred: Mutex::new(None),
-            bytes_max: ACTIVE_BYTES_MAX.min(options.write_buffer_bytes / 2),
+            bytes_max: ACTIVE_BYTES_MAX.get().min(options.write_buffer_bytes / 2),
             flush_thread: Mutex::new(None),
         }
     }

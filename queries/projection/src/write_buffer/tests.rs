@@ -112,7 +112,7 @@ proptest! {
         batches in batches(),
         numbers in prop::collection::btree_set(0..KEYS, 0..20),
         limit in 1usize..100,
-        bytes_max in prop::sample::select(vec![600, 2000, ACTIVE_BYTES_MAX]),
+        bytes_max in prop::sample::select(vec![600, 2000, ACTIVE_BYTES_MAX.get()]),
     ) {
         let numbers: Vec<u8> = numbers.into_iter().collect();
         let directory = tempfile::tempdir().unwrap();

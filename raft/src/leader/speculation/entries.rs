@@ -1,6 +1,7 @@
 //! Distributes a statement's events over one or more log entries.
 
 use rotabase_engine::entry::{EntryBuilder, EntryError, Metadata};
+use rotabase_engine::threshold::Threshold;
 
 /// Adds events to an entry, given the index of their metadata in it.
 type PushEvents<'p> = dyn FnMut(&mut EntryBuilder, u16) -> Result<(), EntryError> + 'p;
@@ -30,7 +31,7 @@ pub(crate) struct Entries {
 
 /// The size at which a large statement starts a new entry. It keeps other statements from waiting long, and lets the
 /// projections apply one entry of every shard in a single batch.
-const LONG_STATEMENT_ENTRY_BYTES: usize = 256 << 10;
+const LONG_STATEMENT_ENTRY_BYTES: Threshold = Threshold::new(256 << 10, 64);
 
 impl Entries {
     /// Returns the total size of the entries.
@@ -65,7 +66,7 @@ impl Entries {
 
 impl EntrySink for Entries {
     fn push(&mut self, metadata: &Metadata, push: &mut PushEvents<'_>) -> Result<(), EntryError> {
-        if self.open.bytes() >= LONG_STATEMENT_ENTRY_BYTES {
+        if self.open.bytes() >= LONG_STATEMENT_ENTRY_BYTES.get() {
             self.close();
         }
         if self.open.is_empty() {

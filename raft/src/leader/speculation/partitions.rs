@@ -15,6 +15,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{EntryBuilder, Metadata};
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::position::Version;
+use rotabase_engine::threshold::Threshold;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::drafts::{Draft, Drafted, decide_drafted};
@@ -26,7 +27,7 @@ use crate::request::{Decided, Request};
 const PARTITIONS: usize = 4;
 
 /// The minimum number of requests for partitioning. Fewer are decided as fast by one thread, and may fit in one entry.
-const PARTITIONS_FROM: usize = if cfg!(test) { 6 } else { 4096 };
+const PARTITIONS_FROM: Threshold = Threshold::new(if cfg!(test) { 6 } else { 4096 }, 2);
 
 /// A statement's entries, per partition. A small statement uses only the first partition.
 #[derive(Debug, Default)]
@@ -59,7 +60,7 @@ impl PartitionedEntries {
     /// Returns whether to partition the next requests. Once started, partitioning stays on, or an aggregate's later
     /// events could land in a different partition.
     fn take_apart(&mut self, requests: usize) -> bool {
-        if !self.are_apart && requests >= PARTITIONS_FROM {
+        if !self.are_apart && requests >= PARTITIONS_FROM.get() {
             self.are_apart = true;
             // The events so far must precede the later events of every partition.
             self.partitions[0].close();

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use futures::{StreamExt as _, stream};
 use openraft::base::BoxStream;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use rotabase_engine::threshold::Threshold;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{Attachment, RESPONSE_TIMEOUT};
@@ -14,7 +15,7 @@ use crate::runtime;
 use crate::transport::{AppendResponses, CallError, Route, unreachable};
 
 /// The maximum number of in-flight appends per stream.
-const STREAM_WINDOW: usize = 64;
+const STREAM_WINDOW: Threshold = Threshold::new(64, 4);
 
 impl Attachment {
     /// Opens a stream of append requests to a replica.
@@ -26,8 +27,8 @@ impl Attachment {
     ) -> Result<AppendResponses<'static>, CallError> {
         let to = route.node_address.id;
         let receiver = self.network.life(to).ok_or_else(|| unreachable("not connected"))?;
-        let (arriving, input) = mpsc::channel(STREAM_WINDOW);
-        let (output, responses) = mpsc::channel(STREAM_WINDOW);
+        let (arriving, input) = mpsc::channel(STREAM_WINDOW.get());
+        let (output, responses) = mpsc::channel(STREAM_WINDOW.get());
         let sent = Arc::<Sent>::default();
         let (wanted, stopped) = oneshot::channel();
         let (pump, count) = (self.clone(), Arc::clone(&sent));

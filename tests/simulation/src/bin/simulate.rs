@@ -5,14 +5,15 @@
 //! - `--notes yes` prints a timeline of the run.
 //! - `--contention yes` makes clients compete for unique keys, references and row locks.
 //! - `--write-nodes yes` simulates a cluster with write nodes.
+//! - `--shrink yes` lets the seed shrink the thresholds of bytes and counts.
 
 use std::process::ExitCode;
 
 use rotabase_simulation::{
-    Bug, CONTENTION_BUGS, Options, Report, STEPS_DEFAULT, WRITE_NODE_BUGS, run,
+    Bug, CONTENTION_BUGS, Options, Report, STEPS_DEFAULT, Thresholds, WRITE_NODE_BUGS, run,
 };
 
-const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--contention yes] [--write-nodes yes]";
+const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--contention yes] [--write-nodes yes] [--shrink yes]";
 
 struct Arguments {
     seeds: std::ops::Range<u64>,
@@ -20,6 +21,7 @@ struct Arguments {
     planted: Vec<Bug>,
     contention: bool,
     write_nodes: bool,
+    thresholds: Thresholds,
     notes: bool,
 }
 
@@ -30,6 +32,7 @@ fn arguments() -> Option<Arguments> {
         planted: Vec::new(),
         contention: false,
         write_nodes: false,
+        thresholds: Thresholds::Full,
         notes: false,
     };
     let mut given = std::env::args().skip(1);
@@ -51,6 +54,7 @@ fn arguments() -> Option<Arguments> {
             "--notes" => arguments.notes = value == "yes",
             "--contention" => arguments.contention = value == "yes",
             "--write-nodes" => arguments.write_nodes = value == "yes",
+            "--shrink" if value == "yes" => arguments.thresholds = Thresholds::Shrunk,
             "--steps" => arguments.steps = value.parse().ok()?,
             "--planted" if value == "all" => arguments.planted = Bug::ALL.to_vec(),
             "--planted" => {
@@ -65,7 +69,8 @@ fn arguments() -> Option<Arguments> {
 
 #[expect(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 fn main() -> ExitCode {
-    let Some(Arguments { seeds, steps, planted, contention, write_nodes, notes }) = arguments()
+    let Some(Arguments { seeds, steps, planted, contention, write_nodes, thresholds, notes }) =
+        arguments()
     else {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
@@ -73,7 +78,8 @@ fn main() -> ExitCode {
     let mut code = ExitCode::SUCCESS;
     if planted.is_empty() {
         for seed in seeds {
-            let options = Options { seed, steps, planted: None, contention, write_nodes, notes };
+            let options =
+                Options { seed, steps, planted: None, contention, write_nodes, thresholds, notes };
             let what = if options.is_single_node() { "a single node" } else { "a cluster" };
             let report = run(options);
             println!("seed {seed}, {what}: {report}");
@@ -86,8 +92,15 @@ fn main() -> ExitCode {
     for bug in planted {
         let contention = contention || CONTENTION_BUGS.contains(&bug);
         let write_nodes = write_nodes || WRITE_NODE_BUGS.contains(&bug);
-        let options =
-            |seed| Options { seed, steps, planted: Some(bug), contention, write_nodes, notes };
+        let options = |seed| Options {
+            seed,
+            steps,
+            planted: Some(bug),
+            contention,
+            write_nodes,
+            thresholds,
+            notes,
+        };
         let found = seeds.clone().find_map(|seed| {
             Some((seed, run(options(seed))))
                 .filter(|(_, report): &(_, Report)| !report.wrong.is_empty())

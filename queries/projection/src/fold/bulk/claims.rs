@@ -4,6 +4,7 @@
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Event, Leg, LegId};
+use rotabase_engine::threshold::Threshold;
 use smallvec::SmallVec;
 
 use super::super::super::batch::Batched;
@@ -23,7 +24,7 @@ use super::rotations::LegMove;
 pub(super) type DepartureKey = [u8; 28];
 
 /// The number of events per work item, which bounds the leg rows that a thread holds in memory.
-const EVENTS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 14 };
+const EVENTS_AT_ONCE: Threshold = Threshold::new(if cfg!(test) { 8 } else { 1 << 14 }, 1);
 
 /// The events of one leg in the batch.
 #[derive(Debug)]
@@ -146,7 +147,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     ) -> Result<IndexChanges> {
         let base = &self.rows.base;
         let crew = threads_for(events.len());
-        let pieces = events.pieces(EVENTS_AT_ONCE.min(events.len().div_ceil(crew.threads())));
+        let pieces = events.pieces(EVENTS_AT_ONCE.get().min(events.len().div_ceil(crew.threads())));
         let claimed = crew.each(pieces, |piece| ClaimChanges::of(base, entries, piece));
         let claimed = claimed.into_iter().collect::<Result<Vec<ClaimChanges>>>()?;
         let mut follows =
@@ -174,8 +175,8 @@ impl ClaimChanges {
         let mut rivals = stored_rivals(rows, &stored)?.into_iter().peekable();
         let mut stored = stored.into_iter().peekable();
         for (number, leg) in legs.iter().enumerate() {
-            if number % PREFETCH_LEGS == 0 {
-                let few = &legs[number..legs.len().min(number + PREFETCH_LEGS)];
+            if number % PREFETCH_LEGS.get() == 0 {
+                let few = &legs[number..legs.len().min(number + PREFETCH_LEGS.get())];
                 prefetch(entries, few.iter().flat_map(|leg| leg.events));
             }
             let row = stored.next_if(|(of, _)| *of == number).map(|(_, row)| row);

@@ -3,6 +3,7 @@
 
 use rotabase_engine::parallel::Work;
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
+use rotabase_engine::threshold::Threshold;
 
 use super::super::super::batch::Batched;
 use super::super::super::count::Count;
@@ -22,12 +23,12 @@ use super::rotations::sort_moves;
 pub(super) type DesignatorLegKey = [u8; DESIGNATOR_BYTES + 17];
 
 /// The number of designator changes per work item.
-const SHARERS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 15 };
+const SHARERS_AT_ONCE: Threshold = Threshold::new(if cfg!(test) { 8 } else { 1 << 15 }, 1);
 
 /// The maximum number of designators for point lookups. More are read with an iterator. Point lookups are better for
 /// few keys, because every batch rewrites the row of a shared designator, and an iterator must skip all versions that
 /// are not compacted yet.
-const LOOKED_UP_MAX: usize = if cfg!(test) { 2 } else { 4096 };
+const LOOKED_UP_MAX: Threshold = Threshold::new(if cfg!(test) { 2 } else { 4096 }, 1);
 
 /// A leg that gains or loses a designator.
 #[derive(Clone, Copy, Debug)]
@@ -80,7 +81,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
 
     fn fold_sharers(&mut self, sharers: &[DesignatorChange]) -> Result<()> {
         let base = &self.rows.base;
-        let pieces = pieces(sharers, SHARERS_AT_ONCE, |a, b| a.key == b.key);
+        let pieces = pieces(sharers, SHARERS_AT_ONCE.get(), |a, b| a.key == b.key);
         let folded =
             threads_for(sharers.len()).each(pieces, |piece| DesignatorRows::of(base, piece));
         for shared in folded {
@@ -208,7 +209,7 @@ fn sharing_of(
     designators: &[DesignatorKey],
 ) -> Result<Vec<(usize, Sharing)>> {
     let mut stored = Vec::new();
-    if designators.len() > LOOKED_UP_MAX {
+    if designators.len() > LOOKED_UP_MAX.get() {
         rows.walk(designators, &mut |number, value| {
             stored.push((number, Sharing::decode(value)?));
             Ok(())

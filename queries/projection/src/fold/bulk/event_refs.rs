@@ -1,12 +1,13 @@
 //! Compact references to the events of a batch, which sort by leg without decoding the events.
 
 use rotabase_engine::entry::{CommittedEntry, StoredEvent};
+use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
 use super::super::super::parallel::{pieces, sort_parallel};
 
 /// The number of legs whose events are prefetched at a time: few enough to stay in the CPU cache until they are read.
-pub(super) const PREFETCH_LEGS: usize = 256;
+pub(super) const PREFETCH_LEGS: Threshold = Threshold::new(256, 1);
 
 /// A reference to an event in a list of entries. Sorting groups references by subject (a leg id) and keeps
 /// each subject's events in arrival order.

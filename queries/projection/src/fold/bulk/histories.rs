@@ -1,6 +1,7 @@
 //! Generates the history rows of legs and rotations for the bulk fold.
 
 use rotabase_engine::schedule::RotationId;
+use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
 use super::super::super::history::{EventPlace, of_legs};
@@ -13,12 +14,12 @@ use super::event_refs::{EventRef, EventRefs, by_subject};
 const KEY_BYTES: usize = 1 + 16 + 8 + 2 + 8;
 
 /// The number of events per work item.
-const EVENTS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 15 };
+const EVENTS_AT_ONCE: Threshold = Threshold::new(if cfg!(test) { 8 } else { 1 << 15 }, 1);
 
 /// Returns one history row for each of the `events`, which are sorted by leg. `starts` holds the log location of each
 /// entry's first event.
 pub(super) fn leg_histories(starts: &[EventPlace], events: EventRefs) -> Vec<SortedChanges> {
-    threads_for(events.len()).each(events.pieces(EVENTS_AT_ONCE), |piece| {
+    threads_for(events.len()).each(events.pieces(EVENTS_AT_ONCE.get()), |piece| {
         let mut run = SortedChanges::with_capacity(piece.len(), piece.len() * KEY_BYTES);
         let mut places = Vec::new();
         for events in by_subject(piece) {

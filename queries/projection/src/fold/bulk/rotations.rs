@@ -2,6 +2,7 @@
 //! consecutive legs that change.
 
 use rotabase_engine::schedule::RotationId;
+use rotabase_engine::threshold::Threshold;
 
 use super::super::super::assignment::Ends;
 use super::super::super::batch::Batched;
@@ -23,17 +24,17 @@ pub(super) struct LegMove {
 }
 
 /// The number of rotations per work item.
-const ROTATIONS_AT_ONCE: usize = if cfg!(test) { 2 } else { 32 };
+const ROTATIONS_AT_ONCE: Threshold = Threshold::new(if cfg!(test) { 2 } else { 32 }, 1);
 
 /// The maximum number of leg insertions and removals in a batch whose new leg orders are cached. A larger batch is a
 /// bulk load, whose rotations rarely change again soon.
-const CACHED_CHANGES_MAX: usize = if cfg!(test) { 4 } else { 1 << 15 };
+const CACHED_CHANGES_MAX: Threshold = Threshold::new(if cfg!(test) { 4 } else { 1 << 15 }, 1);
 
 /// The number of legs that a scan reads in the time that finding the neighbours of the first change takes.
-const LEGS_PER_SEEK: u64 = 64;
+const LEGS_PER_SEEK: Threshold<u64> = Threshold::new(64, 1);
 
 /// A rotation with more legs than this per change is read only around its changes.
-const LEGS_PER_CHANGE: u64 = 4;
+const LEGS_PER_CHANGE: Threshold<u64> = Threshold::new(4, 1);
 
 /// The result of merging changes into one rotation. `ends` and `begins` are the removed and added pairs of consecutive
 /// legs.
@@ -144,7 +145,7 @@ struct AllReordered {
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
     /// Applies the sorted insertions and removals of legs to their rotations.
     pub(super) fn fold_moves(&mut self, places: &[LegMove]) -> Result<()> {
-        let remembers = self.remembers_orders && places.len() <= CACHED_CHANGES_MAX;
+        let remembers = self.remembers_orders && places.len() <= CACHED_CHANGES_MAX.get();
         let by_rotation = places.chunk_by(|a, b| a.leg.rotation == b.leg.rotation);
         let mut changing: Vec<Vec<Changing<'_>>> = Vec::new();
         for changes in by_rotation {
@@ -153,7 +154,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
             if self.may_meet_periods(rotation)? {
                 self.mark_moves(changes)?;
             }
-            match changing.last_mut().filter(|few| few.len() < ROTATIONS_AT_ONCE) {
+            match changing.last_mut().filter(|few| few.len() < ROTATIONS_AT_ONCE.get()) {
                 Some(few) => few.push((changes, previous)),
                 None => changing.push(vec![(changes, previous)]),
             }
@@ -209,7 +210,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         if let Some(legs) = self.orders.forget(rotation) {
             return Ok(PreviousLegs::Known(legs));
         }
-        let sparse_from = LEGS_PER_SEEK + LEGS_PER_CHANGE * count(changes);
+        let sparse_from = LEGS_PER_SEEK.get() + LEGS_PER_CHANGE.get() * count(changes);
         Ok(match self.rotation(rotation)?.map(|row| row.legs) {
             Some(0) if remembers => PreviousLegs::Known(Vec::new()),
             Some(legs) if legs > sparse_from => PreviousLegs::Sparse(legs),
