@@ -149,10 +149,12 @@ async fn store_finished(
     let length = finished.length();
     offload::rest_if_large(length).await;
     let is_short = length <= CHUNK_REQUESTS;
+    finished.assert_consistent();
     let mut checked = usize::from(!is_short || finished.needs_check());
     let mut has_locked = false;
     let mut moves = RetryBudget::default();
     loop {
+        assert!(checked <= CHECKS_MAX, "the attempts on the checked path are bounded");
         let stored = if checked == 0 {
             store_at_known_versions(access, finished, has_locked, &mut moves, statement).await
         } else {
@@ -186,6 +188,11 @@ async fn store_at_known_versions(
     let node = access.database.node();
     let shard_of = |id: &AggregateId| node.shard_of(id);
     let requests = finished.requests_at_known_versions(&shard_of)?;
+    debug_assert!(!finished.needs_check(), "versions cover all reads of the fast path");
+    debug_assert!(
+        requests.is_sorted_by_key(|request| shard_of(&request.id)),
+        "the requests are in shard order"
+    );
     let is_one_step = requests.len() <= STEP_REQUESTS_MAX
         && same_shard(&requests, &shard_of)
         && !finished.has_unique_keys(access);
@@ -212,6 +219,10 @@ async fn store_checked(
     let node = access.database.node();
     let mut write = node.begin(finished.metadata(access));
     let held = finished.held(node.shards(), &|id| node.shard_of(id));
+    debug_assert!(
+        finished.indexes().all(|index| held.contains(&(finished.id_at(index), None))),
+        "the aggregate of every command is reserved before the check"
+    );
     let after = statement.wait(write.hold(&held)).await?;
     let after = after.map_err(|error| unstored(error, moves, statement))?;
     access.visibility.wait_for(&after, statement).await?;
@@ -229,6 +240,7 @@ async fn store_checked(
         let checks = ids.iter().map(check).collect::<Result<_>>()?;
         decide(&mut write, checks, moves, statement).await?;
     }
+    debug_assert!(!write.has_events(), "version checks emit no events");
     let all: Vec<usize> = finished.indexes().collect();
     for indexes in all.chunks(CHUNK_REQUESTS) {
         let requests = finished.commands(indexes, |id| Ok(newest.version(id)?))?;
@@ -243,8 +255,11 @@ async fn decide(
     moves: &mut RetryBudget,
     statement: &running::Statement,
 ) -> Result<(), CommitFailure> {
+    let count = requests.len();
     let decided = statement.wait(write.decide(requests, CHUNK_DEADLINE)).await?;
-    decided.map(drop).map_err(|error| unstored(error, moves, statement))
+    let decided = decided.map_err(|error| unstored(error, moves, statement))?;
+    assert_eq!(decided.versions.len(), count, "every request is decided before any is stored");
+    Ok(())
 }
 
 async fn store(
@@ -271,6 +286,10 @@ fn unstored(
     statement: &running::Statement,
 ) -> CommitFailure {
     if moves.explain(&error) && !matches!(error, WriteError::Conflict) {
+        assert!(
+            !matches!(error, WriteError::OutcomeUnknown),
+            "a commit that may be stored is never retried"
+        );
         return CommitFailure::Moved(SubmitError::from(error).into_sql_error(statement));
     }
     match error {
@@ -282,6 +301,28 @@ fn unstored(
 }
 
 impl CommitRequest {
+    /// Checks the properties on which the conversion of events into commands relies.
+    fn assert_consistent(&self) {
+        assert!(!self.events.is_empty(), "a transaction without events stores nothing");
+        assert!(self.bases.len() <= self.events.len(), "each written aggregate has an event");
+        debug_assert!(
+            self.required.iter().all(|id| !self.writes(&AggregateId::Rotation(*id))),
+            "a written rotation needs no check of its existence"
+        );
+        debug_assert!(
+            self.has_version_checks(),
+            "the first command for each aggregate expects a version"
+        );
+    }
+
+    /// Returns whether the first event of each written aggregate directly follows its base version.
+    fn has_version_checks(&self) -> bool {
+        let mut unseen = self.bases.clone();
+        self.events
+            .iter()
+            .all(|(id, version, _)| unseen.remove(id).is_none_or(|base| *version == base.next()))
+    }
+
     /// Returns the metadata for the transaction's events, including the changes that it undoes.
     fn metadata(&self, access: &Access) -> Metadata {
         let metadata = access.metadata();

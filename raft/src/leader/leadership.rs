@@ -236,6 +236,9 @@ impl<D: Domain> LeaderTask<D> {
             self.entry.is_empty() && self.responses.is_empty(),
             "no transaction is left undecided"
         );
+        assert!(self.parts.is_empty(), "decided parts do not outlive a leadership");
+        assert!(self.waiting.is_empty(), "blocked jobs return to the backlog between leaderships");
+        assert!(self.newest.is_none(), "no response joins a proposal of an earlier leadership");
         let sequence = self.shard.applied.lock().entries;
         if !planted::has(Bug::SpeculationKept) {
             self.speculation.reset(sequence);

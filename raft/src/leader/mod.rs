@@ -113,6 +113,8 @@ impl<D: Domain> LeaderTask<D> {
     /// Decides and proposes batches until leadership or a proposal is lost.
     async fn lead(&mut self, leader: LeaderId) {
         loop {
+            assert!(self.entry.is_empty(), "a batch proposes all of its events");
+            assert!(self.responses.is_empty(), "a batch leaves no statement without a proposal");
             self.finish_durable().await;
             if self.has_to_stop() {
                 return;
@@ -344,16 +346,23 @@ impl<D: Domain> LeaderTask<D> {
         if let Some(full) = self.refusal_for_full_disk(&statement.requests) {
             return statement.reply.send(StatementReply::Done(Err(full)));
         }
+        let events_before = self.entry.len();
         let mut result = self.try_decide(&statement);
         if matches!(result, Err(DecideError::Full)) && !self.entry.is_empty() {
             self.propose(leader, timestamp).await;
             result = self.try_decide(&statement);
         }
+        assert!(
+            result.is_ok() || self.entry.len() <= events_before,
+            "a rejected statement leaves no event in the entry"
+        );
         let Statement { requests, metadata, transaction, reply, .. } = statement;
         let verdict = match result {
             Ok(decided) => {
                 let emitted = decided.emitted.iter().any(|events| *events > 0);
                 let last_ordinal = if emitted { self.entry.len().checked_sub(1) } else { None };
+                assert_eq!(decided.versions.len(), requests.len(), "each request has a version");
+                assert_eq!(emitted, last_ordinal.is_some(), "the emitted events are in the entry");
                 Ok(Accepted { decided, transaction, last_ordinal })
             }
             Err(DecideError::Full) => {
@@ -437,6 +446,8 @@ impl<D: Domain> LeaderTask<D> {
         (step, events): (&CommitStep, usize),
         responses: Vec<Response<D>>,
     ) {
+        assert!(self.entry.is_empty(), "events are proposed in the order of their decisions");
+        assert_fits_step(&entry, step, events);
         let sequence = self.speculation.proposed();
         self.times.note_entry(timestamp);
         let content = ProposalContent { sequence: Some(sequence), events, timestamp, responses };
@@ -464,6 +475,7 @@ impl<D: Domain> LeaderTask<D> {
     /// Responds to statements without events once the state that they read is committed. They wait for the newest
     /// proposal or, if there is none, for a leadership check.
     fn confirm(&mut self, timestamp: Timestamp, responses: Vec<Response<D>>) {
+        assert!(self.entry.is_empty(), "the events that a statement has read are proposed");
         if responses.is_empty() {
             return;
         }
@@ -483,7 +495,10 @@ impl<D: Domain> LeaderTask<D> {
         let replica = match &self.shard.group {
             Group::Raft(replica) => replica.clone(),
             // No entry is in flight, or the responses would have joined the newest proposal.
-            Group::SoleVoter(status) => return proposal.end_read(Ok(status.committed())),
+            Group::SoleVoter(status) => {
+                assert_eq!(self.pipeline.unfinished(), 1, "only this read is in flight");
+                return proposal.end_read(Ok(status.committed()));
+            }
         };
         let pending_reads = self.shard.pending_reads.clone();
         crate::runtime::spawn(async move {
@@ -499,6 +514,29 @@ impl<D: Domain> LeaderTask<D> {
     async fn finish_durable(&mut self) {
         if let Some(sole) = &mut self.sole {
             sole.finish_durable().await;
+        }
+    }
+}
+
+/// Checks an entry against its role in the commit protocol, before the log makes a mistake permanent. `effective` is
+/// the number of events that take effect with the entry.
+fn assert_fits_step(entry: &EntryBuilder, step: &CommitStep, effective: usize) {
+    match step {
+        CommitStep::Events => {
+            assert!(!entry.is_empty(), "a statement without events is not logged");
+            assert_eq!(effective, entry.len(), "all events of a plain entry take effect");
+        }
+        CommitStep::Prepare { .. } => {
+            assert!(!entry.is_empty(), "a shard that was only read logs no prepare");
+            assert_eq!(effective, 0, "prepared events wait for their outcome");
+        }
+        CommitStep::Decision { commit, .. } => {
+            assert!(*commit || entry.is_empty(), "a decision to abort has no events");
+            assert_eq!(effective, entry.len(), "all events of a decision take effect");
+        }
+        CommitStep::Outcome { commit, .. } => {
+            assert!(entry.is_empty(), "an outcome only refers to its prepare");
+            assert!(*commit || effective == 0, "aborted events have no effect");
         }
     }
 }

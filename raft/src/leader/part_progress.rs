@@ -42,12 +42,15 @@ impl PartProgress {
 
     /// Registers one more entry to wait for.
     pub(crate) fn expect(&self) {
-        self.0.lock().unfinished += 1;
+        let mut state = self.0.lock();
+        assert!(state.reply.is_none(), "a complete part gets no further entry");
+        state.unfinished += 1;
     }
 
     /// Marks the set of entries as complete. `reply` receives the outcome when all have finished.
     pub(crate) fn finish(&self, reply: oneshot::Sender<PartOutcome>) {
         let mut state = self.0.lock();
+        assert!(state.reply.is_none(), "a part is completed only once");
         if state.unfinished == 0 {
             // The client may be gone.
             let _ = reply.send(state.outcome.clone());
@@ -75,6 +78,7 @@ impl PartProgress {
                 state.outcome.position = state.outcome.position.max(position);
                 state.outcome.committed = true;
                 let at = state.indexes.partition_point(|before| before < index);
+                assert_ne!(state.indexes.get(at), Some(index), "each entry has its own index");
                 state.indexes.insert(at, *index);
             }
             ProposalOutcome::Read { index, timestamp } => {

@@ -97,6 +97,7 @@ impl<D: Domain> LeaderTask<D> {
         });
         let response = match decided {
             Ok(Decided { versions, emitted }) => {
+                assert_eq!(versions.len(), requests.len(), "each request has a version");
                 self.prepare_early(leader, timestamp, (attempt, deciding), &mut part).await;
                 let early = part.early.as_ref().map_or(0, |early| early.events.len());
                 let entries = u32::try_from(early + part.entries.count())
@@ -116,7 +117,8 @@ impl<D: Domain> LeaderTask<D> {
         };
         // Keep the part even after a refusal or a lost reply. The coordinator will abort it, and its prepared entries
         // then need an outcome.
-        self.parts.insert(write, part);
+        let replaced = self.parts.insert(write, part);
+        assert!(replaced.is_none(), "a statement has one part per shard");
         // The requester may have gone.
         let _ = reply.send(response);
     }

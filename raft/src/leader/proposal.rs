@@ -118,6 +118,7 @@ impl<D: Domain> Response<D> {
         let accepted = verdict?;
         let mut positions = Positions::default();
         let own = accepted.last_ordinal.map(|ordinal| Position::new(position.index(), ordinal));
+        assert!(own.is_none_or(|own| own <= position), "a statement ends within its entry");
         positions.advance(shard, own.unwrap_or(position));
         let Decided { versions, emitted } = accepted.decided;
         let transaction = accepted.transaction;
@@ -281,6 +282,7 @@ pub(crate) struct Proposal<D: Domain> {
 impl<D: Domain> Proposal<D> {
     /// Finishes a read with its read index, or rejects it with the current leader, if known.
     pub(crate) fn end_read(mut self, ending: Result<LogIndex, Option<NodeAddress>>) {
+        assert!(self.sequence.is_none(), "a leadership check does not commit an entry");
         let timestamp = self.timestamp;
         self.end(&ending.map_or_else(ProposalOutcome::Refused, |index| ProposalOutcome::Read {
             index,
@@ -333,6 +335,7 @@ impl<D: Domain> Proposal<D> {
 
 impl<D: Domain> ProposalWatcher<ProposalResult> for Proposal<D> {
     fn committed(&mut self, log_id: LogId) {
+        assert!(self.sequence.is_some(), "a read is never logged");
         let refused_from = self.pipeline.refused_from.load(Ordering::Acquire);
         let ending = if self.sequence.is_some_and(|sequence| refused_from < sequence) {
             ProposalOutcome::Refused(None)
@@ -350,8 +353,10 @@ impl<D: Domain> ProposalWatcher<ProposalResult> for Proposal<D> {
 
     fn completed(mut self: Box<Self>, result: ProposalResult) {
         let ending = match result {
-            // `committed` has already responded.
-            Ok(_) => return,
+            Ok(_) => {
+                assert!(self.ended, "an entry gets its responses at commit, before it is applied");
+                return;
+            }
             Err(ClientWriteError::ForwardToLeader(forward)) => {
                 ProposalOutcome::Refused(forward.leader_node)
             }

@@ -153,6 +153,11 @@ impl<D: Domain> Attempts<D> {
 impl<D: Domain> LeaderTask<D> {
     /// Recovers the open prepares of earlier leaderships, and reserves their aggregates until the outcome.
     pub(super) async fn recover_attempts(&mut self) -> Result<(), StoreError> {
+        assert!(self.attempts.prepared.is_empty(), "a new leader takes its prepares from the log");
+        assert!(
+            self.attempts.decisions.is_empty(),
+            "a new leader takes its decisions from the log"
+        );
         let open = self.shard.applied.lock().prepared.clone();
         for (attempt, open) in open {
             self.recover_attempt(attempt, &open).await?;
@@ -186,6 +191,7 @@ impl<D: Domain> LeaderTask<D> {
         attempt: Attempt,
         open: &OpenAttempt,
     ) -> Result<(), StoreError> {
+        assert!(!open.prepares.is_empty(), "an attempt ends with its last outcome");
         let (entries, ids) = crate::offload::run(|| self.read_prepares(open))?;
         let missing = self.speculation.missing(ids.iter());
         // Keep retrying during an archive outage instead of stepping down. No leader of this shard could accept
@@ -388,7 +394,8 @@ impl<D: Domain> LeaderTask<D> {
             let applied = self.shard.applied.lock().entries;
             decisions.retain(|_, (sequence, _)| *sequence >= applied);
         }
-        decisions.insert(attempt, (self.speculation.sequence(), verdict.clone()));
+        let earlier = decisions.insert(attempt, (self.speculation.sequence(), verdict.clone()));
+        assert!(earlier.is_none(), "an attempt is decided only once");
     }
 
     /// Logs the outcome of an attempt's prepares and releases its aggregates. If a prepare is still in flight, rejects
@@ -424,6 +431,8 @@ impl<D: Domain> LeaderTask<D> {
             return self.confirm(timestamp, vec![Response::Part(progress)]);
         };
         let PreparedPart { write, draft, events, .. } = part;
+        assert!(prepares.len() <= events.len(), "every committed prepare gets an outcome");
+        debug_assert!(prepares.is_sorted(), "outcomes keep the order of their prepares");
         if verdict.commit {
             assert_eq!(prepares.len(), events.len(), "a committing transaction is fully prepared");
             let others = u64::try_from(prepares.len() - 1).expect("a usize fits 64 bits");

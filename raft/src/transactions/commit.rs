@@ -62,6 +62,7 @@ type Part = Result<PartOutcome, oneshot::error::RecvError>;
 impl<D: Domain> Commit<D> {
     /// Runs the commit and returns its outcome.
     pub(crate) async fn run(self) -> Result<Outcome, WriteError<D>> {
+        debug_assert!(self.leaders.keys().eq(self.entries.keys()), "each shard has one leader");
         let parts: Vec<(ShardId, u32)> =
             self.entries.iter().filter(|(_, n)| **n > 0).map(|(shard, n)| (*shard, *n)).collect();
         let result = match parts.as_slice() {
@@ -72,7 +73,8 @@ impl<D: Domain> Commit<D> {
             },
             _ => self.commit_parts(EntryCounts(parts)).await,
         };
-        self.node.inner.open_writes.fetch_sub(1, Ordering::AcqRel);
+        let open_writes = self.node.inner.open_writes.fetch_sub(1, Ordering::AcqRel);
+        assert!(open_writes > 0, "a write ends only once");
         result.inspect(|outcome| self.node.inner.observe_outcome(outcome))
     }
 
@@ -101,6 +103,10 @@ impl<D: Domain> Commit<D> {
 
     /// Stores a statement that has only one entry, or confirms the reads of one that has none.
     async fn store_in(&self, shards: &[ShardId]) -> Result<Outcome, WriteError<D>> {
+        debug_assert!(
+            self.entries.values().sum::<u32>() <= 1,
+            "several entries need two-phase commit"
+        );
         let parts = self.order(shards, |reply| Order::Store { write: self.write, reply }).await;
         let mut outcome = Outcome { transaction: self.transaction, ..Outcome::default() };
         for (shard, part) in shards.iter().zip(parts) {
@@ -147,6 +153,7 @@ impl<D: Domain> Commit<D> {
         };
         let others: Vec<ShardId> =
             self.shards().into_iter().filter(|shard| !own_part || *shard != deciding).collect();
+        assert!(!others.is_empty(), "two-phase commit prepares in at least one shard");
         add(&self.node.inner.metrics.transactions, 1);
         let (prepared, prepared_at) = match self.prepare(&others, attempt, deciding).await {
             Ok(prepared) => prepared,
@@ -224,6 +231,10 @@ impl<D: Domain> Commit<D> {
         let mut certain = true;
         let mut leader = Some(self.leader_of(deciding).clone());
         loop {
+            assert!(
+                certain || matches!(if_undecided, IfUndecided::Abort),
+                "a coordinator asks to commit only once"
+            );
             let (reply, response) = oneshot::channel();
             if let Some(leader) = &leader {
                 leader.order(Order::Decide { attempt, if_undecided, reply });

@@ -169,6 +169,11 @@ impl<D: Domain> Reservations<D> {
         }
         table.waiting.retain(|waiter| waiter.write != write);
         table.grant_waiting();
+        assert!(table.sharers.len() <= table.holders.len(), "a shared aggregate is reserved");
+        assert!(
+            table.holders.is_empty() || !table.by_holder.is_empty(),
+            "no reservation outlives its holder"
+        );
         self.held.store(table.holders.len(), Ordering::Release);
         self.releases.fetch_add(1, Ordering::Release);
     }
@@ -292,6 +297,7 @@ impl<D: Domain> Table<D> {
     }
 
     fn grant(&mut self, write: WriteId, ids: Vec<D::Id>) {
+        debug_assert!(ids.is_sorted_by(|a, b| a < b), "a request names each aggregate once");
         let holder = write.holder();
         for id in ids {
             let before = self.holders.insert(id.clone(), holder);

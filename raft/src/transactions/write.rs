@@ -328,6 +328,8 @@ impl<D: Domain> Write<D> {
         piece: Vec<Request<D>>,
         decided: &mut Decided,
     ) -> Result<(), WriteError<D>> {
+        assert_eq!(self.stage, Stage::Open, "only an open write decides requests");
+        assert_eq!(first, decided.emitted.len(), "pieces are decided in order");
         let count = piece.len();
         let shares = self.split(first, piece);
         let inner = &self.node.inner;
@@ -413,6 +415,7 @@ impl<D: Domain> Write<D> {
 
     /// Makes a shard part of the write, and returns the leader that the write uses there.
     async fn enter(&mut self, shard: ShardId) -> Result<LeaderHandle<D>, WriteError<D>> {
+        assert_ne!(self.stage, Stage::New, "a write is opened before it reserves aggregates");
         self.shards.entry(shard).or_default();
         if !self.leaders.contains_key(&shard) {
             let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
@@ -495,6 +498,7 @@ impl<D: Domain> Write<D> {
             let timestamp = self.node.inner.clock.tick();
             return Ok(Outcome { transaction: self.transaction, timestamp, ..Outcome::default() });
         };
+        assert_eq!(self.stage, Stage::Open, "a write with decided requests is open");
         self.let_undecided_go();
         // If a shard's leader has changed, fail now, while it is certain that nothing was stored. The former leader
         // could only reject the commit, or shut down without a response, which would leave the outcome unknown.
@@ -558,7 +562,8 @@ impl<D: Domain> Write<D> {
     fn end(&mut self) -> bool {
         let open = std::mem::replace(&mut self.stage, Stage::Ended) == Stage::Open;
         if open {
-            self.node.inner.open_writes.fetch_sub(1, Ordering::AcqRel);
+            let open_writes = self.node.inner.open_writes.fetch_sub(1, Ordering::AcqRel);
+            assert!(open_writes > 0, "a write ends only once");
         }
         open
     }

@@ -208,6 +208,8 @@ impl<D: Domain> Speculation<D> {
     /// Merges a draft into the speculative state, as part of the entry numbered `sequence`.
     pub(crate) fn accept(&mut self, draft: Draft<D>, sequence: u64) {
         let Draft { mut states, order, .. } = draft;
+        assert!(sequence >= self.sequence, "a proposed entry gets no further changes");
+        assert_eq!(states.len(), order.len(), "each drafted aggregate is listed once");
         for id in order {
             let Drafted { state, version, base, .. } =
                 states.remove(&id).expect("every id in the order list has a state");

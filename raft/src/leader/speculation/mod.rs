@@ -123,6 +123,10 @@ impl<D: Domain> Speculation<D> {
                 self.source_mut().put(&id, ahead.state, ahead.version);
             }
         }
+        assert!(
+            self.is_ahead() || self.ahead.is_empty(),
+            "every speculative state belongs to an unapplied entry"
+        );
     }
 
     /// Returns those of `ids` that must be loaded from disk.
