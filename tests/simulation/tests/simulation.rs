@@ -2,7 +2,9 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use rotabase_simulation::{Bug, CONTENTION_BUGS, Fault, Options, Report, WRITE_NODE_BUGS, run};
+use rotabase_simulation::{
+    Bug, CONTENTION_BUGS, Fault, Options, Report, Thresholds, WRITE_NODE_BUGS, run,
+};
 
 /// The number of seeds to run.
 const SEEDS: u64 = 200;
@@ -12,6 +14,9 @@ const CONTENTION_SEEDS: u64 = 56;
 
 /// The number of seeds that run a cluster with write nodes, without and with the contention workloads.
 const WRITE_NODE_SEEDS: [u64; 2] = [9, 6];
+
+/// The number of seeds that run with shrunk thresholds: plain, with contention, and with write nodes.
+const SHRUNK_SEEDS: [u64; 3] = [28, 14, 4];
 
 /// Maps `work` over `items` on all cores, preserving their order.
 fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<O> {
@@ -40,14 +45,18 @@ fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<
 /// Runs the first `count` seeds, and asserts that no oracle fails.
 fn run_all(count: u64, options: Options) -> Vec<(u64, Report)> {
     let seeds: Vec<u64> = (0..count).collect();
-    let options = |seed| Options { seed, ..options };
-    let reports = for_all(&seeds, |seed| (*seed, run(options(*seed))));
+    let reports = for_all(&seeds, |seed| (*seed, run(Options { seed: *seed, ..options })));
     let wrong: Vec<String> = reports
         .iter()
         .filter(|(_, report)| !report.wrong.is_empty())
         .map(|(seed, report)| format!("seed {seed}: {report}"))
         .collect();
-    assert!(wrong.is_empty(), "{} seeds of {count}:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "{} seeds of {count}, {options:?}:\n{}",
+        wrong.len(),
+        wrong.join("\n")
+    );
     reports
 }
 
@@ -61,6 +70,7 @@ fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
         Options { contention: true, ..seed(1) },
         seed(1),
         single_node,
+        Options { thresholds: Thresholds::Shrunk, ..seed(1) },
         Options { planted: Some(Bug::HalfShown), ..seed(0) },
     ];
     for (options, report) in runs.iter().zip(for_all(&runs, |options| run(*options))) {
@@ -117,6 +127,20 @@ fn keys_references_and_row_locks_hold_with_write_nodes() {
     );
 }
 
+/// Replay a failure with `cargo simulate --seed N --shrink yes`, and `--contention yes` or `--write-nodes yes`.
+#[test]
+fn all_checks_hold_with_shrunk_thresholds() {
+    let shrunk = Options { thresholds: Thresholds::Shrunk, ..Options::default() };
+    let kinds =
+        [shrunk, Options { contention: true, ..shrunk }, Options { write_nodes: true, ..shrunk }];
+    for (count, options) in SHRUNK_SEEDS.into_iter().zip(kinds) {
+        let reports = run_all(count, options);
+        let stored: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
+        assert!(stored > 25 * reports.len(), "only {stored} statements were stored");
+        assert!(reports.iter().all(|(_, report)| report.shrunk.len() > 30));
+    }
+}
+
 #[test]
 fn same_seed_reproduces_the_same_run() {
     for seed in [1, 4, 11] {
@@ -127,6 +151,8 @@ fn same_seed_reproduces_the_same_run() {
     assert_eq!(run(contended), run(contended), "seed 1 with contention");
     let partial = Options { seed: 1, write_nodes: true, ..Options::default() };
     assert_eq!(run(partial), run(partial), "seed 1 with write nodes");
+    let shrunk = Options { seed: 1, thresholds: Thresholds::Shrunk, ..Options::default() };
+    assert_eq!(run(shrunk), run(shrunk), "seed 1 with shrunk thresholds");
     let other = run(Options { seed: 2, ..Options::default() });
     assert_ne!(run(Options { seed: 1, ..Options::default() }).trace, other.trace);
 }

@@ -473,6 +473,47 @@ fn blocking_calls_stay_off_runtime_workers() {
 }
 
 /// Product code refers to an SQLSTATE by its constant. Test expectations may spell out the code.
+/// Returns the path and the name of each unsigned constant of a crate, outside its tests.
+fn unsigned_constants(crate_name: &str) -> Vec<(String, String)> {
+    let mut constants = Vec::new();
+    for (path, text) in sources_of(crate_name) {
+        let path = path.strip_prefix(root()).expect("a workspace file").display().to_string();
+        if path.contains("tests") {
+            continue;
+        }
+        for line in text.lines().take_while(|line| !line.ends_with("mod tests {")) {
+            let words: Vec<_> =
+                line.split_whitespace().skip_while(|it| it.starts_with("pub")).collect();
+            if let ["const", name, "usize" | "u64" | "u32" | "u16", ..] = words[..] {
+                constants.push((path.clone(), name.trim_end_matches(':').to_owned()));
+            }
+        }
+    }
+    constants
+}
+
+#[test]
+fn simulation_can_shrink_every_threshold() {
+    const LIST: &str = "tests/simulation/fixed_constants.txt";
+    let crates = ["engine", "engine/backup", "raft", "queries/projection"];
+    let mut unlisted: Vec<_> = crates.into_iter().flat_map(unsigned_constants).collect();
+    let list = std::fs::read_to_string(root().join(LIST)).expect("the list exists");
+    for line in list.lines().filter(|line| !line.starts_with('#')) {
+        let words: Vec<_> = line.split_whitespace().collect();
+        let Some((start, names)) = words.split_first() else { continue };
+        let is_covered = |(path, name): &mut (String, String)| {
+            path.starts_with(start) && (names.is_empty() || names.contains(&name.as_str()))
+        };
+        let covered: BTreeSet<_> =
+            unlisted.extract_if(.., is_covered).map(|(_, name)| name).collect();
+        assert!(covered.len() >= names.len().max(1), "{LIST} has an outdated line: {line}");
+    }
+    assert!(
+        unlisted.is_empty(),
+        "declare each as a `Threshold`, or add it to {LIST}: {unlisted:?}"
+    );
+}
+
 #[test]
 fn sqlstates_are_defined_in_one_table() {
     const TABLE: &str = "queries/values/src/error.rs";
