@@ -4,6 +4,7 @@
 //! the next append thus overlap with the sync. The log is never purged, so a purge request is an error: it would mean
 //! that openraft assumes a gap.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds, RangeInclusive};
@@ -49,6 +50,9 @@ struct ReplicaLogState {
     committed_saved: bool,
     /// Whether the latest read from the archive failed.
     archive_failing: bool,
+    /// The membership entries that were appended since the log was opened and are not yet applied, by index. openraft
+    /// builds its response to a membership change from the entry, and panics if that is a placeholder.
+    memberships: BTreeMap<u64, RaftEntry>,
 }
 
 impl ReplicaLog {
@@ -59,8 +63,13 @@ impl ReplicaLog {
         let committed = log
             .committed(shard)?
             .map(|committed| records::log_id_of(committed.index, committed.leader));
-        let state =
-            ReplicaLogState { vote, committed, committed_saved: true, archive_failing: false };
+        let state = ReplicaLogState {
+            vote,
+            committed,
+            committed_saved: true,
+            archive_failing: false,
+            memberships: BTreeMap::new(),
+        };
         Ok(Self { shard, log, state: Arc::new(Mutex::new(state)) })
     }
 
@@ -92,6 +101,12 @@ impl ReplicaLog {
             leader: records::leader_of(committed.leader_id),
         };
         Some(WriteTask::Committed(self.shard, mark))
+    }
+
+    fn remember_membership(&self, entry: &RaftEntry) {
+        if matches!(entry.payload, Payload::Membership(_)) {
+            self.state.lock().memberships.insert(entry.log_id.index, entry.clone());
+        }
     }
 
     /// Reads the entries in `start..end`.
@@ -188,16 +203,15 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        // Only applying calls this method, and openraft collects the whole stream first. To bound memory, the entries
-        // beyond one read are placeholders, which the state machine replaces.
+        // Only applying calls this method. openraft collects the whole stream, and joins the streams of many calls while
+        // the state machine is busy. No limit per call would bound that memory, so the state machine gets placeholders
+        // and reads the entries itself.
         let (start, end) = bounds(&range);
-        let (entries, error) = match self.read(start, end, READ_BYTES_MAX.get()).await {
-            Ok(entries) => (entries, None),
-            Err(error) => (Vec::new(), Some(error)),
-        };
-        let unread = entries.last().map_or(end, |last| last.log_id.index + 1)..end;
-        let placeholders = unread.map_while(|index| self.placeholder(index));
-        futures::stream::iter(entries.into_iter().chain(placeholders).map(Ok).chain(error.map(Err)))
+        let entries = (start..end).map_while(|index| {
+            let membership = self.state.lock().memberships.remove(&index);
+            membership.or_else(|| self.placeholder(index))
+        });
+        futures::stream::iter(entries.map(Ok))
     }
 
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
@@ -293,7 +307,8 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         I: IntoIterator<Item = RaftEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let rows: Vec<_> = entries.into_iter().map(records::row_of).collect();
+        let entries = entries.into_iter().inspect(|entry| self.remember_membership(entry));
+        let rows: Vec<_> = entries.map(records::row_of).collect();
         if let Some(task) = self.committed_task() {
             submit(&*self.log, task).await.map_err(io::Error::other)?;
         }
@@ -309,6 +324,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let keep = last_log_id.map(|last| LogIndex(last.index));
+        self.state.lock().memberships.retain(|index, _| Some(LogIndex(*index)) <= keep);
         // There is no need to wait, because the writer executes later appends after this task.
         let task = WriteTask::Truncate { shard: self.shard, keep, done: Box::new(|_| {}) };
         submit(&*self.log, task).await.map_err(io::Error::other)

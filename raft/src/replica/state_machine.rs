@@ -98,6 +98,9 @@ impl AppliedState {
     }
 }
 
+/// The log ids and responders of consecutive committed entries that are not yet read.
+type Placeholders = VecDeque<(LogId, Option<ApplyResponder<TypeConfig>>)>;
+
 /// The applied entries that are not yet published.
 #[derive(Default)]
 struct Batch {
@@ -176,6 +179,31 @@ impl StateMachine {
                 }
             }
         }
+    }
+
+    /// Reads and applies the entries for which the placeholders stand, and leaves `unread` empty.
+    async fn apply_placeholders(
+        &mut self,
+        unread: &mut Placeholders,
+        batch: &mut Batch,
+    ) -> Result<(), io::Error> {
+        let shard = self.shard;
+        while let (Some(&(first, _)), Some(&(last, _))) = (unread.front(), unread.back()) {
+            let range = first.index..last.index + 1;
+            let rows = read_rows(&self.log, shard, range, READ_BYTES_MAX.get()).await?;
+            if rows.is_empty() {
+                let missing =
+                    format!("committed entry {} of shard {shard} is missing", first.index);
+                return Err(io::Error::other(missing));
+            }
+            for row in rows {
+                let (log_id, responder) =
+                    unread.pop_front().expect("a read stays within its range");
+                assert_eq!(row.index.0, log_id.index, "committed entries are consecutive");
+                self.apply_entry(&row, responder, batch).await.map_err(io::Error::other)?;
+            }
+        }
+        Ok(())
     }
 
     /// Applies the next committed entry for openraft, and finishes `batch` if it is full.
@@ -327,31 +355,19 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             return Err(io::Error::other("the replica was deleted"));
         }
         let mut batch = Batch::default();
-        // The indexes and responders of the placeholders, which follow all real entries.
-        let mut unread = VecDeque::new();
+        // Placeholders and real entries alternate in any order.
+        let mut unread = Placeholders::new();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             if is_placeholder(&entry) {
-                unread.push_back((entry.log_id.index, responder));
+                unread.push_back((entry.log_id, responder));
                 continue;
             }
+            self.apply_placeholders(&mut unread, &mut batch).await?;
             let row = records::row_of(entry);
             self.apply_entry(&row, responder, &mut batch).await.map_err(io::Error::other)?;
         }
-        while let (Some(&(first, _)), Some(&(last, _))) = (unread.front(), unread.back()) {
-            let rows =
-                read_rows(&self.log, self.shard, first..last + 1, READ_BYTES_MAX.get()).await?;
-            if rows.is_empty() {
-                let shard = self.shard;
-                return Err(io::Error::other(format!(
-                    "committed entry {first} of shard {shard} is missing"
-                )));
-            }
-            for row in rows {
-                let responder = unread.pop_front().and_then(|(_, responder)| responder);
-                self.apply_entry(&row, responder, &mut batch).await.map_err(io::Error::other)?;
-            }
-        }
+        self.apply_placeholders(&mut unread, &mut batch).await?;
         self.finish(batch).await.map_err(io::Error::other)
     }
 
@@ -409,7 +425,8 @@ mod tests {
     use rotabase_engine::position::Version;
 
     use crate::replica::log::ReplicaLog;
-    use crate::replica::type_config::{EncodedEntry, LeaderId, RaftEntry, ReplicaId};
+    use crate::replica::sole_voter::sole_membership;
+    use crate::replica::type_config::{EncodedEntry, LeaderId, NodeAddress, RaftEntry, ReplicaId};
     use crate::storage::memory::MemoryLog;
 
     #[derive(Debug)]
@@ -451,29 +468,64 @@ mod tests {
         entries.iter().map(|entry| entry.index.0).collect()
     }
 
-    /// openraft collects the entries of a whole commit range before it applies them.
-    #[tokio::test]
-    async fn long_commit_range_is_applied_with_bounded_reads() {
+    /// Returns a log whose 258 entries need several reads. Its last entry is a membership.
+    async fn long_log() -> (Arc<MemoryLog>, ReplicaLog) {
         let (log, payload) = (MemoryLog::new(1), vec![7; 32 << 10]);
         let large = (1..=256).map(|index| RaftEntry {
             payload: EntryPayload::Normal(EncodedEntry { bytes: encoded(index - 1, &payload) }),
             ..entry(index, None)
         });
-        let entries: Vec<_> =
-            [entry(0, None)].into_iter().chain(large).chain([entry(257, None)]).collect();
+        let membership = sole_membership(ReplicaId(1), &NodeAddress::default());
+        let last = RaftEntry { payload: EntryPayload::Membership(membership), ..entry(257, None) };
+        let entries: Vec<_> = [entry(0, None)].into_iter().chain(large).chain([last]).collect();
         let mut replica_log = ReplicaLog::open(ShardId(0), log.shard_log()).unwrap();
-        replica_log.append(entries.clone(), IOFlushed::noop()).await.unwrap();
-        let read: Vec<_> = replica_log.entries_stream(0..258).await.try_collect().await.unwrap();
-        assert!(read.iter().map(|it| it.log_id).eq(entries.iter().map(|it| it.log_id)));
-        let bytes: usize = read.iter().map(|it| records::row_of(it.clone()).payload.len()).sum();
-        assert!(bytes <= READ_BYTES_MAX.get() + 2 * payload.len(), "{bytes} bytes were read");
+        replica_log.append(entries, IOFlushed::noop()).await.unwrap();
+        (log, replica_log)
+    }
 
+    /// Reads a [`long_log`] as openraft does while the state machine is busy: it joins the entries of several commits.
+    async fn joined_reads(log: &mut ReplicaLog) -> Vec<RaftEntry> {
+        let mut joined = Vec::new();
+        for range in [0..80, 80..160, 160..258] {
+            let read: Vec<_> = log.entries_stream(range).await.try_collect().await.unwrap();
+            joined.extend(read);
+        }
+        joined
+    }
+
+    #[tokio::test]
+    async fn joined_reads_are_applied_in_log_order() {
+        let (log, mut replica_log) = long_log().await;
         let (feed, mut state_machine) = open(&log);
-        let read = futures::stream::iter(read).map(|entry| Ok((entry, None)));
-        state_machine.apply(read).await.unwrap();
+        let read = futures::stream::iter(joined_reads(&mut replica_log).await);
+        state_machine.apply(read.map(|entry| Ok((entry, None)))).await.unwrap();
         assert_eq!(indexes(&feed)[0], 1);
         let state = state_machine.state().lock().clone();
-        assert_eq!((state.entries, state.log_id), (256, Some(entries[257].log_id)));
+        assert_eq!((state.entries, state.log_id), (256, Some(entry(257, None).log_id)));
+    }
+
+    #[tokio::test]
+    async fn joined_reads_stay_within_the_read_limit() {
+        let (_log, mut replica_log) = long_log().await;
+        let read = joined_reads(&mut replica_log).await;
+        let bytes: usize = read.into_iter().map(|it| records::row_of(it).payload.len()).sum();
+        assert!(bytes <= READ_BYTES_MAX.get(), "{bytes} bytes were read");
+    }
+
+    #[tokio::test]
+    async fn new_membership_is_never_a_placeholder() {
+        let (_log, mut replica_log) = long_log().await;
+        let read = joined_reads(&mut replica_log).await;
+        assert!(matches!(read[257].payload, EntryPayload::Membership(_)));
+    }
+
+    #[tokio::test]
+    async fn truncated_membership_is_not_applied() {
+        let (_log, mut replica_log) = long_log().await;
+        replica_log.truncate_after(Some(entry(256, None).log_id)).await.unwrap();
+        replica_log.append([entry(257, Some(256))], IOFlushed::noop()).await.unwrap();
+        let read = joined_reads(&mut replica_log).await;
+        assert!(matches!(read[257].payload, EntryPayload::Normal(_)));
     }
 
     /// The leader rejected the proposal with sequence number 1 and accepted the next, which must stay void after a
