@@ -30,6 +30,7 @@ use super::history::{HistoryWriter, Retention};
 use super::key::Key;
 use super::new_violations::{NEW_VIOLATIONS_MAX, new_violations};
 use super::partial_transactions::PartialTransactions;
+use super::resumed_transactions::ResumedTransactions;
 use super::rows::{Result, WriteRows};
 use super::snapshot::Snapshot;
 use super::store::{Store, read_newest, read_positions};
@@ -103,6 +104,7 @@ pub(crate) struct Follower {
     // Entries with a later timestamp are skipped.
     until: Option<Timestamp>,
     open: PartialTransactions,
+    resumed: ResumedTransactions,
     held: WaitingEntries,
     // The buffered reads of each shard, in log order.
     ahead: BTreeMap<ShardId, VecDeque<ShardRead>>,
@@ -142,6 +144,7 @@ impl Follower {
         let positions = read_positions(&store)?;
         let newest = read_newest(&store)?;
         let (open, held) = (PartialTransactions::read(&store)?, WaitingEntries::read(&store)?);
+        let resumed = ResumedTransactions::read(&store, &open, &positions)?;
         let scale = store.scale();
         let fold = Fold::remembering(Batched::new(store)).with_scale(scale);
         let decided = vec![Timestamp(0); usize::from(feed.shards())];
@@ -157,6 +160,7 @@ impl Follower {
             oldest: Timestamp(u64::MAX),
             until: None,
             open,
+            resumed,
             held,
             ahead: BTreeMap::new(),
             gathered: Vec::new(),
@@ -203,6 +207,9 @@ impl Follower {
     /// Like [`Self::step`], but if more than `events_max` events were read, applies none of them and returns false. The
     /// next step applies them.
     pub(crate) fn step_up_to(&mut self, events_max: usize) -> Result<bool> {
+        if !self.resumed.can_recount(&*self.feed) {
+            return Ok(false);
+        }
         if self.is_publishable() && !self.unwritten {
             self.oldest = Timestamp(u64::MAX);
         }
@@ -494,6 +501,10 @@ impl Follower {
         self.gathered_bytes = 0;
         self.folded.entries += u64::try_from(entries.len()).unwrap_or(u64::MAX);
         self.folded.events += u64::try_from(events).unwrap_or(u64::MAX);
+        let (stored, log) = (&self.fold.rows.base, (&*self.feed, self.archive_wait.as_ref()));
+        for entry in &entries {
+            self.resumed.recount_before(entry, stored, log, &mut self.history_writer)?;
+        }
         if events >= self.bulk_events_min {
             self.fold.apply_bulk(entries, &mut self.history_writer)?;
         } else {
@@ -527,7 +538,7 @@ impl Follower {
         self.fold.settle()?;
         let now = self.clock.as_ref().map(|clock| clock.now_microseconds());
         let now = now.map_or(self.newest, |now| self.newest.min(Timestamp::from_microseconds(now)));
-        self.history_writer.end_batch(&mut self.fold.rows, now, self.open.is_empty())?;
+        self.history_writer.end_batch(&mut self.fold.rows, now, self.open.is_empty());
         self.fold.rows.put(Key::newest(), &self.newest.0.to_be_bytes());
         self.open.store(&mut self.fold.rows);
         let Batched { base, batch } = &mut self.fold.rows;

@@ -58,6 +58,7 @@ mod partial_transactions;
 mod past;
 mod projections;
 mod recompute;
+mod resumed_transactions;
 mod row_cache;
 mod scenario_rows;
 mod scenarios;

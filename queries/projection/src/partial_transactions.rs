@@ -93,6 +93,11 @@ impl PartialTransactions {
         self.missing.contains_key(&attempt)
     }
 
+    /// Returns the partially applied transactions.
+    pub(crate) fn attempts(&self) -> impl Iterator<Item = Attempt> + '_ {
+        self.missing.keys().copied()
+    }
+
     /// Returns whether no transaction is partially applied.
     pub(crate) fn is_empty(&self) -> bool {
         self.missing.is_empty()

@@ -49,7 +49,7 @@ impl HistoryChange {
 
 /// A row of the changes table: the timestamp and location of a log entry.
 #[derive(Clone, Copy, Debug)]
-struct EntryLocation {
+pub(crate) struct EntryLocation {
     timestamp: Timestamp,
     shard: ShardId,
     index: LogIndex,
@@ -69,7 +69,7 @@ impl EntryLocation {
     }
 
     /// Reads the entry from the log.
-    fn read(&self, feed: &dyn Feed) -> Result<CommittedEntry> {
+    pub(crate) fn read(&self, feed: &dyn Feed) -> Result<CommittedEntry> {
         let entry = feed.entry(self.shard, self.index)?;
         entry.ok_or_else(|| corrupted("the change index refers to an entry that is not in the log"))
     }
@@ -80,6 +80,17 @@ pub fn between(from: Timestamp, to: Option<Timestamp>) -> Range {
     let key = |timestamp: Timestamp| Key::table(table::CHANGES).uint8(timestamp.0);
     let end = || Key::table(table::CHANGES).successor();
     Range { from: key(from), to: to.map(key).or_else(end) }
+}
+
+/// Returns the locations of the applied entries with this timestamp.
+pub(crate) fn entries_at(rows: &impl ReadRows, timestamp: Timestamp) -> Result<Vec<EntryLocation>> {
+    let mut locations = Vec::new();
+    let range = between(timestamp, Some(Timestamp(timestamp.0 + 1)));
+    rows.visit(&range, Direction::Forward, &mut |key, value| {
+        locations.push(EntryLocation::decode(key, value)?);
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok(locations)
 }
 
 impl Snapshot {

@@ -27,6 +27,7 @@ mod transactions;
 mod verify;
 mod write;
 
+pub(crate) use change::entries_at;
 pub use change::{HistoryChange, between};
 pub use idempotency::{IdempotencyKey, KeyUse};
 pub use read::Record;

@@ -126,8 +126,6 @@ pub(super) struct TransactionTally {
     // The number of legs dropped from `legs` to bound its size.
     more_legs: u64,
     aggregates: BTreeSet<AggregateId>,
-    // The counts stored before a restart, if the transaction was partially applied then.
-    before: Option<Touched>,
 }
 
 /// Accumulators by transaction id.
@@ -196,8 +194,8 @@ impl TransactionTally {
     /// Returns the counts accumulated so far.
     fn touched(&mut self) -> Touched {
         self.deduplicate();
-        let mut touched = self.before.unwrap_or_default();
-        touched.legs += self.more_legs + number(self.legs.len());
+        let legs = self.more_legs + number(self.legs.len());
+        let mut touched = Touched { legs, ..Touched::default() };
         for id in &self.aggregates {
             match id {
                 AggregateId::Airport(_) => touched.airports += 1,
@@ -259,20 +257,17 @@ impl Transactions {
         Ok(first.filter(|_| is_large && ids.all(|id| id == first)))
     }
 
+    /// Adds an entry that is already indexed to the counts of its transaction.
+    pub(super) fn recount(&mut self, committed: &CommittedEntry) -> Result<()> {
+        count(committed, &mut self.countings)
+    }
+
     /// Writes the counts of large transactions at the end of a batch. `is_publishable` means that no transaction continues in
     /// the next batch.
-    pub(super) fn end_batch(
-        &mut self,
-        rows: &mut impl WriteRows,
-        is_publishable: bool,
-    ) -> Result<()> {
+    pub(super) fn end_batch(&mut self, rows: &mut impl WriteRows, is_publishable: bool) {
         for (id, counting) in &mut self.countings {
             if counting.events < LARGE_EVENTS.get() || !counting.is_change {
                 continue;
-            }
-            if counting.before.is_none() {
-                let row = TransactionRow::read(rows, *id)?;
-                counting.before = Some(row.and_then(|row| row.large).unwrap_or_default().0);
             }
             let large = Some((counting.touched(), counting.metadata.clone()));
             TransactionRow { timestamp: counting.timestamp, large }.write(rows, *id);
@@ -280,6 +275,5 @@ impl Transactions {
         if is_publishable {
             self.countings.clear();
         }
-        Ok(())
     }
 }

@@ -105,6 +105,11 @@ impl HistoryWriter {
         Ok(())
     }
 
+    /// Counts the affected rows of an entry that was applied before a restart, and whose transaction continues.
+    pub(crate) fn recount(&mut self, entry: &CommittedEntry) -> Result<()> {
+        self.transactions.recount(entry)
+    }
+
     /// Finishes a batch and advances the retention boundary. `is_publishable` means that no transaction continues in the next
     /// batch.
     pub(crate) fn end_batch(
@@ -112,15 +117,14 @@ impl HistoryWriter {
         rows: &mut impl WriteRows,
         newest: Timestamp,
         is_publishable: bool,
-    ) -> Result<()> {
-        self.transactions.end_batch(rows, is_publishable)?;
+    ) {
+        self.transactions.end_batch(rows, is_publishable);
         if let Some(retention) = self.retention.microseconds {
             let until =
                 Timestamp(newest.0.saturating_sub(retention.saturating_mul(1 << LOGICAL_BITS)));
             self.kept_after = self.kept_after.max(until);
         }
         rows.put(kept_after_key(), &self.kept_after.0.to_be_bytes());
-        Ok(())
     }
 }
 
