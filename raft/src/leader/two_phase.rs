@@ -424,6 +424,10 @@ impl<D: Domain> LeaderTask<D> {
             self.parts.remove(&write);
             self.shard.reservations.release(write);
         }
+        if let Some(part) = part.as_ref().filter(|_| prepares.is_empty()) {
+            // All prepares were rejected or lost. If one commits after all, the next leader reserves its aggregates again.
+            self.shard.reservations.release(part.write);
+        }
         let progress = PartProgress::new(prepares.len().max(1), reply);
         let Some(part) = part.filter(|_| !prepares.is_empty()) else {
             // The statement only read this shard, or has already ended.
