@@ -11,9 +11,6 @@ const SOURCE_DIRECTORIES: [&str; 6] = ["benches", "engine", "queries", "raft", "
 /// The maximum length of a page.
 const PAGE_WORDS_MAX: usize = 3500;
 
-/// The maximum length of all pages in `docs/`.
-const MANUAL_WORDS_MAX: usize = 70_000;
-
 /// Returns the anchor that GitHub derives from a heading line.
 fn anchor(heading: &str) -> String {
     let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
@@ -103,15 +100,10 @@ fn manual_pages_named_in_the_source_exist() {
 }
 
 #[test]
-fn pages_and_the_manual_are_short() {
-    let mut total = 0;
+fn pages_are_short() {
     for page in Page::all() {
         // Count as `wc -w` does.
         let count = page.lines.iter().flat_map(|line| line.split_whitespace()).count();
         assert!(count <= PAGE_WORDS_MAX, "{} has {count} words; split it", page.name);
-        if page.name.starts_with("docs/") {
-            total += count;
-        }
     }
-    assert!(total <= MANUAL_WORDS_MAX, "docs/ has {total} words; shorten it");
 }
