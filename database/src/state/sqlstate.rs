@@ -1,6 +1,7 @@
 //! Converts write failures and domain refusals into client errors with SQLSTATE, message, detail and hint.
 //! `docs/reference/errors.md` documents them.
 
+use rotabase_engine::entry::EVENT_BYTES_MAX;
 use rotabase_engine::schedule::{
     AggregateId, ChildKey, Leg, Refusal, Registration, RotationId, Schedule,
 };
@@ -57,8 +58,10 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
             error!(PROGRAM_LIMIT_EXCEEDED, "the statement writes too much data")
                 .with_detail(format!(
                     "A transaction's writes, together with all of the rotations, flights and airplanes that it \
-                     changes, may use at most {} MiB of memory.",
-                    STATEMENT_BYTES_MAX >> 20
+                     changes, may use at most {} MiB of memory. One event, such as the filing of one flight, may \
+                     have at most {} MiB.",
+                    STATEMENT_BYTES_MAX >> 20,
+                    EVENT_BYTES_MAX >> 20
                 ))
                 .with_hint("Split it into several transactions, each of which changes fewer rotations or flights.")
         }

@@ -113,6 +113,7 @@ pub(crate) async fn commit_transaction(
     };
     let Some(mut finished) = finished else { return Ok(()) };
     finished.adds_rotations &= access.cluster_supports_planning();
+    super::text_limits::check_metadata(&finished.metadata(access))?;
     let finished = Arc::new(finished);
     match store_finished(access, &finished, statement).await {
         Ok(outcome) => {

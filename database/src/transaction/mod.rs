@@ -18,6 +18,7 @@ pub(crate) mod row_locks;
 mod snapshot;
 pub(crate) mod store;
 mod submit;
+mod text_limits;
 mod time_zone_names;
 pub(crate) mod unique_keys;
 

@@ -134,6 +134,7 @@ pub(super) async fn decide(
     statement: &running::Statement,
 ) -> Result<Decided, SubmitError> {
     let mut open = access.parts.close().ok_or(WriteError::Conflict)?;
+    super::text_limits::check_metadata(open.write.metadata())?;
     open.leg_ids = open.leg_ids.max(leg_ids);
     let result = if open.is_bulk {
         if leg_ids.needs_check() {

@@ -22,6 +22,7 @@ use crate::state::write_node::refusal::refusal;
 use crate::transaction::Access;
 use crate::transaction::assignments::is_assignment;
 use crate::transaction::open::OpenTransaction;
+use crate::transaction::text_limits::{check_metadata, check_rotation_name};
 use crate::transaction::time_zone_names::warn_if_ambiguous;
 use crate::transaction::unique_keys;
 
@@ -92,6 +93,7 @@ pub(super) async fn dispatch(
     }
     let (count, timeouts) = (requests.len(), running::write_timeouts(statement.timeout()));
     let (requests, metadata) = ((requests, leg_ids), access.metadata());
+    check_metadata(&metadata)?;
     let outcome = unique_keys::execute(&access.database, requests, metadata, timeouts, computed);
     let outcome = outcome.await?;
     note_stored(access, &outcome);
@@ -115,8 +117,10 @@ impl Pipeline {
         requests: Vec<Request<Schedule>>,
     ) -> Result<()> {
         check_destination(access)?;
+        let metadata = access.metadata();
+        check_metadata(&metadata)?;
         self.admitted.push((requests.len(), admit(access, &requests)?));
-        self.statements.push((requests, access.metadata()));
+        self.statements.push((requests, metadata));
         Ok(())
     }
 
@@ -141,6 +145,7 @@ impl Pipeline {
 /// legs must see.
 fn admit(access: &mut Access, requests: &[Request<Schedule>]) -> Result<bool> {
     let commands = || requests.iter().filter_map(|request| request.command.as_ref());
+    commands().try_for_each(check_rotation_name)?;
     if let Some(key) = commands().find_map(Command::child_key) {
         access
             .require(Feature::Routing, &format!("writing to {}", Target::of_child(key).table()))?;

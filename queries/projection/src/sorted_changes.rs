@@ -18,8 +18,18 @@ pub(crate) struct SortedChanges {
 #[derive(Clone, Copy, Debug)]
 struct ChangeHeader {
     start: u32,
-    key: u16,
-    is_removal: bool,
+    /// Twice the length of the key, plus 1 for a deletion. A separate flag would make the header half as large again.
+    key_and_removal: u32,
+}
+
+impl ChangeHeader {
+    fn key_bytes(self) -> usize {
+        usize_of(self.key_and_removal >> 1)
+    }
+
+    fn is_removal(self) -> bool {
+        self.key_and_removal & 1 == 1
+    }
 }
 
 impl SortedChanges {
@@ -83,9 +93,9 @@ impl SortedChanges {
 
     fn push(&mut self, key: &[u8], is_removal: bool) {
         let start = offset(self.bytes.len());
-        let length = u16::try_from(key.len()).expect("keys are short");
+        let key_and_removal = offset(2 * key.len() + usize::from(is_removal));
         self.bytes.extend_from_slice(key);
-        self.changes.push(ChangeHeader { start, key: length, is_removal });
+        self.changes.push(ChangeHeader { start, key_and_removal });
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -125,8 +135,8 @@ impl SortedChanges {
     pub(crate) fn get(&self, index: usize) -> Option<Change<'_>> {
         let change = self.changes.get(index)?;
         let bytes = &self.bytes[usize_of(change.start)..self.start(index + 1)];
-        let (key, value) = bytes.split_at(usize::from(change.key));
-        Some((key, (!change.is_removal).then_some(value)))
+        let (key, value) = bytes.split_at(change.key_bytes());
+        Some((key, (!change.is_removal()).then_some(value)))
     }
 
     /// Returns the index of the first change whose key is at least `key`.
@@ -151,7 +161,7 @@ impl SortedChanges {
     }
 
     fn key_of(&self, change: &ChangeHeader) -> &[u8] {
-        &self.bytes[usize_of(change.start)..][..usize::from(change.key)]
+        &self.bytes[usize_of(change.start)..][..change.key_bytes()]
     }
 
     /// Returns the offset of the change at an index, or the end of the bytes for the index after the last change.

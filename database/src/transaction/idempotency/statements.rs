@@ -87,7 +87,9 @@ pub(crate) async fn record_key(access: &mut Access, statement: &running::Stateme
     let id = AggregateId::IdempotencyKey(Uuid::from_u128(key.lock_hash()));
     let requests = (vec![Request::new(id, Command::RecordKey)], LegIdSource::Generated);
     let timeouts = running::write_timeouts(statement.timeout());
-    match unique_keys::execute(database, requests, access.metadata(), timeouts, false).await {
+    let metadata = access.metadata();
+    crate::transaction::text_limits::check_metadata(&metadata)?;
+    match unique_keys::execute(database, requests, metadata, timeouts, false).await {
         Ok(outcome) => {
             access.visibility.note_written(&outcome.positions);
             access.key.is_spent = true;
