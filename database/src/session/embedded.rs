@@ -4,12 +4,18 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::UNPOOLED_BYTES;
+use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::plan::OutputColumn;
+use rotabase_queries::types::size::bytes_of;
 use rotabase_queries::types::{Datum, text};
 use rotabase_raft::offload;
 
 use super::client::Session;
 use crate::state::session::api::{CopyStep, ExecuteOptions, Execution, RowsTag, SessionApi};
+
+/// The memory that a server needs for each byte of a result, which it converts to text and then to a response.
+const MEMORY_PER_RESULT_BYTE: usize = 4;
 
 /// The collected result of one statement.
 #[derive(Clone, Debug)]
@@ -51,7 +57,7 @@ impl Session {
         for statement in statements {
             let options = ExecuteOptions { row_limit: 0, ends_transaction: true };
             let execution = self.execute(&statement, parameters.clone(), options).await?;
-            replies.push(self.reply(execution, usize::MAX).await?);
+            replies.push(self.reply(execution, usize::MAX, None).await?);
             self.sync().await?;
         }
         Ok(replies)
@@ -81,17 +87,28 @@ impl Session {
         self.copy_done(options).await
     }
 
-    /// Collects the result of an execution, up to `rows_max` rows.
-    pub(crate) async fn reply(&mut self, execution: Execution, rows_max: usize) -> Result<Reply> {
+    /// Collects the result of an execution, up to `rows_max` rows. Fails with 53200 if `memory` cannot cover them.
+    pub(crate) async fn reply(
+        &mut self,
+        execution: Execution,
+        rows_max: usize,
+        mut memory: Option<PoolShare>,
+    ) -> Result<Reply> {
         match execution {
             Execution::Empty => Ok(Reply::without_rows(String::new())),
             Execution::Done(tag) => Ok(Reply::without_rows(tag)),
             Execution::Rows(mut source) => {
-                let mut rows = Vec::new();
+                let (mut rows, mut bytes) = (Vec::new(), 0_usize);
                 while rows.len() <= rows_max
                     && let Some(batch) = source.next_batch().await?
                 {
                     offload::rest_if_large(rows.len() + batch.rows).await;
+                    if let Some(memory) = &mut memory {
+                        bytes += batch.iter().map(bytes_of).sum::<usize>();
+                        memory.resize(
+                            bytes.saturating_sub(UNPOOLED_BYTES) * MEMORY_PER_RESULT_BYTE,
+                        )?;
+                    }
                     rows.extend(batch.iter().map(<[Datum]>::to_vec));
                 }
                 let has_more = rows.len() > rows_max;

@@ -5,6 +5,7 @@
 
 use futures::future::BoxFuture;
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::types::text::{self, ReadContext};
 use rotabase_queries::types::{Datum, PgType};
 
@@ -51,7 +52,10 @@ impl Session {
             let ends_transaction = index + 1 == statements.len();
             let options = ExecuteOptions { row_limit: 0, ends_transaction };
             let execution = self.execute(statement, values, options).await?;
-            replies.push(self.reply(execution, rows_max).await?);
+            // Without a row limit, only the node's memory bounds the result.
+            let memory = (rows_max == usize::MAX)
+                .then(|| PoolShare::new(&self.access.database.shared().memory));
+            replies.push(self.reply(execution, rows_max, memory).await?);
         }
         Ok(replies)
     }
